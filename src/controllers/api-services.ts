@@ -20,7 +20,8 @@ import {
 import type { KubeObject } from '../machinery/api/object.ts';
 import { builtins, type Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, SERVER, unlessMissing } from './connection.ts';
+import type { Cluster } from './cluster.ts';
+import { ApiError, isConflict, pathOf, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
 /** Priorities of groups of custom resources. */
@@ -41,143 +42,133 @@ const pathTo = (name: string, subresource = '') => pathOf(row(), '', name, subre
  * Work is by name of an APIService, or by the index term of a Service (`apiservice:NAMESPACE/NAME`), whose server is
  * asked again every 30 s for as long as some APIService leads there.
  */
-export class ApiServices {
-  readonly #connection: LoopConnection;
-  readonly #api: ApiClient;
-
-  constructor(connection: LoopConnection) {
-    this.#connection = connection;
-    this.#api = new ApiClient(connection, SERVER);
+export async function syncApiService(cluster: Cluster, item: string): Promise<Outcome> {
+  try {
+    return item.startsWith(SERVICE_PREFIX) ? await checkService(cluster, item) : await register(cluster, item);
+  } catch (error) {
+    if (isConflict(error) || (error instanceof ApiError && error.code === 404)) return 'later';
+    throw error;
   }
+}
 
-  async handle(item: string): Promise<Outcome> {
-    try {
-      return item.startsWith(SERVICE_PREFIX) ? await this.#checkService(item) : await this.#register(item);
-    } catch (error) {
-      if (isConflict(error) || (error instanceof ApiError && error.code === 404)) return 'later';
-      throw error;
-    }
-  }
-
-  /** Makes, mends or removes the APIService of a group version of custom resources; local ones are always available. */
-  async #register(name: string): Promise<Outcome> {
-    const at = name.indexOf('.');
-    const [version, group] = [name.slice(0, at), name.slice(at + 1)];
-    const served = await this.#connection.customResources();
-    const isWanted = served.some((one) => one.group === group && one.version === version);
-    const current = await unlessMissing(this.#api.get(pathTo(name)));
-    if (current === undefined) {
-      if (isWanted) await this.#create(name, group, version);
-      return 'done';
-    }
-    const isManaged = isAutomanaged(current);
-    if (isManaged && !isWanted) {
-      await unlessMissing(this.#api.delete(pathTo(name), { preconditions: { uid: current.metadata.uid ?? '' } }));
-      return 'done';
-    }
-    if (isManaged && aggregatedVersion(current) !== undefined) {
-      await this.#api.update(pathTo(name), { ...current, spec: { group, version, ...PRIORITIES } });
-      return 'done';
-    }
-    if (aggregatedVersion(current) === undefined) await this.#setStatus(current, LOCAL);
+/** Makes, mends or removes the APIService of a group version of custom resources; local ones are always available. */
+async function register(cluster: Cluster, name: string): Promise<Outcome> {
+  const at = name.indexOf('.');
+  const [version, group] = [name.slice(0, at), name.slice(at + 1)];
+  const served = await cluster.connection.customResources();
+  const isWanted = served.some((one) => one.group === group && one.version === version);
+  const current = await unlessMissing(cluster.api.get(pathTo(name)));
+  if (current === undefined) {
+    if (isWanted) await create(cluster, name, group, version);
     return 'done';
   }
+  const isManaged = isAutomanaged(current);
+  if (isManaged && !isWanted) {
+    await unlessMissing(cluster.api.delete(pathTo(name), { preconditions: { uid: current.metadata.uid ?? '' } }));
+    return 'done';
+  }
+  if (isManaged && aggregatedVersion(current) !== undefined) {
+    await cluster.api.update(pathTo(name), { ...current, spec: { group, version, ...PRIORITIES } });
+    return 'done';
+  }
+  if (aggregatedVersion(current) === undefined) await setStatus(cluster, current, LOCAL);
+  return 'done';
+}
 
-  async #create(name: string, group: string, version: string): Promise<void> {
-    const made = await this.#api.create(pathTo(''), {
-      apiVersion: 'apiregistration.k8s.io/v1',
-      kind: 'APIService',
-      metadata: { name, labels: AUTOMANAGED_LABEL },
-      spec: { group, version, ...PRIORITIES },
+async function create(cluster: Cluster, name: string, group: string, version: string): Promise<void> {
+  const made = await cluster.api.create(pathTo(''), {
+    apiVersion: 'apiregistration.k8s.io/v1',
+    kind: 'APIService',
+    metadata: { name, labels: AUTOMANAGED_LABEL },
+    spec: { group, version, ...PRIORITIES },
+  });
+  await setStatus(cluster, made, LOCAL);
+}
+
+async function checkService(cluster: Cluster, term: string): Promise<Outcome> {
+  const prefix = `${row().storage!.prefix}/`;
+  const request = { prefix, term, limit: 0, keysOnly: true, consistency: { type: 'linearizable' } } as const;
+  const records = await Array.fromAsync(recordsOf(cluster.connection.keyspace, request));
+  const outcomes = await Promise.all(records.map(({ key }) => check(cluster, key.slice(prefix.length))));
+  if (outcomes.includes('failed')) return 'failed';
+  return outcomes.find((outcome) => outcome !== 'done') ?? 'done';
+}
+
+/** Checks one APIService; what only objects can mend is looked at again when they change. */
+async function check(cluster: Cluster, name: string): Promise<Outcome> {
+  const object = await unlessMissing(cluster.api.get(pathTo(name)));
+  const version = object && aggregatedVersion(object);
+  if (object === undefined || version === undefined) return 'done';
+  const fault = await serviceError(cluster, version);
+  // Deleting the Service's own namespace removes the Service first, and must still finish.
+  if (version.simulated && fault !== undefined) return 'done';
+  const verdict = (await simulation(cluster, version)) ?? fault;
+  if (verdict !== undefined) {
+    await setStatus(cluster, object, verdict);
+    return 'done';
+  }
+  const finding = await discover(cluster, version);
+  await setStatus(cluster, object, finding);
+  return finding.status === 'True' ? { again: RECHECK_MS } : 'failed';
+}
+
+async function setStatus(cluster: Cluster, object: KubeObject, finding: Finding): Promise<void> {
+  const status = withAvailability(object, finding, cluster.connection.now());
+  if (status !== undefined)
+    await cluster.api.update(pathTo(object.metadata.name ?? '', 'status'), { ...object, status });
+  if (finding.status === 'False' && aggregatedVersion(object)?.available)
+    cluster.connection.metrics?.becameUnavailable(object.metadata.name ?? '', finding.reason);
+}
+
+/** Where a fixed route leads to a server, its Service need not. */
+async function serviceError(cluster: Cluster, { service }: AggregatedVersion): Promise<Finding | undefined> {
+  const { keyspace, config } = cluster.connection;
+  const { namespace, name, port } = service;
+  const routes = config.serviceRoutes;
+  if (routes[`${namespace}/${name}`] ?? routes[`${namespace}/${name}:${port}`]) return undefined;
+  const consistency = { type: 'linearizable' } as const;
+  const { records } = await keyspace.get([`${SERVICES}${namespace}/${name}`], consistency);
+  const own = await endpointSlicesOf(keyspace, service, consistency);
+  return serviceFault(service, records[0] && decodeStored(records[0]), own);
+}
+
+async function simulation(cluster: Cluster, version: AggregatedVersion): Promise<Finding | undefined> {
+  try {
+    await peerOf(version, cluster.connection.keyspace, cluster.connection.config);
+  } catch (error) {
+    if (error instanceof SimulatedServiceError)
+      return { status: 'False', reason: SIMULATED_ENDPOINTS, message: error.message };
+    if (!(error instanceof ServiceError)) throw error;
+  }
+  return undefined;
+}
+
+async function discover(cluster: Cluster, version: AggregatedVersion): Promise<Finding> {
+  const attempts = Array.from({ length: ATTEMPTS }, () => ask(cluster, version));
+  const faults = await Promise.all(attempts);
+  return faults.includes('') ? PASSED : failedDiscovery(faults[0]!);
+}
+
+/** Asks one endpoint for the group version; why it gave no answer, or nothing. */
+async function ask(cluster: Cluster, version: AggregatedVersion): Promise<string> {
+  const { keyspace, config, outbound } = cluster.connection;
+  let url = '';
+  try {
+    const { origin, tls } = await peerOf(version, keyspace, config);
+    url = `${origin}/apis/${version.groupVersion}`;
+    const answer = await outbound({
+      ...tls,
+      url,
+      method: 'GET',
+      repeated: identityHeaders(AGGREGATOR),
+      timeoutMilliseconds: TIMEOUT_MS,
     });
-    await this.#setStatus(made, LOCAL);
-  }
-
-  async #checkService(term: string): Promise<Outcome> {
-    const prefix = `${row().storage!.prefix}/`;
-    const request = { prefix, term, limit: 0, keysOnly: true, consistency: { type: 'linearizable' } } as const;
-    const records = await Array.fromAsync(recordsOf(this.#connection.keyspace, request));
-    const outcomes = await Promise.all(records.map(({ key }) => this.#check(key.slice(prefix.length))));
-    if (outcomes.includes('failed')) return 'failed';
-    return outcomes.find((outcome) => outcome !== 'done') ?? 'done';
-  }
-
-  /** Checks one APIService; what only objects can mend is looked at again when they change. */
-  async #check(name: string): Promise<Outcome> {
-    const object = await unlessMissing(this.#api.get(pathTo(name)));
-    const version = object && aggregatedVersion(object);
-    if (object === undefined || version === undefined) return 'done';
-    const fault = await this.#serviceFault(version);
-    // Deleting the Service's own namespace removes the Service first, and must still finish.
-    if (version.simulated && fault !== undefined) return 'done';
-    const verdict = (await this.#simulation(version)) ?? fault;
-    if (verdict !== undefined) {
-      await this.#setStatus(object, verdict);
-      return 'done';
-    }
-    const finding = await this.#discover(version);
-    await this.#setStatus(object, finding);
-    return finding.status === 'True' ? { again: RECHECK_MS } : 'failed';
-  }
-
-  async #setStatus(object: KubeObject, finding: Finding): Promise<void> {
-    const status = withAvailability(object, finding, this.#connection.now());
-    if (status !== undefined)
-      await this.#api.update(pathTo(object.metadata.name ?? '', 'status'), { ...object, status });
-    if (finding.status === 'False' && aggregatedVersion(object)?.available)
-      this.#connection.metrics?.becameUnavailable(object.metadata.name ?? '', finding.reason);
-  }
-
-  /** Where a fixed route leads to a server, its Service need not. */
-  async #serviceFault({ service }: AggregatedVersion): Promise<Finding | undefined> {
-    const { keyspace, config } = this.#connection;
-    const { namespace, name, port } = service;
-    const routes = config.serviceRoutes;
-    if (routes[`${namespace}/${name}`] ?? routes[`${namespace}/${name}:${port}`]) return undefined;
-    const consistency = { type: 'linearizable' } as const;
-    const { records } = await keyspace.get([`${SERVICES}${namespace}/${name}`], consistency);
-    const own = await endpointSlicesOf(keyspace, service, consistency);
-    return serviceFault(service, records[0] && decodeStored(records[0]), own);
-  }
-
-  async #simulation(version: AggregatedVersion): Promise<Finding | undefined> {
-    try {
-      await peerOf(version, this.#connection.keyspace, this.#connection.config);
-    } catch (error) {
-      if (error instanceof SimulatedServiceError)
-        return { status: 'False', reason: SIMULATED_ENDPOINTS, message: error.message };
-      if (!(error instanceof ServiceError)) throw error;
-    }
-    return undefined;
-  }
-
-  async #discover(version: AggregatedVersion): Promise<Finding> {
-    const attempts = Array.from({ length: ATTEMPTS }, () => this.#ask(version));
-    const faults = await Promise.all(attempts);
-    return faults.includes('') ? PASSED : failedDiscovery(faults[0]!);
-  }
-
-  /** Asks one endpoint for the group version; why it gave no answer, or nothing. */
-  async #ask(version: AggregatedVersion): Promise<string> {
-    const { keyspace, config, outbound } = this.#connection;
-    let url = '';
-    try {
-      const { origin, tls } = await peerOf(version, keyspace, config);
-      url = `${origin}/apis/${version.groupVersion}`;
-      const answer = await outbound({
-        ...tls,
-        url,
-        method: 'GET',
-        repeated: identityHeaders(AGGREGATOR),
-        timeoutMilliseconds: TIMEOUT_MS,
-      });
-      await answer.body?.cancel();
-      if (answer.status >= 200 && answer.status < 300) return '';
-      return `failing or missing response from ${url}: bad status from ${url}: ${answer.status}`;
-    } catch (error) {
-      if (error instanceof ServiceError) return error.message;
-      if (!(error instanceof OutboundError)) throw error;
-      return `failing or missing response from ${url}: ${error.message}`;
-    }
+    await answer.body?.cancel();
+    if (answer.status >= 200 && answer.status < 300) return '';
+    return `failing or missing response from ${url}: bad status from ${url}: ${answer.status}`;
+  } catch (error) {
+    if (error instanceof ServiceError) return error.message;
+    if (!(error instanceof OutboundError)) throw error;
+    return `failing or missing response from ${url}: ${error.message}`;
   }
 }

@@ -16,7 +16,8 @@ import {
 import { SigningError, signRequest } from '../machinery/certificates/sign.ts';
 import { fail, X509Error } from '../machinery/certificates/x509/der.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
-import { ApiClient, isConflict, type LoopConnection, unlessMissing } from './connection.ts';
+import type { Cluster } from './cluster.ts';
+import { isConflict, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
 const PATH = '/apis/certificates.k8s.io/v1/certificatesigningrequests';
@@ -56,110 +57,100 @@ function subjectError(request: KubeObject, config: Config): string | undefined {
  * The controllers of certificate signing requests: approves those of kubelets that may make them, signs those that are
  * approved for a signer of the cluster's authority, and removes old ones.
  */
-export class CertificateRequests {
-  readonly #connection: LoopConnection;
-  readonly #api: ApiClient;
-
-  constructor(connection: LoopConnection) {
-    this.#connection = connection;
-    this.#api = new ApiClient(connection);
+export async function syncCertificateRequest(cluster: Cluster, name: string): Promise<Outcome> {
+  const path = `${PATH}/${encodeURIComponent(name)}`;
+  const request = await unlessMissing(cluster.api.get(path));
+  if (request === undefined) return 'done';
+  const { now } = cluster;
+  const removal = removalOf(request);
+  if (removal <= now) {
+    await unlessMissing(cluster.api.delete(path, { preconditions: { uid: request.metadata.uid ?? '' } }));
+    return 'done';
   }
-
-  async handle(name: string): Promise<Outcome> {
-    const path = `${PATH}/${encodeURIComponent(name)}`;
-    const request = await unlessMissing(this.#api.get(path));
-    if (request === undefined) return 'done';
-    const now = this.#connection.now().getTime();
-    const removal = removalOf(request);
-    if (removal <= now) {
-      await unlessMissing(this.#api.delete(path, { preconditions: { uid: request.metadata.uid ?? '' } }));
-      return 'done';
-    }
-    try {
-      const isWaiting = await this.#advance(path, request);
-      const pause = Math.min(removal - now, isWaiting ? UNAUTHORIZED_MS : Number.POSITIVE_INFINITY);
-      return Number.isFinite(pause) ? { again: pause } : 'done';
-    } catch (error) {
-      if (isConflict(error)) return 'later';
-      throw error;
-    }
+  try {
+    const isWaiting = await advance(cluster, path, request);
+    const pause = Math.min(removal - now, isWaiting ? UNAUTHORIZED_MS : Number.POSITIVE_INFINITY);
+    return Number.isFinite(pause) ? { again: pause } : 'done';
+  } catch (error) {
+    if (isConflict(error)) return 'later';
+    throw error;
   }
+}
 
-  /** Does what a request waits for; whether it still waits for somebody's permission. */
-  async #advance(path: string, request: KubeObject): Promise<boolean> {
-    const { conditions, certificate } = mapOf(request.status);
-    const is = (type: string) => condition(conditions, type)?.status === 'True';
-    if (text(certificate) !== '' || is('Denied') || is('Failed')) return false;
-    if (!is('Approved')) return this.#approve(path, request);
-    await this.#sign(path, request);
+/** Does what a request waits for; whether it still waits for somebody's permission. */
+async function advance(cluster: Cluster, path: string, request: KubeObject): Promise<boolean> {
+  const { conditions, certificate } = mapOf(request.status);
+  const is = (type: string) => condition(conditions, type)?.status === 'True';
+  if (text(certificate) !== '' || is('Denied') || is('Failed')) return false;
+  if (!is('Approved')) return approve(cluster, path, request);
+  await sign(cluster, path, request);
+  return false;
+}
+
+async function approve(cluster: Cluster, path: string, request: KubeObject): Promise<boolean> {
+  const spec = mapOf(request.spec);
+  if (spec.signerName !== KUBELET_CLIENT_SIGNER) return false;
+  const parsed = verifiedRequestOf(spec);
+  if (parsed instanceof X509Error) return false;
+  if (signers.get(KUBELET_CLIENT_SIGNER)?.(parsed, texts(spec.usages)) !== undefined) return false;
+  const isOwn = spec.username === parsed.subject.commonName;
+  for (const { subresource, message } of APPROVALS) {
+    if (subresource === 'selfnodeclient' && !isOwn) continue;
+    if (!(await mayCreate(cluster, spec, subresource))) continue;
+    await addCondition(cluster, `${path}/approval`, request, { type: 'Approved', reason: 'AutoApproved', message });
     return false;
   }
+  return true;
+}
 
-  async #approve(path: string, request: KubeObject): Promise<boolean> {
-    const spec = mapOf(request.spec);
-    if (spec.signerName !== KUBELET_CLIENT_SIGNER) return false;
+async function mayCreate(cluster: Cluster, spec: JsonObject, subresource: string): Promise<boolean> {
+  const { username, uid, groups, extra } = spec;
+  const resource = { group: 'certificates.k8s.io', resource: 'certificatesigningrequests', version: '*' };
+  const review = await cluster.api.create(REVIEWS, {
+    apiVersion: 'authorization.k8s.io/v1',
+    kind: 'SubjectAccessReview',
+    spec: {
+      user: username ?? '',
+      ...(uid && { uid }),
+      ...(groups && { groups }),
+      ...(extra && { extra }),
+      resourceAttributes: { ...resource, verb: 'create', subresource },
+    },
+  });
+  return mapOf(review.status).allowed === true;
+}
+
+async function sign(cluster: Cluster, path: string, request: KubeObject): Promise<void> {
+  const { config } = cluster.connection;
+  const authority = config.clusterSigning;
+  const spec = mapOf(request.spec);
+  const { signerName, usages, expirationSeconds } = spec;
+  const errorOf = signers.get(text(signerName));
+  if (errorOf === undefined || authority === undefined) return;
+  const lifetime = int(expirationSeconds) || undefined;
+  try {
     const parsed = verifiedRequestOf(spec);
-    if (parsed instanceof X509Error) return false;
-    if (signers.get(KUBELET_CLIENT_SIGNER)?.(parsed, texts(spec.usages)) !== undefined) return false;
-    const isOwn = spec.username === parsed.subject.commonName;
-    for (const { subresource, message } of APPROVALS) {
-      if (subresource === 'selfnodeclient' && !isOwn) continue;
-      if (!(await this.#mayCreate(spec, subresource))) continue;
-      await this.#addCondition(`${path}/approval`, request, { type: 'Approved', reason: 'AutoApproved', message });
-      return false;
-    }
-    return true;
-  }
-
-  async #mayCreate(spec: JsonObject, subresource: string): Promise<boolean> {
-    const { username, uid, groups, extra } = spec;
-    const resource = { group: 'certificates.k8s.io', resource: 'certificatesigningrequests', version: '*' };
-    const review = await this.#api.create(REVIEWS, {
-      apiVersion: 'authorization.k8s.io/v1',
-      kind: 'SubjectAccessReview',
-      spec: {
-        user: username ?? '',
-        ...(uid && { uid }),
-        ...(groups && { groups }),
-        ...(extra && { extra }),
-        resourceAttributes: { ...resource, verb: 'create', subresource },
-      },
+    if (parsed instanceof X509Error) throw parsed;
+    const message = errorOf(parsed, texts(usages)) ?? subjectError(request, config);
+    if (message !== undefined) fail(message);
+    const pem = await signRequest(parsed, texts(usages), lifetime, authority, cluster.connection.now());
+    await cluster.api.update(`${path}/status`, {
+      ...request,
+      status: { ...mapOf(request.status), certificate: btoa(pem) },
     });
-    return mapOf(review.status).allowed === true;
-  }
-
-  async #sign(path: string, request: KubeObject): Promise<void> {
-    const { config } = this.#connection;
-    const authority = config.clusterSigning;
-    const spec = mapOf(request.spec);
-    const { signerName, usages, expirationSeconds } = spec;
-    const errorOf = signers.get(text(signerName));
-    if (errorOf === undefined || authority === undefined) return;
-    const lifetime = int(expirationSeconds) || undefined;
-    try {
-      const parsed = verifiedRequestOf(spec);
-      if (parsed instanceof X509Error) throw parsed;
-      const message = errorOf(parsed, texts(usages)) ?? subjectError(request, config);
-      if (message !== undefined) fail(message);
-      const pem = await signRequest(parsed, texts(usages), lifetime, authority, this.#connection.now());
-      await this.#api.update(`${path}/status`, {
-        ...request,
-        status: { ...mapOf(request.status), certificate: btoa(pem) },
-      });
-    } catch (error) {
-      if (error instanceof X509Error) {
-        const failed = { type: 'Failed', reason: 'SignerValidationFailure', message: error.message };
-        return this.#addCondition(`${path}/status`, request, failed);
-      }
-      if (!(error instanceof SigningError)) throw error;
-      logLimited('control loop', `certificate signing request ${request.metadata.name}: ${error.message}`);
+  } catch (error) {
+    if (error instanceof X509Error) {
+      const failed = { type: 'Failed', reason: 'SignerValidationFailure', message: error.message };
+      return addCondition(cluster, `${path}/status`, request, failed);
     }
+    if (!(error instanceof SigningError)) throw error;
+    logLimited('control loop', `certificate signing request ${request.metadata.name}: ${error.message}`);
   }
+}
 
-  async #addCondition(path: string, request: KubeObject, added: JsonObject): Promise<void> {
-    const status = mapOf(request.status);
-    const lastUpdateTime = formatTime(this.#connection.now());
-    const conditions = [...objects(status.conditions), { status: 'True', lastUpdateTime, ...added }];
-    await this.#api.update(path, { ...request, status: { ...status, conditions } });
-  }
+async function addCondition(cluster: Cluster, path: string, request: KubeObject, added: JsonObject): Promise<void> {
+  const status = mapOf(request.status);
+  const lastUpdateTime = formatTime(cluster.connection.now());
+  const conditions = [...objects(status.conditions), { status: 'True', lastUpdateTime, ...added }];
+  await cluster.api.update(path, { ...request, status: { ...status, conditions } });
 }

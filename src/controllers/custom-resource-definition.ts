@@ -1,7 +1,8 @@
 import { CLEANUP_FINALIZER, namesDecided } from '../machinery/extensions/establish.ts';
-import { ApiClient, isConflict, type LoopConnection, unlessMissing } from './connection.ts';
+import type { Cluster } from './cluster.ts';
+import { isConflict, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
-import { type Pause, pageByPage } from './task.ts';
+import { pageByPage } from './task.ts';
 
 const PATH = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 /** Milliseconds in which the request that wrote a definition settles it itself. */
@@ -12,8 +13,8 @@ const PATIENCE = 2_000;
  * request that wrote the definition does so itself; this takes up the objects beyond the first page, and what a lost
  * process has left.
  */
-export async function settleDefinition(name: string, connection: LoopConnection, pause: Pause): Promise<Outcome> {
-  const api = new ApiClient(connection);
+export async function settleDefinition(cluster: Cluster, name: string): Promise<Outcome> {
+  const { api, pause } = cluster;
   const path = `${PATH}/${encodeURIComponent(name)}`;
   const definition = await unlessMissing(api.get(path));
   if (definition === undefined) return 'done';
@@ -21,7 +22,7 @@ export async function settleDefinition(name: string, connection: LoopConnection,
   const done = deletionTimestamp === undefined ? namesDecided(definition) : !finalizers.includes(CLEANUP_FINALIZER);
   if (done) return 'done';
   const since = Date.parse(deletionTimestamp ?? creationTimestamp ?? '');
-  if (connection.now().getTime() - since < PATIENCE) return 'later';
+  if (cluster.now - since < PATIENCE) return 'later';
   const deletePage = (after: string) => api.deletePage(path, { preconditions: { uid } }, after);
   try {
     await unlessMissing(deletionTimestamp === undefined ? api.mergePatch(path, {}) : pageByPage(pause, deletePage));

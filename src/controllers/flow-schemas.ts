@@ -2,7 +2,8 @@ import { conditionsOf, danglingCondition, levelOf } from '../apiserver/flowcontr
 import { mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
-import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
+import type { Cluster } from './cluster.ts';
+import { type ApiClient, unlessMissing } from './connection.ts';
 import { againIn, type Outcome } from './outcome.ts';
 
 const ROOT = '/apis/flowcontrol.apiserver.k8s.io/v1';
@@ -23,12 +24,11 @@ const MAX_NOTED = 600;
 type Update = [schema: string, at: number];
 
 /** Sets the `Dangling` condition on the FlowSchemas of a priority level. */
-export async function markDangling(level: string, connection: LoopConnection): Promise<Outcome> {
-  const api = new ApiClient(connection);
+export async function markDangling(cluster: Cluster, level: string): Promise<Outcome> {
+  const { api, connection, notes } = cluster;
   const { names, condition } = await findOutdated(api, level);
   if (names.length === 0) return 'done';
-  const { notes } = connection.run!;
-  const recent = (all: Update[] = []): Update[] => all.filter(([, at]) => at > connection.now().getTime() - WINDOW_MS);
+  const recent = (all: Update[] = []): Update[] => all.filter(([, at]) => at > cluster.now - WINDOW_MS);
   const earlier = Map.groupBy(recent(await notes.get<Update[]>(NOTE)), ([schema]) => schema);
   const updates: Update[] = [];
   let due = Infinity;
@@ -47,12 +47,12 @@ export async function markDangling(level: string, connection: LoopConnection): P
           status: { conditions: [{ ...condition, lastTransitionTime: formatTime(connection.now()) }] },
         }),
       );
-      updates.push([name, connection.now().getTime()]);
+      updates.push([name, cluster.now]);
     }
   } finally {
     if (updates.length > 0) await notes.update<Update[]>(NOTE, (all) => [...recent(all), ...updates].slice(-MAX_NOTED));
   }
-  return againIn(due - connection.now().getTime());
+  return againIn(due - cluster.now);
 }
 
 /** The condition that a level's FlowSchemas should have, and those that lack it. */

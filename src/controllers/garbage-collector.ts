@@ -1,6 +1,6 @@
 import { deepEqual, type JsonObject, type OwnerReference } from '../machinery/api/object.ts';
-import { Cluster } from './cluster.ts';
-import { type ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import type { Cluster } from './cluster.ts';
+import { ApiError, isConflict, pathOf, unlessMissing } from './connection.ts';
 import { warn } from './events.ts';
 import { Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';
@@ -12,7 +12,6 @@ import {
   Ownership,
   type Summary,
 } from './ownership.ts';
-import type { Pause } from './task.ts';
 import { writeEach } from './write-each.ts';
 
 const ORPHAN = 'orphan';
@@ -28,29 +27,24 @@ const PARENTS_PER_STEP = 16;
  * owners may not exist, `finalize:KEY` after an object that waits for its dependents to go or to be orphaned.
  * Deletes carry the uid and resourceVersion that were looked at, so a lost race deletes nothing.
  */
-export class GarbageCollector {
-  readonly #api: ApiClient;
+export async function collectGarbage(cluster: Cluster, item: string): Promise<Outcome> {
+  return new Collection(cluster, await Resources.load(cluster.connection)).run(item);
+}
+
+/** The state of one run. */
+class Collection {
   readonly #cluster: Cluster;
   readonly #ownership: Ownership;
-  readonly #pause: Pause;
   /** Whether this attempt met someone else's write. */
   #raced = false;
   #rejection: ApiError | undefined;
 
-  private constructor(connection: LoopConnection, resources: Resources, pause: Pause) {
-    this.#cluster = new Cluster(connection, pause);
-    this.#api = this.#cluster.api;
-    this.#ownership = new Ownership(connection.keyspace, resources, pause);
-    this.#pause = pause;
+  constructor(cluster: Cluster, resources: Resources) {
+    this.#cluster = cluster;
+    this.#ownership = new Ownership(cluster.connection.keyspace, resources, cluster.pause);
   }
 
-  /** A collector that knows the resources served now. */
-  static async open(connection: LoopConnection, pause: Pause): Promise<GarbageCollector> {
-    return new GarbageCollector(connection, await Resources.load(connection), pause);
-  }
-
-  /** Handles one item of work; `later` when it has to wait for others. */
-  async handle(item: string): Promise<Outcome> {
+  async run(item: string): Promise<Outcome> {
     const colon = item.indexOf(':');
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       this.#raced = false;
@@ -128,7 +122,7 @@ export class GarbageCollector {
     };
     await writeEach(dependents, collectOne, ({ object }) => object.bytes);
     for (const [i, parent] of parents.entries()) {
-      if (i > 0 && i % PARENTS_PER_STEP === 0) await this.#pause();
+      if (i > 0 && i % PARENTS_PER_STEP === 0) await this.#cluster.pause();
       await this.#deleteForeground(parent);
     }
   }
@@ -170,7 +164,7 @@ export class GarbageCollector {
     propagationPolicy: string,
   ): Promise<void> {
     const options = { preconditions: { uid, resourceVersion }, propagationPolicy };
-    await this.#succeeds(this.#api.delete(pathOf(resource, namespace, name), options));
+    await this.#succeeds(this.#cluster.api.delete(pathOf(resource, namespace, name), options));
   }
 
   #setOwners(object: Summary, owners: OwnerReference[]): Promise<boolean> {
@@ -187,7 +181,7 @@ export class GarbageCollector {
 
   #patchMetadata({ resource, namespace, name, uid, resourceVersion }: Summary, change: JsonObject): Promise<boolean> {
     const patch = { metadata: { uid, resourceVersion, ...change } };
-    return this.#succeeds(this.#api.mergePatch(pathOf(resource, namespace, name), patch));
+    return this.#succeeds(this.#cluster.api.mergePatch(pathOf(resource, namespace, name), patch));
   }
 
   /** Notes a conflict or rejection, so that one object does not hold up those after it. A busy server ends the run. */

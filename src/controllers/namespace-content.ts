@@ -1,6 +1,7 @@
 import { type ContentLoop, namespaceContent } from '../apiserver/bootstrap/namespace-content.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
-import { ApiClient, ApiError, type LoopConnection, unlessMissing } from './connection.ts';
+import type { Cluster } from './cluster.ts';
+import { ApiError, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 import { isNamespaceTerminating } from './workloads/rejection.ts';
 
@@ -16,12 +17,11 @@ function republished(current: KubeObject, wanted: KubeObject): KubeObject | unde
 
 /** Puts the object of one loop (`serviceaccount`, `root-ca-cert-publisher`) into an active namespace. */
 export async function fillNamespace(
-  loop: ContentLoop,
+  { api, connection }: Cluster,
   namespace: string,
-  connection: LoopConnection,
+  loop: ContentLoop,
 ): Promise<Outcome> {
   const { resource, object } = namespaceContent(loop, namespace, connection.config);
-  const api = new ApiClient(connection);
   const found = await unlessMissing(api.get(`/api/v1/namespaces/${namespace}`));
   if (found === undefined || found.metadata.deletionTimestamp !== undefined) return 'done';
   const collection = `/api/v1/namespaces/${namespace}/${resource}`;

@@ -4,12 +4,13 @@ import { isObject, type KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
-import { ApiClient, ApiError, isConflict, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import type { Cluster } from './cluster.ts';
+import { ApiError, isConflict, pathOf, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
 import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
 import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
 import { againIn, type Outcome } from './outcome.ts';
-import { type Pause, pageByPage } from './task.ts';
+import { pageByPage } from './task.ts';
 import { writeEach } from './write-each.ts';
 
 const FINALIZER = 'kubernetes';
@@ -45,170 +46,163 @@ function finalizersOf(namespace: KubeObject): string[] {
  * Namespace termination: deletes everything in a namespace that is being deleted, pods first, tells in its conditions
  * what is left, and takes the finalizer `kubernetes` off when nothing is.
  */
-export class NamespaceTermination {
-  readonly #connection: LoopConnection;
-  readonly #api: ApiClient;
-  readonly #pause: Pause;
+export async function terminateNamespace(cluster: Cluster, name: string): Promise<Outcome> {
+  const namespace = await unlessMissing(cluster.api.get(path(name)));
+  const isDue = namespace !== undefined && isTerminating(namespace) && finalizersOf(namespace).includes(FINALIZER);
+  const outcome = isDue ? await terminate(cluster, namespace) : 'done';
+  if (outcome === 'done') await cluster.notes.set(`namespace/${name}`, undefined);
+  return outcome;
+}
 
-  constructor(connection: LoopConnection, pause: Pause) {
-    this.#pause = pause;
-    this.#connection = connection;
-    this.#api = new ApiClient(connection);
+/** Counted from the first sight of the deletion, whose timestamp is in whole seconds and from another clock. */
+async function graceLeft(cluster: Cluster, { metadata: { name, uid } }: KubeObject): Promise<number> {
+  const { notes, now } = cluster;
+  const known = await notes.get<{ uid: string; until: number }>(`namespace/${name}`);
+  if (known !== undefined && known.uid === uid) return known.until - now;
+  await notes.set(`namespace/${name}`, { uid, until: now + GRACE_MS });
+  return GRACE_MS;
+}
+
+async function terminate(cluster: Cluster, namespace: KubeObject): Promise<Outcome> {
+  const grace = await graceLeft(cluster, namespace);
+  if (grace > 0) return againIn(grace);
+  const report = await deleteContent(cluster, namespace);
+  await updateConditions(cluster, namespace, report);
+  if (report.faults.length + report.undiscovered.length > 0) cluster.fail();
+  if (report.remaining.size > 0 || report.faults.length + report.undiscovered.length > 0) return 'later';
+  return finalize(cluster, namespace);
+}
+
+async function deleteContent(cluster: Cluster, namespace: KubeObject): Promise<ContentReport> {
+  const report: ContentReport = { remaining: new Map(), finalizers: new Map(), faults: [], undiscovered: [] };
+  const aggregated = await discoverAggregated(cluster.api, await cluster.connection.aggregated(), report);
+  const resources = await Resources.load(cluster.connection);
+  const rows = resources.all().filter((row) => row.namespaced && row.verbs.has('deletecollection'));
+  await emptyAll(cluster, rows.filter(isPods), namespace, report);
+  // As upstream, the rest waits for terminating pods, but not for a pod whose deletion is rejected.
+  if (report.remaining.size > 0 && report.faults.length === 0) return report;
+  await emptyAll(
+    cluster,
+    rows.filter((row) => !isPods(row)),
+    namespace,
+    report,
+  );
+  const stored = report.remaining.size;
+  for (const resource of aggregated)
+    if (await reread(cluster, namespace))
+      await emptyAggregated(cluster.api, cluster.pause, resource, namespace.metadata.name!, report);
+  // No write here tells when another server's objects are gone.
+  if (report.remaining.size > stored) cluster.fail();
+  return report;
+}
+
+/** The first pages are deleted side by side, so that a slow webhook for one resource delays no other. */
+async function emptyAll(
+  cluster: Cluster,
+  rows: readonly Resource[],
+  namespace: KubeObject,
+  report: ContentReport,
+): Promise<void> {
+  const { keyspace } = cluster.connection;
+  const filled: Resource[] = [];
+  for (let at = 0; at < rows.length; at += PARALLEL) {
+    const some = rows.slice(at, at + PARALLEL);
+    const empty = await Promise.all(some.map((row) => isEmpty(keyspace, { prefix: prefixOf(row, namespace) })));
+    filled.push(...some.filter((_, i) => !empty[i]));
   }
-
-  /** Handles one namespace; `later` while content remains. */
-  async handle(name: string): Promise<Outcome> {
-    const namespace = await unlessMissing(this.#api.get(path(name)));
-    const isDue = namespace !== undefined && isTerminating(namespace) && finalizersOf(namespace).includes(FINALIZER);
-    const outcome = isDue ? await this.#terminate(namespace) : 'done';
-    if (outcome === 'done') await this.#connection.run!.notes.set(`namespace/${name}`, undefined);
-    return outcome;
+  const faults = new Map<Resource, Fault>();
+  const cursors = new Map<Resource, string | undefined>();
+  await writeEach(filled, async (row) => cursors.set(row, await deletePage(cluster, row, namespace, '', faults)));
+  for (const row of filled) {
+    for (
+      let after = cursors.get(row);
+      after !== undefined;
+      after = await deletePage(cluster, row, namespace, after, faults)
+    )
+      await cluster.pause();
+    await countStored(cluster, row, namespace, report);
   }
+  for (const { message } of faults.values()) report.faults.push(message);
+}
 
-  /** Counted from the first sight of the deletion, whose timestamp is in whole seconds and from another clock. */
-  async #graceLeft({ metadata: { name, uid } }: KubeObject): Promise<number> {
-    const { notes } = this.#connection.run!;
-    const now = this.#connection.now().getTime();
-    const known = await notes.get<{ uid: string; until: number }>(`namespace/${name}`);
-    if (known !== undefined && known.uid === uid) return known.until - now;
-    await notes.set(`namespace/${name}`, { uid, until: now + GRACE_MS });
-    return GRACE_MS;
+/** Returns the key after which the next page starts. */
+async function deletePage(
+  cluster: Cluster,
+  row: Resource,
+  namespace: KubeObject,
+  after: string,
+  faults: Map<Resource, Fault>,
+): Promise<string | undefined> {
+  const name = namespace.metadata.name ?? '';
+  const note = (error: unknown): undefined => {
+    if (!(error instanceof ApiError) || error.code === 429) throw error;
+    if (isConflict(error)) cluster.fail();
+    else if (faults.has(row)) faults.get(row)!.count++;
+    else faults.set(row, { message: error.message, count: 1 });
+  };
+  const goesOn = async (): Promise<boolean> =>
+    (faults.get(row)?.count ?? 0) < MAX_REJECTIONS && (await reread(cluster, namespace)) !== undefined;
+  if (!(await goesOn())) return undefined;
+  try {
+    return await unlessMissing(cluster.api.deletePage(pathOf(row, name), BACKGROUND, after));
+  } catch (error) {
+    note(error);
   }
+  // The deletion of a collection stops at a rejection, so the objects of this page are deleted singly.
+  const prefix = prefixOf(row, namespace);
+  let keys: string[] = [];
+  const next = await visitPage(cluster.connection.keyspace, { prefix, after, keysOnly: true }, (records) => {
+    keys = records.map(({ key }) => key);
+  });
+  await writeEach(
+    keys,
+    async (key) => {
+      if (await goesOn())
+        await unlessMissing(cluster.api.delete(pathOf(row, name, key.slice(prefix.length)), BACKGROUND)).catch(note);
+    },
+    () => ASSUMED_BYTES,
+  );
+  return next;
+}
 
-  async #terminate(namespace: KubeObject): Promise<Outcome> {
-    const grace = await this.#graceLeft(namespace);
-    if (grace > 0) return againIn(grace);
-    const report = await this.#empty(namespace);
-    await this.#updateConditions(namespace, report);
-    if (report.faults.length + report.undiscovered.length > 0) this.#connection.run!.failed = true;
-    if (report.remaining.size > 0 || report.faults.length + report.undiscovered.length > 0) return 'later';
-    return this.#finalize(namespace);
-  }
+function countStored(cluster: Cluster, row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
+  const count = (records: readonly StoredRecord[]): void => {
+    for (const record of records) countRemaining(report, row, decodeStored(record).metadata.finalizers ?? []);
+  };
+  const prefix = prefixOf(row, namespace);
+  return pageByPage(cluster.pause, (after) => visitPage(cluster.connection.keyspace, { prefix, after }, count));
+}
 
-  async #empty(namespace: KubeObject): Promise<ContentReport> {
-    const report: ContentReport = { remaining: new Map(), finalizers: new Map(), faults: [], undiscovered: [] };
-    const aggregated = await discoverAggregated(this.#api, await this.#connection.aggregated(), report);
-    const resources = await Resources.load(this.#connection);
-    const rows = resources.all().filter((row) => row.namespaced && row.verbs.has('deletecollection'));
-    await this.#emptyAll(rows.filter(isPods), namespace, report);
-    // As upstream, the rest waits for terminating pods, but not for a pod whose deletion is rejected.
-    if (report.remaining.size > 0 && report.faults.length === 0) return report;
-    await this.#emptyAll(
-      rows.filter((row) => !isPods(row)),
-      namespace,
-      report,
-    );
-    const stored = report.remaining.size;
-    for (const resource of aggregated)
-      if (await this.#current(namespace))
-        await emptyAggregated(this.#api, this.#pause, resource, namespace.metadata.name!, report);
-    // No write here tells when another server's objects are gone.
-    if (report.remaining.size > stored) this.#connection.run!.failed = true;
-    return report;
-  }
+/** Undefined once the namespace is gone. During a long deletion someone may finalize it and reuse its name. */
+async function reread(cluster: Cluster, { metadata }: KubeObject): Promise<KubeObject | undefined> {
+  const current = await unlessMissing(cluster.api.get(path(metadata.name ?? '')));
+  return current?.metadata.uid === metadata.uid ? current : undefined;
+}
 
-  /** The first pages are deleted side by side, so that a slow webhook for one resource delays no other. */
-  async #emptyAll(rows: readonly Resource[], namespace: KubeObject, report: ContentReport): Promise<void> {
-    const { keyspace } = this.#connection;
-    const filled: Resource[] = [];
-    for (let at = 0; at < rows.length; at += PARALLEL) {
-      const some = rows.slice(at, at + PARALLEL);
-      const empty = await Promise.all(some.map((row) => isEmpty(keyspace, { prefix: prefixOf(row, namespace) })));
-      filled.push(...some.filter((_, i) => !empty[i]));
-    }
-    const faults = new Map<Resource, Fault>();
-    const cursors = new Map<Resource, string | undefined>();
-    await writeEach(filled, async (row) => cursors.set(row, await this.#deletePage(row, namespace, '', faults)));
-    for (const row of filled) {
-      for (
-        let after = cursors.get(row);
-        after !== undefined;
-        after = await this.#deletePage(row, namespace, after, faults)
-      )
-        await this.#pause();
-      await this.#countRemaining(row, namespace, report);
-    }
-    for (const { message } of faults.values()) report.faults.push(message);
-  }
+async function updateConditions(cluster: Cluster, namespace: KubeObject, report: ContentReport): Promise<void> {
+  const status = isObject(namespace.status) ? namespace.status : {};
+  const conditions = nextConditions(status.conditions, report, cluster.connection.now());
+  if (conditions === undefined) return;
+  const changed = { ...namespace, status: { ...status, phase: 'Terminating', conditions } };
+  await unlessMissing(cluster.api.update(path(namespace.metadata.name ?? '', 'status'), changed)).catch(
+    (error: unknown) => {
+      // The conditions only inform, so their rejection does not hold the namespace.
+      if (!(error instanceof ApiError)) throw error;
+    },
+  );
+}
 
-  /** Returns the key after which the next page starts. */
-  async #deletePage(
-    row: Resource,
-    namespace: KubeObject,
-    after: string,
-    faults: Map<Resource, Fault>,
-  ): Promise<string | undefined> {
-    const name = namespace.metadata.name ?? '';
-    const note = (error: unknown): undefined => {
-      if (!(error instanceof ApiError) || error.code === 429) throw error;
-      if (isConflict(error)) this.#connection.run!.failed = true;
-      else if (faults.has(row)) faults.get(row)!.count++;
-      else faults.set(row, { message: error.message, count: 1 });
-    };
-    const goesOn = async (): Promise<boolean> =>
-      (faults.get(row)?.count ?? 0) < MAX_REJECTIONS && (await this.#current(namespace)) !== undefined;
-    if (!(await goesOn())) return undefined;
-    try {
-      return await unlessMissing(this.#api.deletePage(pathOf(row, name), BACKGROUND, after));
-    } catch (error) {
-      note(error);
-    }
-    // The deletion of a collection stops at a rejection, so the objects of this page are deleted singly.
-    const prefix = prefixOf(row, namespace);
-    let keys: string[] = [];
-    const next = await visitPage(this.#connection.keyspace, { prefix, after, keysOnly: true }, (records) => {
-      keys = records.map(({ key }) => key);
-    });
-    await writeEach(
-      keys,
-      async (key) => {
-        if (await goesOn())
-          await unlessMissing(this.#api.delete(pathOf(row, name, key.slice(prefix.length)), BACKGROUND)).catch(note);
-      },
-      () => ASSUMED_BYTES,
-    );
-    return next;
-  }
-
-  #countRemaining(row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
-    const count = (records: readonly StoredRecord[]): void => {
-      for (const record of records) countRemaining(report, row, decodeStored(record).metadata.finalizers ?? []);
-    };
-    const prefix = prefixOf(row, namespace);
-    return pageByPage(this.#pause, (after) => visitPage(this.#connection.keyspace, { prefix, after }, count));
-  }
-
-  /** Undefined once the namespace is gone. During a long deletion someone may finalize it and reuse its name. */
-  async #current({ metadata }: KubeObject): Promise<KubeObject | undefined> {
-    const current = await unlessMissing(this.#api.get(path(metadata.name ?? '')));
-    return current?.metadata.uid === metadata.uid ? current : undefined;
-  }
-
-  async #updateConditions(namespace: KubeObject, report: ContentReport): Promise<void> {
-    const status = isObject(namespace.status) ? namespace.status : {};
-    const conditions = nextConditions(status.conditions, report, this.#connection.now());
-    if (conditions === undefined) return;
-    const changed = { ...namespace, status: { ...status, phase: 'Terminating', conditions } };
-    await unlessMissing(this.#api.update(path(namespace.metadata.name ?? '', 'status'), changed)).catch(
-      (error: unknown) => {
-        // The conditions only inform, so their rejection does not hold the namespace.
-        if (!(error instanceof ApiError)) throw error;
-      },
-    );
-  }
-
-  async #finalize(emptied: KubeObject): Promise<Outcome> {
-    const namespace = await this.#current(emptied);
-    if (namespace === undefined) return 'done';
-    const { name = '' } = namespace.metadata;
-    const spec = isObject(namespace.spec) ? namespace.spec : {};
-    const finalizers = finalizersOf(namespace).filter((f) => f !== FINALIZER);
-    try {
-      await unlessMissing(this.#api.update(path(name, 'finalize'), { ...namespace, spec: { ...spec, finalizers } }));
-      return 'done';
-    } catch (error) {
-      if (isConflict(error)) return 'later';
-      throw error;
-    }
+async function finalize(cluster: Cluster, emptied: KubeObject): Promise<Outcome> {
+  const namespace = await reread(cluster, emptied);
+  if (namespace === undefined) return 'done';
+  const { name = '' } = namespace.metadata;
+  const spec = isObject(namespace.spec) ? namespace.spec : {};
+  const finalizers = finalizersOf(namespace).filter((f) => f !== FINALIZER);
+  try {
+    await unlessMissing(cluster.api.update(path(name, 'finalize'), { ...namespace, spec: { ...spec, finalizers } }));
+    return 'done';
+  } catch (error) {
+    if (isConflict(error)) return 'later';
+    throw error;
   }
 }

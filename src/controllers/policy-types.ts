@@ -4,7 +4,8 @@ import { resolvedSchema } from '../apiserver/discovery/openapi/resolved.ts';
 import { withGates } from '../machinery/api/features.ts';
 import { at, int } from '../machinery/api/fields.ts';
 import type { Resource } from '../machinery/api/resource.ts';
-import { ApiClient, type LoopConnection, unlessMissing } from './connection.ts';
+import type { Cluster } from './cluster.ts';
+import { unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
 const PATH = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies';
@@ -23,14 +24,14 @@ function served(config: ApiSettings, custom: readonly Resource[]): Served {
 }
 
 /** Policy type checking: says in the status of a ValidatingAdmissionPolicy what the schemas tell against it. */
-export async function checkPolicyTypes(name: string, connection: LoopConnection): Promise<Outcome> {
-  const api = new ApiClient(connection);
+export async function checkPolicyTypes(cluster: Cluster, name: string): Promise<Outcome> {
+  const { api, connection } = cluster;
   const path = `${PATH}/${encodeURIComponent(name)}`;
   const policy = await unlessMissing(api.get(path));
   if (policy === undefined) return 'done';
   const { generation } = policy.metadata;
   if (int(generation) <= int(at(policy.status, 'observedGeneration'))) return 'done';
-  const suffix = String((connection.now().getTime() % 1000) * 1_000_000);
+  const suffix = String((cluster.now % 1000) * 1_000_000);
   const types = served(connection.config, await connection.customResources());
   const expressionWarnings = withGates(connection.config, () => typeWarnings(policy, types, suffix));
   await unlessMissing(

@@ -4,11 +4,10 @@ import type { Resource } from '../machinery/api/resource.ts';
 import { listOf, only, type ResourceList, sameList } from '../machinery/api/resource-lists.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { Cluster, core, pathTo } from './cluster.ts';
-import { isConflict, type LoopConnection, unlessMissing } from './connection.ts';
+import { isConflict, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
 import { againIn, type Outcome } from './outcome.ts';
 import { countUsage } from './quota-usage.ts';
-import type { Pause } from './task.ts';
 
 const quotas = core('resourcequotas');
 /** How often a quota is counted again while others are charged to it. */
@@ -18,13 +17,16 @@ const ATTEMPTS = 5;
  * Quota recount: puts the limits of a namespace's quotas in force and counts what they bound. Objects are counted after
  * the quota was read, and what is created meanwhile charges the quota, so a count that misses it is not stored.
  */
-export class QuotaRecount {
+export const recountQuotas = (cluster: Cluster, item: string): Promise<Outcome> => new Recount(cluster).run(item);
+
+/** The state of one run. */
+class Recount {
   readonly #cluster: Cluster;
   /** Whether a collection took several pages. Such a count is not repeated at once. */
   #isLarge = false;
   #changesAt = Infinity;
 
-  constructor(connection: LoopConnection, pause: Pause) {
+  constructor({ connection, pause }: Cluster) {
     this.#cluster = new Cluster(connection, () => {
       this.#isLarge = true;
       return pause();
@@ -32,7 +34,7 @@ export class QuotaRecount {
   }
 
   /** The item is a namespace, or a quota entry: that of a new custom resource, or of a changed DeviceClass. */
-  async handle(item: string): Promise<Outcome> {
+  async run(item: string): Promise<Outcome> {
     const cluster = this.#cluster;
     if (item.includes('/')) {
       await cluster.enqueueFor(quotas, {}, ({ metadata, spec }) =>

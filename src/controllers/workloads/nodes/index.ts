@@ -1,5 +1,5 @@
 import { controllerUser } from '../../../apiserver/authn/loopback.ts';
-import { type Controllers, managed, optimistic } from '../controller.ts';
+import { type Controllers, managed, optimistic } from '../../controller.ts';
 import { allocatePodRanges } from './ipam.ts';
 import { syncNodeLifecycle } from './lifecycle.ts';
 import { KUBELET } from './objects.ts';

@@ -3,7 +3,7 @@ import { ATTACHER_ACCOUNT } from '../../../apiserver/resources/workload-triggers
 import { BINDER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { Handler } from '../../cluster.ts';
 import { isConflict } from '../../connection.ts';
-import { type Controllers, managed } from '../controller.ts';
+import { type Controllers, managed } from '../../controller.ts';
 import { bySubject } from '../subjects.ts';
 import { syncDisk } from './attach.ts';
 import { wakeDiskOfClaim, wakeDiskOfVolume, wakeDisksOfDriver, wakeDisksOfNode } from './attach-wakes.ts';
