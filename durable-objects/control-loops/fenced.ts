@@ -11,9 +11,8 @@ export function fenced(connection: LoopConnection, epoch: Revision): LoopConnect
   const propose: Keyspace['propose'] = async (batch, policyRevision) => {
     const conditions = [inEpoch(epoch), ...batch.conditions];
     const result = await connection.keyspace.propose({ ...batch, conditions }, policyRevision);
-    if (!('failed' in result)) return result;
-    if (result.failed === 0) throw new EpochEndedError();
-    return { ...result, failed: result.failed - 1 };
+    if ('failed' in result && result.failed === conditions[0]) throw new EpochEndedError();
+    return result;
   };
   return Object.create(connection, { api: { value: api }, keyspace: { value: { ...connection.keyspace, propose } } });
 }

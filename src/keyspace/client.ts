@@ -182,7 +182,7 @@ export class Client implements Keyspace {
       if ('ok' in result) {
         const revision = result.ok ? result.revisions.at(-1) : 'current' in result && result.current?.modRevision;
         this.#seen({ revision: revision || 0, policyRevision: result.policyRevision });
-        return result;
+        return 'failed' in result ? { ...result, failed: batch.conditions[result.failed]! } : result;
       }
       // The log's clock is far from ours. A first attempt was certainly not applied; what came before a repeated one is open.
       memory.ahead = result.expired - now();

@@ -1,5 +1,6 @@
 import {
   type Batch,
+  type Condition,
   type Consistency,
   type GetResult,
   isPolicyKey,
@@ -14,7 +15,7 @@ import {
   type WatchRequest,
   type WatchStream,
 } from '../protocol/keyspace.ts';
-import { type Basis, type Clock, type Group, Line, NOT_COMMITTED, revisionOf, type Send } from './line.ts';
+import { type Basis, type Clock, type Group, Line, notCommitted, revisionOf, type Send } from './line.ts';
 
 const DEADLINE_MS = 8_000;
 
@@ -59,15 +60,14 @@ export class InTurn implements Keyspace {
     const put = held && this.#read && soleChange(batch, this.#read.record);
     if (held !== undefined && put !== undefined) {
       const record = await this.#current();
-      const joined = record && held.line.join(this, record, put, policyRevision, batch.conditions.slice(1));
+      const joined = record && held.line.join(this, record, put, policyRevision, batch.conditions);
       if (joined !== undefined) {
         this.#held = undefined;
         return this.#deliver(held.line, joined.group, joined.outcome);
       }
     }
     try {
-      const rebased = await this.#rebase(batch);
-      return rebased === undefined ? NOT_COMMITTED : await this.#inner.propose(rebased, policyRevision);
+      return await this.#proposeAlone(batch, policyRevision);
     } finally {
       this.endTurn();
     }
@@ -131,22 +131,18 @@ export class InTurn implements Keyspace {
     return modRevision === undefined ? undefined : { ...record, modRevision };
   }
 
-  /** A batch under real revisions; undefined when what it was decided on was never committed. */
-  async #rebase(batch: Batch): Promise<Batch | undefined> {
-    if (this.#read?.basis === undefined) return batch;
-    const { record, basis } = this.#read;
-    if (
-      !batch.conditions.some((condition) => condition.type === 'revision' && condition.revision === record.modRevision)
-    )
-      return batch;
+  /** Replaces the placeholder revision of an uncommitted record with its real one. */
+  async #proposeAlone(batch: Batch, policyRevision: Revision | undefined): Promise<ProposeResult> {
+    const { record, basis } = this.#read ?? {};
+    const isPending = (one: Condition): boolean => one.type === 'revision' && one.revision === record?.modRevision;
+    const pending = basis && batch.conditions.find(isPending);
+    if (basis === undefined || pending === undefined) return this.#inner.propose(batch, policyRevision);
     const revision = await revisionOf(basis);
-    if (revision === undefined) return undefined;
-    const conditions = batch.conditions.map((condition) =>
-      condition.type === 'revision' && condition.revision === record.modRevision
-        ? { ...condition, revision }
-        : condition,
-    );
-    return { ...batch, conditions };
+    if (revision === undefined) return notCommitted(pending);
+    const real: Condition = { type: 'revision', key: pending.key, revision };
+    const conditions = batch.conditions.map((one) => (isPending(one) ? real : one));
+    const result = await this.#inner.propose({ ...batch, conditions }, policyRevision);
+    return 'failed' in result && result.failed === real ? { ...result, failed: pending } : result;
   }
 
   /** Sees a change through: waits for its group's turn, sends the group if nobody else does, and waits for the outcome. */

@@ -39,6 +39,8 @@ export const realTime: Clock = {
 /** A change that waits to be committed with its group. */
 interface Change {
   put: Put;
+  /** The condition on the record's revision. */
+  own: Condition;
   /** Conditions on other records. */
   others: Condition[];
   policyRevision: Revision | undefined;
@@ -90,10 +92,10 @@ export class Group {
   }
 
   /** Adds a change; resolves with its own part of the group's result. */
-  add(put: Put, policyRevision: Revision | undefined, others: Condition[]): Promise<ProposeResult> {
+  add(put: Put, policyRevision: Revision | undefined, [own, ...others]: Condition[]): Promise<ProposeResult> {
     this.bytes += put.value.length;
     const { promise, resolve, reject } = settledElsewhere<ProposeResult>();
-    this.changes.push({ put, others, policyRevision, resolve, reject });
+    this.changes.push({ put, own: own!, others, policyRevision, resolve, reject });
     return promise;
   }
 
@@ -101,7 +103,7 @@ export class Group {
   async commit(send: Send): Promise<void> {
     const base = await this.base;
     if (base === undefined) {
-      this.finish(NOT_COMMITTED);
+      this.finish(notCommitted(this.changes[0]!.own));
       return;
     }
     const policies = this.changes.flatMap(({ policyRevision }) => (policyRevision === undefined ? [] : policyRevision));
@@ -119,11 +121,10 @@ export class Group {
     if (this.result !== undefined) return;
     this.result = result.ok ? result.revisions : 'failed';
     this.#settled.resolve();
-    const unmet = 'failed' in result ? this.changes.flatMap(({ others }) => others)[result.failed - 1] : undefined;
-    for (const [i, { resolve, others }] of this.changes.entries()) {
-      if (unmet !== undefined && 'failed' in result)
-        resolve(others.includes(unmet) ? { ...result, failed: others.indexOf(unmet) + 1 } : NOT_COMMITTED);
-      else if (!result.ok) resolve(result);
+    const isOther = 'failed' in result && result.failed.key !== this.changes[0]!.put.key;
+    for (const [i, { resolve, own, others }] of this.changes.entries()) {
+      if (isOther) resolve(others.includes(result.failed) ? result : notCommitted(own));
+      else if (!result.ok) resolve('failed' in result ? { ...result, failed: own } : result);
       else resolve({ ...result, revisions: [result.revisions[i]!], previous: [result.previous[i]] });
     }
   }
@@ -138,7 +139,13 @@ export class Group {
 }
 
 /** The answer to a change that was decided on a record which never came to be. */
-export const NOT_COMMITTED: ProposeResult = { ok: false, failed: 0, current: undefined, policyRevision: 0 };
+export const notCommitted = (failed: Condition): ProposeResult => ({
+  ok: false,
+  failed,
+  current: undefined,
+  policyRevision: 0,
+  aborted: true,
+});
 
 /** Where a record that is not committed yet will come from: change `index` of a group. */
 export interface Basis {
@@ -209,7 +216,7 @@ export class Line {
     record: StoredRecord,
     put: Put,
     policyRevision: Revision | undefined,
-    others: Condition[] = [],
+    conditions: Condition[],
   ): { group: Group; outcome: Promise<ProposeResult> } | undefined {
     const tip = this.#tip;
     const current = tip === undefined ? record.modRevision < FIRST_PLACEHOLDER : record === tip.record;
@@ -217,7 +224,7 @@ export class Line {
     const group =
       this.#open ?? this.#begin(tip === undefined ? Promise.resolve(record.modRevision) : revisionOf(tip.basis));
     const basis = { group, index: group.changes.length };
-    const outcome = group.add(put, policyRevision, others);
+    const outcome = group.add(put, policyRevision, conditions);
     const { key, value, meta } = put;
     const { createRevision } = record;
     this.#tip = { basis, record: { key, value, meta, createRevision, modRevision: ++this.#placeholder } };

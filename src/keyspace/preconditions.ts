@@ -15,7 +15,7 @@ export class PreconditionError extends Error {
 const isPrecondition = (condition: Condition): condition is Extract<Condition, { type: 'unchanged' }> =>
   condition.type === 'unchanged';
 
-/** Splits a batch for `propose`, and reports a failed condition by its index in the whole. */
+/** Splits a batch for `propose`. */
 export async function withPreconditions(
   batch: Batch,
   propose: (logged: Batch, preconditions: readonly Precondition[]) => Promise<ProposeResult>,
@@ -24,11 +24,9 @@ export async function withPreconditions(
   if (preconditions.length === 0) return propose(batch, preconditions);
   const conditions = batch.conditions.filter((condition) => !isPrecondition(condition));
   try {
-    const result = await propose({ ...batch, conditions }, preconditions);
-    return 'failed' in result ? { ...result, failed: batch.conditions.indexOf(conditions[result.failed]!) } : result;
+    return await propose({ ...batch, conditions }, preconditions);
   } catch (error) {
     if (!(error instanceof PreconditionError)) throw error;
-    const failed = batch.conditions.indexOf(preconditions[error.index]!);
-    return { ok: false, failed, current: undefined, policyRevision: 0 };
+    return { ok: false, failed: preconditions[error.index]!, current: undefined, policyRevision: 0 };
   }
 }

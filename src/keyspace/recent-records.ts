@@ -115,7 +115,7 @@ export class Remembering implements Keyspace {
     try {
       const result = await this.#inner.propose(batch, policyRevision);
       if (result.ok) this.#wrote(batch, result.revisions);
-      else if ('failed' in result) this.#recent.contest(batch.conditions[result.failed]!.key, this.#now());
+      else if ('failed' in result) this.#recent.contest(result.failed.key, this.#now());
       return result;
     } catch (error) {
       for (const operation of batch.operations) if (operation.type !== 'done') this.#recent.forget(operation.key);

@@ -31,11 +31,10 @@ const ATTEMPTS = 10;
 type Refused = Extract<ProposeResult, { ok: false }>;
 type Committed = Extract<ProposeResult, { ok: true }>;
 
-/** The part of a batch that belongs to one shard, with the places of its members in the whole. */
+/** The part of a batch that belongs to one shard, with the places of its operations in the whole. */
 interface Part {
   shard: number;
   batch: Batch;
-  conditionsAt: number[];
   operationsAt: number[];
 }
 
@@ -195,17 +194,15 @@ export class ShardedKeyspace implements Keyspace {
     const partOf = (shard: number): Part => {
       const known = parts.get(shard);
       if (known !== undefined) return known;
-      const made = { shard, batch: { conditions: [], operations: [] }, conditionsAt: [], operationsAt: [] };
+      const made = { shard, batch: { conditions: [], operations: [] }, operationsAt: [] };
       parts.set(shard, made);
       return made;
     };
     const updatesSide = conditions.some(({ type, key }) => type === 'revision' && this.#placement.of(key) !== HOME);
-    for (const [i, condition] of conditions.entries()) {
+    for (const condition of conditions) {
       // Other shards are emptied before a namespace is removed, so a record there proves that its namespace exists.
       if (updatesSide && condition.type === 'exists' && condition.key.startsWith(NAMESPACES)) continue;
-      const part = partOf(this.#placement.of(condition.key));
-      part.batch.conditions.push(condition);
-      part.conditionsAt.push(i);
+      partOf(this.#placement.of(condition.key)).batch.conditions.push(condition);
     }
     for (const [i, operation] of operations.entries()) {
       const part = partOf(operation.type === 'done' ? operation.id % this.#count : this.#placement.of(operation.key));
@@ -263,7 +260,10 @@ export class ShardedKeyspace implements Keyspace {
       return { result: { ok: false, policyMoved: true, policyRevision: policy }, fences };
     const failed = conditions.findIndex((condition, i) => !holds(condition, records[i]));
     if (failed < 0) return { result: { ok: true, revisions: [], previous: [], policyRevision: policy }, fences };
-    return { result: { ok: false, failed, current: records[failed], policyRevision: policy }, fences };
+    return {
+      result: { ok: false, failed: conditions[failed]!, current: records[failed], policyRevision: policy },
+      fences,
+    };
   }
 
   /** The refusal in terms of the whole batch. A fence that failed is the namespace's condition, as it stands by now. */
@@ -274,11 +274,10 @@ export class ShardedKeyspace implements Keyspace {
     result: Exclude<Refused, { policyMoved: true }>,
     policyRevision: Revision | undefined,
   ): Promise<ProposeResult> {
-    const failed = part.conditionsAt[result.failed];
-    if (failed !== undefined) return { ...result, failed };
-    const at = batch.conditions.findIndex(({ key }) => key.startsWith(NAMESPACES));
-    const [current] = (await this.#main.get([batch.conditions[at]!.key], { type: 'linearizable' })).records;
-    if (!holds(batch.conditions[at]!, current)) return { ...result, failed: at, current };
+    if (batch.conditions.includes(result.failed)) return result;
+    const failed = batch.conditions.find(({ key }) => key.startsWith(NAMESPACES))!;
+    const [current] = (await this.#main.get([failed.key], { type: 'linearizable' })).records;
+    if (!holds(failed, current)) return { ...result, failed, current };
     const fence = result.current;
     const isStale = current?.meta.fields['status.phase'] === 'Active' && openNamespace(current)[0]?.key === fence?.key;
     if (fence === undefined || !isStale) throw new OverloadedError('the namespace is being replaced');

@@ -84,11 +84,14 @@ export interface Batch {
   operations: Operation[];
 }
 
-export type ProposeResult =
+export type ProposeResult<Failed = Condition> =
   /** `revisions[i]` belongs to `operations[i]`; `previous[i]` is the record that a delete or put replaced. */
   | { ok: true; revisions: Revision[]; previous: (StoredRecord | undefined)[]; policyRevision: Revision }
-  /** `failed` is the index of the first condition that did not hold; `current` the record at its key now. */
-  | { ok: false; failed: number; current: StoredRecord | undefined; policyRevision: Revision }
+  /**
+   * `failed` is the first condition that did not hold, as the object that the batch contains; `current` is the record at
+   * its key now. With `aborted` it was not evaluated: the batch failed together with another request's.
+   */
+  | { ok: false; failed: Failed; current: StoredRecord | undefined; policyRevision: Revision; aborted?: true }
   /** The batch was decided under an older policy revision than is in force: decide anew. Nothing was written. */
   | { ok: false; policyMoved: true; policyRevision: Revision };
 

@@ -307,8 +307,8 @@ export function encodeProposeAnswer(leader: number, policy: Revision, outcome: P
   return writer.finish();
 }
 
-/** Decodes the answer to a proposal. */
-export function decodeProposeAnswer(payload: Uint8Array): ProposeResult | ExpiredProposal {
+/** Decodes the response to a proposal, which names a failed condition by its index. */
+export function decodeProposeAnswer(payload: Uint8Array): ProposeResult<number> | ExpiredProposal {
   const reader = new Reader(payload);
   const type = OUTCOMES[reader.u8()];
   const policyRevision = reader.f64();

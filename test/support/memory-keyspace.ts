@@ -112,7 +112,12 @@ class Memory implements MemoryKeyspace {
     if (outcome.type === 'expired') throw new UnavailableError('the id of the proposal is not of this time');
     if (outcome.type === 'policyMoved') return { ok: false, policyMoved: true, policyRevision: policy };
     if (outcome.type === 'failed') {
-      return { ok: false, failed: outcome.failed, current: plain(outcome.current), policyRevision: policy };
+      return {
+        ok: false,
+        failed: batch.conditions[outcome.failed]!,
+        current: plain(outcome.current),
+        policyRevision: policy,
+      };
     }
     return { ok: true, revisions: outcome.revisions, previous: outcome.previous.map(plain), policyRevision: policy };
   }

@@ -138,8 +138,8 @@ async function rejectUnmet(group: Entry[], bundle: PolicyBundle): Promise<void> 
   const byKey = new Map(keys.map((key, i) => [key, records[i]]));
   for (const entry of group) {
     const { conditions } = entry.batch;
-    const failed = conditions.findIndex((condition) => !holds(condition, byKey.get(condition.key)));
-    if (failed >= 0)
-      entry.outcome = { result: { ok: false, failed, current: byKey.get(conditions[failed]!.key), policyRevision } };
+    const failed = conditions.find((condition) => !holds(condition, byKey.get(condition.key)));
+    if (failed !== undefined)
+      entry.outcome = { result: { ok: false, failed, current: byKey.get(failed.key), policyRevision } };
   }
 }

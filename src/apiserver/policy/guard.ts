@@ -365,10 +365,10 @@ export class RequestPolicy {
       const guarded = added.length > 0 ? { ...batch, conditions: [...batch.conditions, ...added] } : batch;
       const result = await this.#send(guarded, policyRevision);
       notePolicyRevision(this.tenant, result.policyRevision);
-      if ('failed' in result) this.nearbyReads.checked(guarded.conditions[result.failed]?.type !== 'unchanged');
+      if ('failed' in result) this.nearbyReads.checked(result.failed.type !== 'unchanged');
       if (result.ok) this.#noteCommit();
       else if ('failed' in result && result.policyRevision === this.#bundle.revision) this.#confirmed = true;
-      if ('failed' in result && result.failed >= batch.conditions.length) await this.#verifyCredential();
+      if ('failed' in result && added.includes(result.failed)) await this.#verifyCredential();
       else if (!('policyMoved' in result) || policyRevision !== undefined) return result;
     }
     throw policyKeepsChanging();

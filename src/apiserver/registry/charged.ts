@@ -9,8 +9,7 @@ const DEADLINE_MS = 10_000;
 
 /**
  * Commits a batch with what the write costs (quota). Where others were charged meanwhile only the charge is decided
- * again, not the write. What fails otherwise is told by the condition's index in the batch. `attributes` undefined:
- * a write of the server's own, which costs nothing.
+ * again, not the write. `attributes` undefined: a write of the server's own, which costs nothing.
  */
 export async function proposeCharged(
   attributes: Attributes | undefined,
@@ -34,7 +33,7 @@ export async function proposeCharged(
 
 /** Whether what failed is a condition of the charge. */
 const isOfCharge = (result: ProposeResult, { conditions }: Batch): boolean =>
-  !result.ok && 'failed' in result && result.failed >= conditions.length;
+  'failed' in result && !conditions.includes(result.failed);
 
 /** Asks what a write would cost, for a dry run. Throws 403 where that is too much. */
 export async function assessCharge(attributes: Attributes): Promise<void> {

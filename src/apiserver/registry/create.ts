@@ -171,7 +171,8 @@ export async function commitNew(
   companions: Companions | undefined,
 ): Promise<Written> {
   const { ctx, options } = scope;
-  const own: Condition[] = [...conditionsOf(namespaceCheck(scope, 'CREATE')), { type: 'absent', key }];
+  const ofNamespace = conditionsOf(namespaceCheck(scope, 'CREATE'));
+  const absent: Condition = { type: 'absent', key };
   const attributes = attributesOf(scope, 'CREATE', object, undefined);
   if (options.dryRun) {
     await assessCharge(attributes);
@@ -180,15 +181,15 @@ export async function commitNew(
   }
   const put = putOf(scope, key, object, undefined);
   const result = await proposeCharged(attributes, ctx.keyspace, {
-    conditions: [...own, ...(companions?.conditions ?? [])],
+    conditions: [...ofNamespace, absent, ...(companions?.conditions ?? [])],
     operations: [put, ...(companions?.operations ?? [])],
   });
   if (result.ok) return { object, record: recordOf(put, result.revisions[0]!, result.revisions[0]!) };
   if ('policyMoved' in result) throw new TypeError('a guarded proposal was refused for its policy');
-  if (result.failed < own.length - 1)
+  if (ofNamespace.includes(result.failed))
     throw remember(namespaceRefusal(result.current, scope.namespace, subject(scope), scope.name));
-  if (result.failed === own.length - 1) throw remember(nameTaken(scope, object, result.current));
-  throw companions?.refused(result.failed - own.length) ?? new AllocationLost();
+  if (result.failed === absent) throw remember(nameTaken(scope, object, result.current));
+  throw companions?.refused(result.failed) ?? new AllocationLost();
 }
 
 const remember = (error: StatusError): StatusError => {

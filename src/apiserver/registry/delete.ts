@@ -265,7 +265,7 @@ async function attempt(
   });
   if (!result.ok) {
     if ('policyMoved' in result) throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
-    return { retry: result.failed === 0 ? result.current : record };
+    return { retry: result.failed.key === key ? result.current : record };
   }
   object.metadata.resourceVersion = String(result.revisions[operations.indexOf(step.type === 'mark' ? put! : remove)]);
   return { object, gone: step.type !== 'mark', marked: step.type === 'mark', withEndpoints: endpoints !== undefined };

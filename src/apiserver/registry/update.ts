@@ -224,16 +224,18 @@ async function commit(
   attributes?: Attributes,
 ): Promise<{ ok: true; revision: number } | { ok: false; current: StoredRecord | undefined }> {
   const check = namespaceCheckOf(scope, update);
-  const own: Condition[] = [{ type: 'revision', key, revision }, ...conditionsOf(check)];
+  const current: Condition = { type: 'revision', key, revision };
+  const ofNamespace = conditionsOf(check);
   const result = await proposeCharged(attributes, scope.ctx.keyspace, {
-    conditions: [...own, ...(companions?.conditions ?? [])],
+    conditions: [current, ...ofNamespace, ...(companions?.conditions ?? [])],
     operations: [...operations, ...(companions?.operations ?? [])],
   });
   if (result.ok) return { ok: true, revision: result.revisions[0]! };
   if ('policyMoved' in result) throw new TypeError('a guarded proposal was refused for its policy');
-  if (result.failed === 0) return { ok: false, current: result.current };
-  const refusal =
-    result.failed < own.length ? check?.rejection(result.current) : companions?.refused(result.failed - own.length);
+  if (result.failed === current) return { ok: false, current: result.current };
+  const refusal = ofNamespace.includes(result.failed)
+    ? check?.rejection(result.current)
+    : companions?.refused(result.failed);
   if (refusal !== undefined) throw refusal;
   return { ok: false, current: await readConfirmed(scope.ctx, key) };
 }

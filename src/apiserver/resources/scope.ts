@@ -45,8 +45,8 @@ export interface Written {
 export interface Companions {
   conditions: Condition[];
   operations: Operation[];
-  /** The refusal for the condition of that index, which did not hold; undefined: decide everything anew. */
-  refused: (index: number) => StatusError | undefined;
+  /** The rejection for one of these conditions. Without one, the write is retried. */
+  refused: (failed: Condition) => StatusError | undefined;
 }
 
 /** Fills in what is allocated to an object, in place, and says what must commit with it. */

@@ -1,4 +1,3 @@
-import { NOT_COMMITTED } from '../../../src/keyspace/line.ts';
 import { pagesOf } from '../../../src/keyspace/pages.ts';
 import {
   type Batch,
@@ -313,8 +312,8 @@ export class SimulatedClient {
     }
     this.#rejected(operations);
     // The failure of a change that rested on an uncommitted one says nothing about the key.
-    if ('policyMoved' in result || isConditional || result === NOT_COMMITTED || conditions.some(isUncommitted)) return;
-    const { key } = conditions[result.failed]!;
+    if ('policyMoved' in result || isConditional || result.aborted || conditions.some(isUncommitted)) return;
+    const { key } = result.failed;
     const current = shown(result.current) ?? null;
     const own = operations.find((operation) => operation.type !== 'done' && operation.key === key);
     if (current !== null) this.#known.set(key, current.revision);

@@ -50,7 +50,7 @@ describe('memory keyspace', () => {
       conditions: [{ type: 'absent', key: '/registry/pods/a/x' }],
       operations: [{ type: 'put', key: '/registry/pods/a/x', value: bytes('2'), meta: meta() }],
     });
-    expect(result).toMatchObject({ ok: false, failed: 0, current: { modRevision: 1 } });
+    expect(result).toMatchObject({ ok: false, failed: { type: 'absent' }, current: { modRevision: 1 } });
   });
 
   it('lists pages of one snapshot', async () => {

@@ -94,12 +94,20 @@ describe('namespaces', () => {
   it('conditions writes elsewhere on the namespace in main', async () => {
     const keyspace = tenant().isolate();
     const create = inNamespace('a', put('/registry/events/a/1'));
-    expect(await keyspace.propose(create)).toMatchObject({ ok: false, failed: 0, current: undefined });
+    expect(await keyspace.propose(create)).toMatchObject({
+      ok: false,
+      failed: { key: '/registry/namespaces/a' },
+      current: undefined,
+    });
     await keyspace.propose(plain(namespace('a', 'u1')));
     expect(await keyspace.propose(create)).toMatchObject({ ok: true });
     await keyspace.propose(plain(namespace('a', 'u1', 'Terminating')));
     const refused = await keyspace.propose(inNamespace('a', put('/registry/events/a/2')));
-    expect(refused).toMatchObject({ ok: false, failed: 0, current: { key: '/registry/namespaces/a' } });
+    expect(refused).toMatchObject({
+      ok: false,
+      failed: { key: '/registry/namespaces/a' },
+      current: { key: '/registry/namespaces/a' },
+    });
   });
 
   it('lists the changes of a second shard by its own revisions', async () => {
@@ -135,7 +143,7 @@ describe('namespaces', () => {
               },
       }));
       const result = await late.propose(inNamespace('a', put('/registry/events/a/late')));
-      expect(result).toMatchObject({ ok: false, failed: 0 });
+      expect(result).toMatchObject({ ok: false, failed: { key: '/registry/namespaces/a' } });
       expect(await keysOf(volatile)).toEqual([]);
     }
   });
@@ -147,7 +155,11 @@ describe('namespaces', () => {
     await keyspace.propose(inNamespace('a', put('/registry/leases/a/l')));
     const batch = inNamespace('a', put('/registry/leases/a/l'), put('/registry/resourcequotas/a/q', {}, 'used 1'));
     batch.conditions.push({ type: 'absent', key: '/registry/leases/a/l' });
-    expect(await keyspace.propose(batch)).toMatchObject({ ok: false, failed: 1, current: { createRevision: 1 } });
+    expect(await keyspace.propose(batch)).toMatchObject({
+      ok: false,
+      failed: batch.conditions[1],
+      current: { createRevision: 1 },
+    });
     const value = async () =>
       new TextDecoder().decode((await main.get(['/registry/resourcequotas/a/q'], fresh)).records[0]!.value);
     expect(await value()).toBe('used 0');

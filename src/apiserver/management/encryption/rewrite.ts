@@ -34,6 +34,9 @@ async function rewrite(keyspace: Keyspace, records: StoredRecord[]): Promise<voi
       operations: records.map(({ key, value, meta }) => ({ type: 'put', key, value, meta })),
     });
     if (!('failed' in result)) return;
-    records.splice(result.failed, 1);
+    records.splice(
+      records.findIndex(({ key }) => key === result.failed.key),
+      1,
+    );
   }
 }

@@ -40,7 +40,7 @@ export async function removeLeftovers(keyspace: Keyspace, current: ApiSettings):
     const unchanged = { type: 'revision', key: record.key, revision: record.modRevision } as const;
     const result = await keyspace.propose({ conditions: [unfinished, unchanged], operations: [operation] });
     if (!('failed' in result)) return;
-    if (result.failed === 0) isOvertaken = true;
+    if (result.failed === unfinished) isOvertaken = true;
     else if (result.current !== undefined) await rewrite(result.current);
   };
   await scanObjects(keyspace, { isWanted: () => true, visit: rewrite });

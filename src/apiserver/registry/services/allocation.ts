@@ -100,7 +100,7 @@ export class Allocation {
   }
 
   companions() {
-    const refused = (index: number) => this.#refusals[index];
+    const refused = (failed: Condition) => this.#refusals[this.#conditions.indexOf(failed)];
     return { conditions: this.#conditions, operations: this.#operations, refused };
   }
 }

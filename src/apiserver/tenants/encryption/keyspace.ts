@@ -94,7 +94,7 @@ class Encryption {
       const result = await encryptAll(cipher, batch.operations).then((operations) =>
         this.#inner.propose({ ...batch, conditions, operations }, policyRevision),
       );
-      if (!('failed' in result) || result.failed !== batch.conditions.length) return result;
+      if (!('failed' in result) || result.failed !== condition) return result;
       this.#dataKeys.note(result.current);
     }
     throw new OverloadedError('the settings of the cluster keep changing');

@@ -161,7 +161,7 @@ describe('a request under the policy', () => {
     test('fails only by its own conditions, which see earlier writes', async () => {
       const results = await Promise.all(await concurrently(['a', 'b', 'reader', 'b', 'c'].map(create)));
       expect(results.map(({ ok }) => ok)).toEqual([true, true, false, false, true]);
-      expect(results[2]).toMatchObject({ failed: 0, current: { key: `${ROLES}reader` } });
+      expect(results[2]).toMatchObject({ failed: { type: 'absent' }, current: { key: `${ROLES}reader` } });
     });
   });
 

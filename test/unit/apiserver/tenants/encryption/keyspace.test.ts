@@ -32,7 +32,10 @@ it('stores ciphertext and returns plaintext on every path', async () => {
   expect((await isolate().get(['/other', KEY], LATEST)).records).toMatchObject([undefined, plain]);
   expect(await secretsIn(isolate(), '/registry/')).toMatchObject([plain]);
   const conditions: Condition[] = [{ type: 'absent', key: KEY }];
-  expect(await isolate().propose({ ...put(KEY, 'x'), conditions })).toMatchObject({ failed: 0, current: plain });
+  expect(await isolate().propose({ ...put(KEY, 'x'), conditions })).toMatchObject({
+    failed: { type: 'absent' },
+    current: plain,
+  });
   expect(await isolate().propose({ conditions, operations: [] })).toMatchObject({ current: plain });
   const deleted = await isolate().propose({ conditions: [], operations: [{ type: 'delete', key: KEY }] });
   expect(deleted).toMatchObject({ previous: [plain] });
