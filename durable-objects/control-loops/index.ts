@@ -240,7 +240,7 @@ export class ControlLoopsObject {
     const clusters = this.#clusters;
     const most = clusters === undefined && budget.readyAt('ordinary') > 0 ? MAX_HELD_ROWS : Infinity;
     const limit = Math.min(this.#queue.window, most) + (clusters?.heldRows ?? 0);
-    const outbox = connections.essential.keyspace.work(limit, notOlderThan);
+    const outbox = connections.essential.outbox.work(limit, notOlderThan);
     if (clusters !== undefined) {
       const started = await clusters.poll(outbox.then((rows) => rows.filter(({ loop }) => loop === 'cluster')));
       this.#allowance.steps -= started * STEPS_PER_CLUSTER;

@@ -52,16 +52,14 @@ export function metered(connection: LoopConnection, budget: WriteBudget, priorit
   const keyspace: Keyspace = {
     get: (keys, consistency) => read(connection.keyspace.get(keys, consistency), (got) => costOfRecords(got.records)),
     list: (request) => read(connection.keyspace.list(request), costOfPage),
-    work: (limit, notOlderThan) =>
-      read(connection.keyspace.work(limit, notOlderThan), (rows) => rows.length * COST_PER_ROW_READ),
     async propose(batch, policyRevision) {
       await charge(costOfBatch(batch));
       return connection.keyspace.propose(batch, policyRevision);
     },
     watch: (request, signal) => connection.keyspace.watch(request, signal),
-    policyRevision: () => connection.keyspace.policyRevision(),
-    policyChanges: (after) => connection.keyspace.policyChanges(after),
   };
+  const work: LoopConnection['outbox']['work'] = (limit, notOlderThan) =>
+    read(connection.outbox.work(limit, notOlderThan), (rows) => rows.length * COST_PER_ROW_READ);
   // The rest is inherited, not copied, because `config` and `metrics` change.
-  return Object.create(connection, { api: { value: api }, keyspace: { value: keyspace } });
+  return Object.create(connection, { api: { value: api }, keyspace: { value: keyspace }, outbox: { value: { work } } });
 }

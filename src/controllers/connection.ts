@@ -10,7 +10,7 @@ import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { PATCH_VERSIONS, releaseOf } from '../machinery/api/releases.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { parseTree, stringifyJson } from '../machinery/codec/json.ts';
-import type { Keyspace, Revision } from '../protocol/keyspace.ts';
+import type { Keyspace, Outbox, Revision } from '../protocol/keyspace.ts';
 import type { Run } from './run.ts';
 
 export interface SizeReports {
@@ -25,8 +25,9 @@ export interface LoopConnection {
   config: Config;
   /** Brings `config` and `api` up to the stored settings; called before each pass. Returns the cluster's epoch. */
   refresh?: () => Promise<Revision>;
-  /** The bare keyspace: the outbox, index terms and linearizable reads of owners. */
+  /** The bare keyspace: index terms and linearizable reads of owners. */
   keyspace: Keyspace;
+  outbox: Outbox;
   /** The highest revision that `keyspace` or `api` has read or written, if that is known. */
   latestRevision?: () => Revision | undefined;
   /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */
@@ -45,7 +46,7 @@ export interface LoopConnection {
   sizeReports?: SizeReports;
   /** `default` or `system`. */
   isBuiltIn?: boolean;
-  /** Call it after `keyspace.work`. */
+  /** Call it after `outbox.work`. */
   isServing?: () => Promise<boolean>;
   /** Sets the conditions of the tenant's Cluster object. False if there is none. */
   reportHealth?: (health: LoopHealth) => Promise<boolean>;

@@ -6,7 +6,7 @@ import { SYSTEM_TENANT } from '../apiserver/tenants/settings.ts';
 import type { SettingsSource } from '../apiserver/tenants/settings-source.ts';
 import { storedSource } from '../apiserver/tenants/stored-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
-import type { ShardedTenant } from '../keyspace/client.ts';
+import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { serviceUnavailable } from '../machinery/status/status.ts';

@@ -13,7 +13,7 @@ import { readFrom } from '../keyspace/shared-round.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
-import type { Keyspace, Revision } from '../protocol/keyspace.ts';
+import type { Outbox, Revision } from '../protocol/keyspace.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -28,7 +28,7 @@ async function policyOfOutbox(uid: TenantUid, keyspace: KeyspaceView): Promise<P
   return policyAsOf(uid, keyspace, policyRevision);
 }
 
-/** Every pass of the loops starts with `keyspace.work`, which finds the tenant and returns nothing unless it is serving. */
+/** Every pass of the loops starts with `outbox.work`, which finds the tenant and returns nothing unless it is serving. */
 export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): LoopConnection {
   let ref: TenantRef | undefined;
   let refIsCurrent = false;
@@ -37,7 +37,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
   const isServing = async (): Promise<boolean> =>
     ref !== undefined && !(await deployment.isIsolateStopped(ref)) && (await runtime().servingServer()) !== undefined;
 
-  async function work(limit: number, notOlderThan?: Revision): ReturnType<Keyspace['work']> {
+  async function work(limit: number, notOlderThan?: Revision): ReturnType<Outbox['work']> {
     const found = refIsCurrent ? ref : await findRef(deployment, uid);
     if (found === undefined) return [];
     [ref, refIsCurrent] = [found, true];
@@ -87,10 +87,8 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
       list: (request) => runtime().keyspace().list(request),
       propose: (batch, policyRevision) => runtime().keyspace().propose(batch, policyRevision),
       watch: (request, signal) => runtime().keyspace().watch(request, signal),
-      policyRevision: () => runtime().keyspace().policyRevision(),
-      policyChanges: (after) => runtime().keyspace().policyChanges(after),
-      work,
     },
+    outbox: { work },
     // An isolate of the cluster's own makes writes that this one does not see.
     latestRevision: () => (ref && deployment.servesHere(uid) ? runtime().keyspace().latestRevision?.() : undefined),
     api: (request) => deployment.serve(runtime(), { access: 'controller', request }),

@@ -13,7 +13,7 @@ import { MAIN, Placement } from '../keyspace/shards.ts';
 import { WORKER } from '../keyspace/surroundings.ts';
 import { routeOf } from '../keyspace/tenant-routes.ts';
 import { badRequest } from '../machinery/status/status.ts';
-import { type Keyspace, SETTINGS_KEY } from '../protocol/keyspace.ts';
+import { type Keyspace, SETTINGS_KEY, type Store } from '../protocol/keyspace.ts';
 import type { ShardOrigin } from '../protocol/replica-view.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -30,7 +30,7 @@ function unsupported(): never {
   throw new TypeError('a single replica can only be read');
 }
 
-const readOnly = (get: Keyspace['get'], list: Keyspace['list']): Keyspace => ({
+const readOnly = (get: Keyspace['get'], list: Keyspace['list']): Store => ({
   get,
   list,
   propose: unsupported,

@@ -7,7 +7,7 @@ import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import { CLUSTER_NAME } from '../apiserver/tenants/cluster-resource.ts';
 import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
-import type { Keyspace, WatchStream } from '../protocol/keyspace.ts';
+import type { Store, WatchStream } from '../protocol/keyspace.ts';
 import { FIRST_RUNNING } from '../protocol/launcher.ts';
 import { observer } from './observer.ts';
 
@@ -60,7 +60,7 @@ export class RunningCluster {
     this.#first = undefined;
   };
 
-  #keyspace(name: string, inner: Keyspace): Keyspace {
+  #keyspace(name: string, inner: Store): Store {
     const note = (): void => this.note(name);
     const streamOf = (stream: WatchStream): WatchStream => ({
       next: () => noting(stream.next(), note),

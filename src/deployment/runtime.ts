@@ -20,10 +20,10 @@ import {
 import type { SettingsSource, TenantSource } from '../apiserver/tenants/settings-source.ts';
 import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
 import { configOf, type DeploymentConfig } from '../apiserver/tenants/tenant-config.ts';
-import type { ShardedTenant } from '../keyspace/client.ts';
 import { TenantMemory } from '../keyspace/tenant-memory.ts';
+import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
 import { ShardDeletedError } from '../keyspace/tombstone.ts';
-import { type KeyspaceView, unauthenticatedBudget } from '../keyspace/view.ts';
+import { type KeyspaceView, layered, unauthenticatedBudget } from '../keyspace/view.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import { EPOCH_HEADER, EpochEndedError } from '../protocol/epoch.ts';
 import { type Revision, type StoredRecord, UnavailableError } from '../protocol/keyspace.ts';
@@ -142,7 +142,10 @@ export class TenantRuntime {
     existed: this.#deps.existed,
     placement: this.#placement,
     memory: this.#memory,
-    decorate: (client) => encryptingKeyspace(observer.keyspace?.(this.#ref.name, client) ?? client, this.#dataKeys),
+    decorate: (client) => {
+      const store = observer.keyspace?.(this.#ref.name, client) ?? client;
+      return layered(encryptingKeyspace(store, this.#dataKeys), store);
+    },
   });
 
   /** `default` and `system` follow `GUNWALE_PLACEMENT`, and get no location hint without it. */

@@ -1,9 +1,9 @@
 /** Finds out whether a tenant is suspended without compiling its policy, which may be the reason for the suspension. */
 
 import { notePolicyRevision } from '../apiserver/policy/bundle.ts';
-import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
+import { type KeyspaceView, layered, passiveOf } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
-import { type Keyspace, SETTINGS_KEY, type StoredRecord } from '../protocol/keyspace.ts';
+import { type Keyspace, SETTINGS_KEY, type Store, type StoredRecord } from '../protocol/keyspace.ts';
 
 export type SettingsReader = (
   uid: TenantUid,
@@ -51,12 +51,13 @@ export const unlessSuspended =
     }
   };
 
-const gated = (inner: Keyspace, gate: () => Promise<void>): Keyspace => ({
-  list: async (request) => (await Promise.all([inner.list(request), gate()]))[0],
-  get: (keys, consistency) => inner.get(keys, consistency),
-  propose: (batch, policyRevision) => inner.propose(batch, policyRevision),
-  watch: (request, signal) => inner.watch(request, signal),
-  policyRevision: () => inner.policyRevision(),
-  policyChanges: (after) => inner.policyChanges(after),
-  work: (limit) => inner.work(limit),
-});
+const gated = (inner: Store, gate: () => Promise<void>): Store =>
+  layered<Keyspace>(
+    {
+      list: async (request) => (await Promise.all([inner.list(request), gate()]))[0],
+      get: (keys, consistency) => inner.get(keys, consistency),
+      propose: (batch, policyRevision) => inner.propose(batch, policyRevision),
+      watch: (request, signal) => inner.watch(request, signal),
+    },
+    inner,
+  );

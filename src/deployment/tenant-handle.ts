@@ -100,7 +100,7 @@ export class TenantHandle implements Tenant {
   }
 
   #inRound(keyspace: KeyspaceView): KeyspaceView {
-    return this.#round?.over(keyspace) ?? keyspace;
+    return this.#round?.overStore(keyspace) ?? keyspace;
   }
 
   sharingRound(): Tenant {

@@ -1,6 +1,5 @@
 /** The Worker's side of a shard: encodes its operations, and turns responses into results. */
 
-import type { Bindings } from '../protocol/bindings.ts';
 import { Writer } from '../protocol/bytes.ts';
 import { encodeProposal, proposalId } from '../protocol/commands.ts';
 import { plainLength } from '../protocol/encrypted-value.ts';
@@ -9,13 +8,13 @@ import {
   type Consistency,
   FutureRevisionError,
   type GetResult,
-  type Keyspace,
   type ListPage,
   type ListRequest,
   OutcomeUnknownError,
   type PolicyChanges,
   type ProposeResult,
   type Revision,
+  type Store,
   TooLargeError,
   UnavailableError,
   type WatchRequest,
@@ -32,31 +31,16 @@ import {
   encodeWork,
 } from '../protocol/messages.ts';
 import { encodeConditional, type Precondition } from '../protocol/nearby.ts';
-import type { ClaimSeats } from '../protocol/seats.ts';
 import { boundedGet } from './bounded-get.ts';
 import { ATTEMPT_MS, Calls } from './calls.ts';
-import { InTurn, type Platform } from './in-turn.ts';
-import { LayoutStore } from './layout-store.ts';
-import { realTime } from './line.ts';
-import { ShardMembers } from './members.ts';
-import { nearbyReplica } from './nearby.ts';
 import { NearbyReader } from './nearby-reader.ts';
 import { locateReplicas } from './nearest.ts';
 import { majorityPolicyRevision } from './passive.ts';
 import { withPreconditions } from './preconditions.ts';
-import { Remembering } from './recent-records.ts';
-import { awaitShard } from './replicated.ts';
 import { resumedPage } from './resumed-page.ts';
 import type { Route } from './route.ts';
-import { claimSeats } from './seats.ts';
-import { ShardedKeyspace } from './sharded.ts';
-import { MAIN } from './shards.ts';
-import { SharedLists } from './shared-lists.ts';
 import { readFrom } from './shared-round.ts';
-import { SharedWatches } from './shared-watches.ts';
-import { type Surroundings, WORKER } from './surroundings.ts';
-import { routeOf, type ShardedTenant } from './tenant-routes.ts';
-import type { KeyspaceView } from './view.ts';
+import type { Surroundings } from './surroundings.ts';
 import { openWatch } from './watch.ts';
 
 /** Largest value of a record in bytes. */
@@ -65,59 +49,8 @@ export const MAX_VALUE = 3 << 20;
 const WAITING_ATTEMPT_MS = 4_000;
 const NO_PROPOSAL = new Uint8Array();
 
-export type { ShardedTenant };
-
-/** Makes a request's view of the keyspace of a tenant. `keep` is the runtime's `waitUntil`. */
-export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platform['keep']): () => KeyspaceView {
-  const clientOf = (route: Route, reads?: 'passive'): Keyspace => {
-    const client = new Client(route, WORKER, reads);
-    return route.shard === MAIN && tenant.decorate ? tenant.decorate(client) : client;
-  };
-  const connect = (name: string) => {
-    const route = routeOf(env, tenant, name, keep)!;
-    const platform: Platform = { keep, timeout: (ms, callback) => realTime.timeout(ms * route.timeoutScale, callback) };
-    const { lines, floor, lists: memory, feeds, recent } = route.memory;
-    const hasNearbyReplica = () => nearbyReplica(route, WORKER.now()) !== undefined;
-    const client = new Remembering(clientOf(route), recent, WORKER.now, hasNearbyReplica);
-    const lists = new SharedLists(client, memory, platform);
-    const watches = new SharedWatches(client, lists, feeds, WORKER);
-    const shared: Pick<Keyspace, 'list' | 'watch'> = {
-      list: (request) => lists.list(request),
-      watch: (request, signal) => watches.watch(request, signal),
-    };
-    return () => ({ keyspace: new InTurn(client, shared, lines, platform), floor });
-  };
-  const shards = new Map([MAIN, ...tenant.shards.map((spec) => spec.name)].map((name) => [name, connect(name)]));
-  const open = (name: string) => shards.get(name)!();
-  const combine = (shard: ConstructorParameters<typeof ShardedKeyspace>[1]): KeyspaceView =>
-    tenant.shards.length === 0 ? shard(MAIN).keyspace : new ShardedKeyspace(tenant.shards, shard);
-  const passive = combine((name) => {
-    const route = routeOf(env, tenant, name, keep)!;
-    return { keyspace: clientOf(route, 'passive'), floor: route.memory.floor };
-  });
-  const awaitReplicas = async (): Promise<number> => {
-    const waits = [...shards.keys()].map((name) => awaitShard(routeOf(env, tenant, name, keep)!, open(name).keyspace));
-    return (await Promise.all(waits)).reduce((sum, count) => sum + count);
-  };
-  const main = routeOf(env, tenant, MAIN, keep)!;
-  const latestRevision = tenant.shards.length === 0 && tenant.memory ? () => main.memory.seen : undefined;
-  return () => Object.assign(combine(open), { passive, awaitReplicas, latestRevision, found: main.join });
-}
-
-/** The members of a tenant's shard, to be changed; undefined where there is no such shard. */
-export function membersClient(env: Bindings, tenant: ShardedTenant, shard: string): ShardMembers | undefined {
-  const route = routeOf(env, tenant, shard);
-  return route && new ShardMembers(route, WORKER, new LayoutStore(new Client(route, WORKER)));
-}
-
-/** What asks the leader of a tenant's `main` for seats of priority levels, under a name of this isolate's own. */
-export function seatClaimer(env: Bindings, tenant: ShardedTenant): ClaimSeats {
-  const isolate = crypto.randomUUID();
-  return (claims) => claimSeats(routeOf(env, tenant, MAIN)!, isolate, claims);
-}
-
 /** The keyspace behind a route. */
-export class Client implements Keyspace {
+export class Client implements Store {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
   readonly #passive: boolean;

@@ -8,7 +8,6 @@ import {
   type ListPage,
   type ListRequest,
   OutcomeUnknownError,
-  type PolicyChanges,
   type ProposeResult,
   type Revision,
   type StoredRecord,
@@ -79,18 +78,6 @@ export class InTurn implements Keyspace {
 
   watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
     return this.#shared.watch(request, signal);
-  }
-
-  policyRevision(): Promise<Revision> {
-    return this.#inner.policyRevision();
-  }
-
-  policyChanges(after: Revision): Promise<PolicyChanges> {
-    return this.#inner.policyChanges(after);
-  }
-
-  work(limit: number, notOlderThan?: Revision) {
-    return this.#inner.work(limit, notOlderThan);
   }
 
   async #turn(key: string, consistency: Consistency): Promise<GetResult> {

@@ -131,18 +131,6 @@ export class Remembering implements Keyspace {
     return this.#inner.watch(request, signal);
   }
 
-  policyRevision(): Promise<Revision> {
-    return this.#inner.policyRevision();
-  }
-
-  policyChanges(after: Revision) {
-    return this.#inner.policyChanges(after);
-  }
-
-  work(limit: number, notOlderThan?: Revision) {
-    return this.#inner.work(limit, notOlderThan);
-  }
-
   #wrote({ conditions, operations }: Batch, revisions: readonly Revision[]): void {
     for (const [i, operation] of operations.entries()) {
       if (operation.type === 'done') continue;

@@ -4,7 +4,6 @@ import {
   type Consistency,
   type GetResult,
   isPolicyKey,
-  type Keyspace,
   type ListPage,
   type ListRequest,
   type Operation,
@@ -13,6 +12,7 @@ import {
   type PolicyChanges,
   type ProposeResult,
   type Revision,
+  type Store,
   type StoredRecord,
   type WatchRequest,
   type WatchStream,
@@ -50,14 +50,14 @@ interface Part {
  * - quota: it is charged in `main` first, and given back where the write fails. A Worker lost between leaves a charge too
  *   many, until the next recount.
  */
-export class ShardedKeyspace implements Keyspace {
+export class ShardedKeyspace implements Store {
   readonly #main: KeyspaceView;
   readonly #sides: readonly SideShard[];
   readonly #placement: Placement;
   readonly #count: number;
 
   /** `open` gives the client of a shard with the isolate's memory of its floor. */
-  constructor(shards: readonly ShardSpec[], open: (name: string) => { keyspace: Keyspace; floor: Floor }) {
+  constructor(shards: readonly ShardSpec[], open: (name: string) => { keyspace: Store; floor: Floor }) {
     this.#main = open(MAIN).keyspace;
     this.#sides = shards.map((spec) => {
       const { keyspace, floor } = open(spec.name);

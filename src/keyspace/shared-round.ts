@@ -1,5 +1,12 @@
-import { type Consistency, FutureRevisionError, type Keyspace, type Revision } from '../protocol/keyspace.ts';
+import {
+  type Consistency,
+  FutureRevisionError,
+  type Keyspace,
+  type Revision,
+  type Store,
+} from '../protocol/keyspace.ts';
 import { SHARDABLE } from './shards.ts';
+import { layered } from './view.ts';
 
 const LINEARIZABLE: Consistency = { type: 'linearizable' };
 
@@ -51,10 +58,15 @@ export class SharedRound {
         if (result.ok && expiries === this.#expiries) this.#floor ??= this.#latest() || undefined;
         return result;
       },
-      work: (limit) => keyspace.work(limit, this.#latest() && this.#required),
       watch: (request, signal) => keyspace.watch(request, signal),
-      policyRevision: () => keyspace.policyRevision(),
-      policyChanges: (after) => keyspace.policyChanges(after),
+    };
+  }
+
+  /** As {@link over}. Reads of the outbox share the round too. */
+  overStore(store: Store): Store {
+    return {
+      ...layered(this.over(store), store),
+      work: (limit) => store.work(limit, this.#latest() && this.#required),
     };
   }
 

@@ -1,11 +1,11 @@
 import type {
   Batch,
   Condition,
-  Keyspace,
   ListRequest,
   Operation,
   ProposeResult,
   Revision,
+  Store,
   StoredRecord,
 } from '../protocol/keyspace.ts';
 import { OverloadedError, PLAIN_META, POLICY_FLOOR_KEY } from '../protocol/keyspace.ts';
@@ -51,19 +51,19 @@ const uidOf = ({ meta }: StoredRecord) => meta.terms.find((term) => term.startsW
  * policy revision, which its replicas compare with, is the revision of the record with the floor.
  */
 export class SideShard {
-  readonly #inner: Keyspace;
+  readonly #inner: Store;
   readonly #floor: Floor;
   readonly #prefixes: readonly string[];
 
   /** `floor` is the isolate's memory; `prefixes` are those of the shard's keys. */
-  constructor(inner: Keyspace, floor: Floor, prefixes: readonly string[]) {
+  constructor(inner: Store, floor: Floor, prefixes: readonly string[]) {
     this.#inner = inner;
     this.#floor = floor;
     this.#prefixes = prefixes;
   }
 
   /** The shard itself, whose answers carry its own policy revision. */
-  get bare(): Keyspace {
+  get bare(): Store {
     return this.#inner;
   }
 

@@ -1,7 +1,7 @@
 /** From the description of a tenant to the routes of its shards. */
 import type { Bindings } from '../protocol/bindings.ts';
 import type { Keep } from '../protocol/channel.ts';
-import type { Keyspace } from '../protocol/keyspace.ts';
+import type { Store } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
 import { type Route, routeTo } from './route.ts';
 import { MAIN, type ShardSpec } from './shards.ts';
@@ -23,7 +23,7 @@ export interface ShardedTenant {
   /** Shared by all of the tenant's clients in an isolate. Absent: each has its own. */
   memory?: TenantMemory;
   /** Wraps the client of `main`, below the isolate's caches. */
-  decorate?: (client: Keyspace) => Keyspace;
+  decorate?: (client: Store) => Store;
 }
 
 /** The route to a tenant's shard; undefined where it has none of that name. */

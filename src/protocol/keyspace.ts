@@ -265,13 +265,22 @@ export interface Keyspace {
   /** `policyRevision`: the revision that the decision was made under; left out, no check is made (bootstrap, loops). */
   propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult>;
   watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream>;
+}
+
+export interface PolicyReader {
   /** The policy revision in force, confirmed by a quorum. */
   policyRevision(): Promise<Revision>;
   /** What changed in the policy after a policy revision, confirmed by a quorum; a page of about 4 MiB of it. */
   policyChanges(after: Revision): Promise<PolicyChanges>;
-  /** Outbox of the control loops, oldest first. A quorum confirms it, unless any state from `notOlderThan` on will do. */
+}
+
+export interface Outbox {
+  /** Work for the control loops, oldest first. A quorum confirms it, unless any state from `notOlderThan` on will do. */
   work(limit: number, notOlderThan?: Revision): Promise<{ id: number; loop: WorkItem['loop']; item: string }[]>;
 }
+
+/** Everything that a cluster's replicas serve. */
+export interface Store extends Keyspace, PolicyReader, Outbox {}
 
 /** All API objects. */
 export const REGISTRY_PREFIX = '/registry/';

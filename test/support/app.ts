@@ -8,7 +8,7 @@ import type { Outbound } from '../../src/apiserver/outbound/index.ts';
 import { forgetPolicy } from '../../src/apiserver/policy/bundle.ts';
 import type { AppDeps } from '../../src/apiserver/routes/deps.ts';
 import type { TenantUid, UserInfo } from '../../src/machinery/api/identity.ts';
-import type { Keyspace } from '../../src/protocol/keyspace.ts';
+import type { Store } from '../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from './memory-keyspace.ts';
 
 /** Who a test acts as unless it says otherwise: an administrator. */
@@ -26,7 +26,7 @@ export interface Answer {
 }
 
 export interface TestApp {
-  keyspace: Keyspace;
+  keyspace: Store;
   /** Serves a request as it is. */
   fetch(request: Request): Promise<Response>;
   /** Sends a request with a JSON body; answers with the parsed body, or its text. */

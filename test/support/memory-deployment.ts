@@ -9,7 +9,7 @@ import { PurgeError } from '../../src/keyspace/purge.ts';
 import { ShardDeletedError } from '../../src/keyspace/tombstone.ts';
 import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
-import { type Keyspace, ShardAbsentError, StorageLostError } from '../../src/protocol/keyspace.ts';
+import { ShardAbsentError, StorageLostError, type Store } from '../../src/protocol/keyspace.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
 import { type MemoryKeyspace, memoryKeyspace } from './memory-keyspace.ts';
 
@@ -25,10 +25,10 @@ export class MemoryStorage {
   /** The shards of `default` and `system` whose creation is on record. */
   readonly created = new Set<string>();
   /** Runs before every call; throw to fail it. */
-  intercept: ((uid: string, method: keyof Keyspace, args: unknown[]) => unknown) | undefined;
+  intercept: ((uid: string, method: keyof Store, args: unknown[]) => unknown) | undefined;
 
-  keyspace(uid: string, create = false, existed?: (shard: string) => Promise<boolean>): Keyspace {
-    const call = async (method: keyof Keyspace, args: unknown[]): Promise<unknown> => {
+  keyspace(uid: string, create = false, existed?: (shard: string) => Promise<boolean>): Store {
+    const call = async (method: keyof Store, args: unknown[]): Promise<unknown> => {
       await this.intercept?.(uid, method, args);
       if (this.purged.has(uid)) throw new ShardDeletedError();
       if (!this.shards.has(uid) && (await existed?.('main')) && !this.shards.has(uid))

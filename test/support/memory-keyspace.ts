@@ -18,12 +18,12 @@ import {
   type Consistency,
   FutureRevisionError,
   type GetResult,
-  type Keyspace,
   type ListPage,
   type ListRequest,
   type PolicyChanges,
   type ProposeResult,
   type Revision,
+  type Store,
   type StoredRecord,
   TooLargeError,
   UnavailableError,
@@ -39,7 +39,7 @@ import { wholePage } from './whole-page.ts';
 
 const MAX_VALUE = 3 << 20;
 
-export interface MemoryKeyspace extends Keyspace {
+export interface MemoryKeyspace extends Store {
   latestRevision(): Revision;
   /** Drops history up to a revision (the present one when left out), as compaction does. */
   compact(revision?: Revision): void;

@@ -3,7 +3,7 @@
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { serviceUnavailable } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Store } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { type AgentIdentity, BROKEN_HEADER, NOT_CONNECTED, NOT_CONNECTED_HEADER } from '../../protocol/tunnel.ts';
 import type { Config } from '../config/index.ts';
@@ -18,7 +18,7 @@ import { Tunnels } from './tunnel.ts';
 interface RoutingDeps {
   config: Config;
   tunnels: Tunnels;
-  keyspace: () => Keyspace;
+  keyspace: () => Store;
   /** The egress service, or the platform's `fetch`. */
   direct: Outbound;
 }
@@ -27,7 +27,7 @@ interface RoutingDeps {
 class TunnelError extends OutboundError {}
 
 /** The way out for all of a cluster's calls. */
-export function clusterOutbound(env: Bindings, config: Config, keyspace: () => Keyspace): Outbound {
+export function clusterOutbound(env: Bindings, config: Config, keyspace: () => Store): Outbound {
   if (config.offline) return (request) => Promise.reject(new OutboundError(request, OFFLINE));
   const deps = {
     config,

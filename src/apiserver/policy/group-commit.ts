@@ -7,7 +7,7 @@
 import { holds } from '../../keyspace/sharded.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
-import { type Batch, type Keyspace, OutcomeUnknownError, type ProposeResult } from '../../protocol/keyspace.ts';
+import { type Batch, OutcomeUnknownError, type ProposeResult, type Store } from '../../protocol/keyspace.ts';
 import { within } from '../../protocol/within.ts';
 import { Settlement } from '../../util/settled-elsewhere.ts';
 import { noteCommitted, notePolicyRevision, type PolicyBundle, policyFor, withOperations } from './bundle.ts';
@@ -21,7 +21,7 @@ const ROUND_MS = 30_000;
 
 export interface PolicyWrite {
   batch: Batch;
-  keyspace: Keyspace;
+  keyspace: Store;
   /** Whether the request's decisions hold under a bundle. */
   allowedBy(bundle: PolicyBundle): Promise<boolean>;
 }

@@ -121,7 +121,7 @@ export class RequestPolicy {
 
   private constructor(
     tenant: TenantUid,
-    keyspace: Keyspace,
+    keyspace: KeyspaceView,
     chain: AuthorizerChain,
     bundle: PolicyBundle,
     { credential, ...options }: GuardOptions,
@@ -150,16 +150,13 @@ export class RequestPolicy {
         });
         return opening;
       },
-      policyRevision: () => keyspace.policyRevision(),
-      policyChanges: (after) => keyspace.policyChanges(after),
-      work: (limit) => keyspace.work(limit),
     };
   }
 
   /** Takes the cached bundle; loads it on the tenant's first request in this isolate. */
   static async open(
     tenant: TenantUid,
-    keyspace: Keyspace,
+    keyspace: KeyspaceView,
     chain: AuthorizerChain,
     options: GuardOptions = {},
   ): Promise<RequestPolicy> {

@@ -26,7 +26,7 @@ const probeOf =
 
 /** The store is well when it answers. */
 const store: Probe = async ({ keyspace }) => {
-  await keyspace.policyRevision();
+  await keyspace.get([], { type: 'linearizable' });
   return { healthy: true, message: 'ok' };
 };
 

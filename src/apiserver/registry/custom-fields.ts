@@ -43,9 +43,6 @@ export function withCustomFields(ctx: RequestContext, resource: Resource): Reque
       watch: (request, signal) => (filterOf(request.selector) ?? keyspace).watch(request, signal),
       get: (keys, consistency) => keyspace.get(keys, consistency),
       propose: (batch, policyRevision) => keyspace.propose(batch, policyRevision),
-      policyRevision: () => keyspace.policyRevision(),
-      policyChanges: (after) => keyspace.policyChanges(after),
-      work: (limit) => keyspace.work(limit),
     },
   };
 }

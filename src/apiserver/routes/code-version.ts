@@ -2,9 +2,10 @@
  * Tells `gunwale deploy` whether its upload is serving. It takes no credentials, because a deploy has none for a Worker that
  * has no root key, and so it reveals only the upload's random id and three counts.
  */
-import { membersClient, type ShardedTenant } from '../../keyspace/client.ts';
+import { membersClient } from '../../keyspace/connect.ts';
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
 import { MAIN } from '../../keyspace/shards.ts';
+import type { ShardedTenant } from '../../keyspace/tenant-routes.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { type CodeVersionReport, codeVersionOf } from '../../protocol/code-version.ts';

@@ -1,7 +1,7 @@
 /** What cluster management needs of a deployment and its tenants. `src/deployment` implements it. */
 
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Batch, Keyspace } from '../../protocol/keyspace.ts';
+import type { Batch, Store } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import type { Config } from '../config/index.ts';
 import type { StoredSettings } from './settings.ts';
@@ -32,7 +32,7 @@ export interface Tenant {
   readonly ref: TenantRef;
   readonly source: TenantSource;
   /** Encrypts and decrypts values with the current keys. */
-  keyspace(): Keyspace;
+  keyspace(): Store;
   /** Read with a quorum. */
   config(): Promise<Config>;
   /** Read with a quorum, or `passive`: without waking the replicas. Undefined if none are stored. */

@@ -5,7 +5,7 @@ import { format } from 'node:util';
 import { answerError } from '../../apiserver/request/error-response.ts';
 import { ReplayableRequest } from '../../apiserver/request/replayable.ts';
 import type { DeploymentConfig } from '../../apiserver/tenants/tenant-config.ts';
-import { keyspaceClient } from '../../keyspace/client.ts';
+import { keyspaceClient } from '../../keyspace/connect.ts';
 import { StatusError } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { creationRecord } from '../../protocol/creation.ts';

@@ -6,7 +6,6 @@ import {
   type Consistency,
   FutureRevisionError,
   type GetResult,
-  type Keyspace,
   type ListPage,
   type ListRequest,
   NoSpaceError,
@@ -14,6 +13,7 @@ import {
   OverloadedError,
   type ProposeResult,
   type Selector,
+  type Store,
   type StoredRecord,
   UnavailableError,
   type Operation as Write,
@@ -105,7 +105,7 @@ export class SimulatedClient {
   }
 
   /** The view of a new request. */
-  get keyspace(): Keyspace {
+  get keyspace(): Store {
     return this.isolate.open();
   }
 

@@ -1,9 +1,10 @@
-import { Client, keyspaceClient } from '../../../src/keyspace/client.ts';
+import { Client } from '../../../src/keyspace/client.ts';
+import { keyspaceClient } from '../../../src/keyspace/connect.ts';
 import type { Route } from '../../../src/keyspace/route.ts';
 import { WORKER } from '../../../src/keyspace/surroundings.ts';
 import type { KeyspaceView } from '../../../src/keyspace/view.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
-import type { Keyspace } from '../../../src/protocol/keyspace.ts';
+import type { Store } from '../../../src/protocol/keyspace.ts';
 import { encodeGet } from '../../../src/protocol/messages.ts';
 import type { Network, Place, Server } from './network.ts';
 import { bindingsOf, newRoute, tenantOf } from './route.ts';
@@ -36,13 +37,13 @@ export class Isolate implements Place {
 
   /** One request's view of the keyspace. */
   open(): KeyspaceView {
-    const decorate = (client: Keyspace) => counted(client, this.#world);
+    const decorate = (client: Store) => counted(client, this.#world);
     this.#open ??= keyspaceClient(this.#env, { ...tenantOf(this.#shard), decorate }, this.#keep);
     return this.#open();
   }
 
   /** A client that takes a random replica for the leader, as an isolate with a stale hint does. */
-  misdirected(): Keyspace {
+  misdirected(): Store {
     this.#stale ??= newRoute(this.#env, this.#shard, this.#keep);
     this.#stale.memory.leader = this.#world.pick(this.#stale.members);
     return new Client(this.#stale, WORKER);
@@ -71,7 +72,7 @@ export class Isolate implements Place {
 }
 
 /** Counts what only shows below the isolate's caches. */
-function counted(client: Keyspace, world: World): Keyspace {
+function counted(client: Store, world: World): Store {
   const [propose, list] = [client.propose.bind(client), client.list.bind(client)];
   client.propose = (batch, policyRevision) => {
     const [first, second] = batch.operations;

@@ -42,7 +42,7 @@ export class HostedLoops {
   }
 
   async outbox(): Promise<string[]> {
-    return (await this.#connection.keyspace.work(10_000)).map(({ item }) => item);
+    return (await this.#connection.outbox.work(10_000)).map(({ item }) => item);
   }
 
   /** Drops what the object holds in memory. */
@@ -132,10 +132,14 @@ export class HostedLoops {
     });
     const work = live((limit: number, notOlderThan?: number) => {
       counts.passes++;
-      return this.hangsAt('load') ? this.crash() : real.keyspace.work(limit, notOlderThan);
+      return this.hangsAt('load') ? this.crash() : real.outbox.work(limit, notOlderThan);
     });
-    const keyspace = { ...real.keyspace, work, propose: live(real.keyspace.propose) };
-    const connection = Object.create(real, { api: { value: api }, keyspace: { value: keyspace } });
+    const keyspace = { ...real.keyspace, propose: live(real.keyspace.propose) };
+    const connection = Object.create(real, {
+      api: { value: api },
+      keyspace: { value: keyspace },
+      outbox: { value: { work } },
+    });
     const pending: Promise<unknown>[] = [];
     const ctx = { storage, waitUntil: (promise: Promise<unknown>) => pending.push(promise) };
     return { object: new ControlLoopsObject(ctx as never, connection), pending, crashed, crash };

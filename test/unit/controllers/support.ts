@@ -39,6 +39,7 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
   return {
     config,
     keyspace: memory,
+    outbox: memory,
     latestRevision: () => memory.latestRevision(),
     now,
     outbound,

@@ -167,7 +167,7 @@ describe('stored clusters', () => {
     const object = { metadata: { name: 'x' } };
     const [tenant, looped] = [await manager.create(state, admin('t')), await manager.create(`${state}-loops`)];
     const loops = loopConnection(worker, looped.ref.uid);
-    expect(await loops.keyspace.work(1)).toHaveLength(1);
+    expect(await loops.outbox.work(1)).toHaveLength(1);
     expect(await status(state, 't')).toBe(200);
     for (const each of [tenant, looped]) await setStateElsewhere(each, state);
     expect(await status(state, 't', object)).toBe(code);
@@ -175,7 +175,7 @@ describe('stored clusters', () => {
     await expect(loops.api(new Request(`https://loopback${NAMESPACES}`, init))).rejects.toMatchObject({
       status: { code },
     });
-    expect(await loops.keyspace.work(1)).toEqual([]);
+    expect(await loops.outbox.work(1)).toEqual([]);
     await setStateElsewhere(tenant, undefined);
     expect(await status(state, 't', object)).toBe(state === 'deleted' ? 404 : 201);
   });

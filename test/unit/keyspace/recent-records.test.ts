@@ -31,9 +31,6 @@ function isolate(shard: Keyspace, now: () => number, loses: () => boolean = () =
     },
     list: (request) => shard.list(request),
     watch: (request, signal) => shard.watch(request, signal),
-    policyRevision: () => shard.policyRevision(),
-    policyChanges: (after) => shard.policyChanges(after),
-    work: (limit) => shard.work(limit),
   };
   return Object.assign(new Remembering(inner, new RecentRecords(), now), { counted });
 }

@@ -3,7 +3,7 @@
 import type { KeyspaceView } from '../../../keyspace/view.ts';
 import type { TenantUid } from '../../../machinery/api/identity.ts';
 import { forbidden } from '../../../machinery/status/status.ts';
-import { type Keyspace, type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
+import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
 import { generateToken, tokenHash } from '../../authn/issued-token-format.ts';
 import type { Config } from '../../config/index.ts';
 import type { Tunnels } from '../../nodes/tunnel.ts';
@@ -26,7 +26,7 @@ const ATTEMPTS = 60;
 
 export interface PolicyStore {
   config: Config;
-  keyspace: Keyspace;
+  keyspace: KeyspaceView;
   now: Date;
 }
 

@@ -8,6 +8,7 @@ import { ENCRYPTION_OVERHEAD } from '../../../protocol/encrypted-value.ts';
 import {
   type Keyspace,
   type Operation,
+  type Outbox,
   PLAIN_META,
   REGISTRY_PREFIX,
   type StoredRecord,
@@ -135,7 +136,7 @@ function withUniqueWork(operations: Operation[]): Operation[] {
 }
 
 /** Deletes all objects and pending work, yielding between batches. */
-export async function* clearObjects(keyspace: Keyspace, commit: Commit): AsyncGenerator<void, void> {
+export async function* clearObjects(keyspace: Keyspace & Outbox, commit: Commit): AsyncGenerator<void, void> {
   const remove = (records: StoredRecord[]) =>
     records.length > 0 && commit(deletesOf(records.filter((record) => !isBootstrapToken(record))));
   // Reading the values bounds the response to the deletes, which carries them.

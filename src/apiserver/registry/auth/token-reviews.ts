@@ -1,3 +1,4 @@
+import { layered } from '../../../keyspace/view.ts';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { badRequest, StatusError } from '../../../machinery/status/status.ts';
@@ -44,7 +45,8 @@ async function identityOf(
   sent: string,
   audiences: string[],
 ): Promise<Required<TokenIdentity> | { error?: string }> {
-  const { tenant, keyspace, now, outbound = unreachable, sleep = async () => undefined } = ctx;
+  const { tenant, now, outbound = unreachable, sleep = async () => undefined } = ctx;
+  const keyspace = layered({ ...ctx.keyspace }, ctx.policy!.bare);
   const deps = { config, tenant, keyspace, now, outbound, sleep, loopbackFetch: ctx.loopbackFetch };
   const [token = ''] = sent.trimEnd().split(' ');
   try {

@@ -52,9 +52,6 @@ export function convertingKeyspace(ctx: RequestContext, resource: Resource): Key
       return { ...result, current };
     },
     watch: async (request, signal) => converter.stream(await keyspace.watch(request, signal)),
-    policyRevision: () => keyspace.policyRevision(),
-    policyChanges: (after) => keyspace.policyChanges(after),
-    work: (limit) => keyspace.work(limit),
   };
 }
 

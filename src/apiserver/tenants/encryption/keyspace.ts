@@ -51,9 +51,6 @@ export function encryptingKeyspace(inner: Keyspace, dataKeys: DataKeys): Keyspac
       const opening = inner.watch(request, signal);
       return isSensitiveRange(request.prefix) ? opening.then((stream) => encryption.stream(stream)) : opening;
     },
-    policyRevision: () => inner.policyRevision(),
-    policyChanges: (after) => inner.policyChanges(after),
-    work: (limit, notOlderThan) => inner.work(limit, notOlderThan),
   };
 }
 

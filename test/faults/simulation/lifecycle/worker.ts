@@ -4,7 +4,7 @@ import type { ClusterObject } from '../../../../src/apiserver/tenants/cluster-re
 import { ifAbsent, type StoredSettings } from '../../../../src/apiserver/tenants/settings.ts';
 import { storedTenantSource } from '../../../../src/apiserver/tenants/stored-source.ts';
 import type { Deployment, SettingsChange, Tenant, TenantRef } from '../../../../src/apiserver/tenants/tenant.ts';
-import { keyspaceClient } from '../../../../src/keyspace/client.ts';
+import { keyspaceClient } from '../../../../src/keyspace/connect.ts';
 import type { Route } from '../../../../src/keyspace/route.ts';
 import type { ShardSpec } from '../../../../src/keyspace/shards.ts';
 import { SharedRound } from '../../../../src/keyspace/shared-round.ts';
@@ -155,7 +155,7 @@ class PlainTenant implements Tenant {
 
   sharingRound(): Tenant {
     const round = new SharedRound(() => this.keyspace().latestRevision?.());
-    return new PlainTenant({ ref: this.ref, config: this.#config }, () => round.over(this.keyspace()));
+    return new PlainTenant({ ref: this.ref, config: this.#config }, () => round.overStore(this.keyspace()));
   }
 
   create(): never {

@@ -4,7 +4,7 @@ import { requireAllowed } from '../../../../src/apiserver/authz/index.ts';
 import { policyFor } from '../../../../src/apiserver/policy/bundle.ts';
 import { byPolicy, RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
-import type { Batch, Keyspace } from '../../../../src/protocol/keyspace.ts';
+import type { Batch, Store } from '../../../../src/protocol/keyspace.ts';
 import { usualChain } from '../../../support/authorizers.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { infoOf } from '../authn/support.ts';
@@ -36,13 +36,13 @@ describe('a request under the policy', () => {
   let tenant: TenantUid;
   let memory: MemoryKeyspace;
   let calls: string[];
-  let keyspace: Keyspace;
+  let keyspace: Store;
 
   beforeEach(async () => {
     tenant = crypto.randomUUID() as TenantUid;
     memory = memoryKeyspace();
     calls = [];
-    keyspace = new Proxy<Keyspace>(memory, {
+    keyspace = new Proxy<Store>(memory, {
       get: (target, name) => {
         const value = Reflect.get(target, name) as (...args: unknown[]) => unknown;
         if (value === undefined) return undefined;

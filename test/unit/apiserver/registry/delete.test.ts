@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Keyspace } from '../../../../src/protocol/keyspace.ts';
+import type { Store } from '../../../../src/protocol/keyspace.ts';
 import { testApp } from '../../../support/app.ts';
 
 const path = '/api/v1/namespaces/default/configmaps';
@@ -8,7 +8,7 @@ const merge = { 'content-type': 'application/merge-patch+json' };
 const options = (more: object) => ({ apiVersion: 'v1', kind: 'DeleteOptions', ...more });
 
 /** Items of the garbage collector in the outbox. */
-const collector = async (keyspace: Keyspace) =>
+const collector = async (keyspace: Store) =>
   (await keyspace.work(10)).filter(({ loop }) => loop === 'garbage-collector').map(({ item }) => item);
 
 describe('finalizers', () => {

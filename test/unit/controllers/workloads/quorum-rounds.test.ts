@@ -37,10 +37,12 @@ test('a Deployment becomes available with three confirmed reads', async () => {
   const counting: Partial<Keyspace> = {
     get: (keys, consistency) => counted(consistency.type, keyspace.get(keys, consistency)),
     list: (request) => counted(request.consistency.type, keyspace.list(request)),
-    work: (limit, from) => counted(from ? 'notOlderThan' : 'confirmed outbox', keyspace.work(limit)),
     propose: (batch) => keyspace.propose(batch),
   };
   cluster.connection.keyspace = counting as Keyspace;
+  cluster.connection.outbox = {
+    work: (limit, from) => counted(from ? 'notOlderThan' : 'confirmed outbox', keyspace.work(limit)),
+  };
   cluster.evict();
   await cluster.settle();
   expect(reads.length).toBeGreaterThan(40);

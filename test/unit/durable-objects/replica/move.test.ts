@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
-import { membersClient } from '../../../../src/keyspace/client.ts';
+import { membersClient } from '../../../../src/keyspace/connect.ts';
 import { purgeRemoved, purgeShard } from '../../../../src/keyspace/purge.ts';
 import { shardSize } from '../../../../src/keyspace/size.ts';
 import { TenantMemory } from '../../../../src/keyspace/tenant-memory.ts';

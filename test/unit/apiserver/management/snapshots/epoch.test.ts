@@ -7,7 +7,7 @@ import { loopConnection } from '../../../../../src/deployment/objects.ts';
 import { ShardedKeyspace } from '../../../../../src/keyspace/sharded.ts';
 import { unknownFloor } from '../../../../../src/keyspace/side-shard.ts';
 import { EpochEndedError } from '../../../../../src/protocol/epoch.ts';
-import { type Keyspace, PLAIN_META } from '../../../../../src/protocol/keyspace.ts';
+import { PLAIN_META, type Store } from '../../../../../src/protocol/keyspace.ts';
 import { isolateMemory } from '../../../../../src/util/memory-budget.ts';
 import { MemoryStorage, memoryDeployment } from '../../../../support/memory-deployment.ts';
 import { CORE, hold, TestCluster } from '../../../../support/snapshots.ts';
@@ -131,9 +131,9 @@ const SIDE = 'two/volatile';
 class TwoShards extends MemoryStorage {
   readonly #floor = unknownFloor();
 
-  override keyspace(uid: string, create?: boolean): Keyspace {
+  override keyspace(uid: string, create?: boolean): Store {
     if (uid !== 'two') return super.keyspace(uid, create);
-    const open = (name: string): Keyspace => super.keyspace(name === 'main' ? uid : SIDE, true);
+    const open = (name: string): Store => super.keyspace(name === 'main' ? uid : SIDE, true);
     return new ShardedKeyspace(SHARDS, (name) => ({ keyspace: open(name), floor: this.#floor }));
   }
 }
@@ -208,7 +208,7 @@ describe('with two shards', () => {
   it.each(['two', SIDE])("the loops' own write to shard %s is refused", async (shard) => {
     const { cluster, storage, file } = await start();
     const connection = loopConnection(cluster.deployment, cluster.tenant.ref.uid);
-    await connection.keyspace.work(1);
+    await connection.outbox.work(1);
     const loops = fenced(connection, await connection.refresh!());
     const key = shard === SIDE ? '/registry/leases/team/late' : '/late';
     const operations = [{ type: 'put', key, value: new Uint8Array(), meta: PLAIN_META } as const];

@@ -4,7 +4,7 @@ import { generateRootKey, operatorToken } from '../../../../../src/apiserver/ten
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { IsolateDeployment } from '../../../../../src/deployment/deployment.ts';
 import { errorResponse, Router } from '../../../../../src/deployment/router.ts';
-import { keyspaceClient } from '../../../../../src/keyspace/client.ts';
+import { keyspaceClient } from '../../../../../src/keyspace/connect.ts';
 import type { TenantUid } from '../../../../../src/machinery/api/identity.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import { tenantUidOf } from '../../../../../src/protocol/placement.ts';

@@ -3,7 +3,7 @@
  * the clock counts the hops that a request makes in sequence.
  */
 import { vi } from 'vitest';
-import { keyspaceClient } from '../../../../../src/keyspace/client.ts';
+import { keyspaceClient } from '../../../../../src/keyspace/connect.ts';
 import { TenantMemory } from '../../../../../src/keyspace/tenant-memory.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import { firstMembers } from '../../../../../src/protocol/placement.ts';

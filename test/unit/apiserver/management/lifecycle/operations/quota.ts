@@ -1,6 +1,6 @@
 import { StorageQuota } from '../../../../../../durable-objects/replica/quota.ts';
 import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../../../../../src/protocol/commands.ts';
-import { type Keyspace, NoSpaceError } from '../../../../../../src/protocol/keyspace.ts';
+import { NoSpaceError, type Store } from '../../../../../../src/protocol/keyspace.ts';
 import { encodeBody, stampRecord } from '../../../../../../src/protocol/records.ts';
 import type { MemoryStorage } from '../../../../../support/memory-deployment.ts';
 
@@ -10,9 +10,9 @@ export const QUOTA: number = 4 << 20;
 export function enforceQuota(storage: MemoryStorage, sizeOf: (uid: string, written: number) => number): void {
   const open = storage.keyspace.bind(storage);
   const written = new Map<string, number>();
-  storage.keyspace = (...args): Keyspace => {
+  storage.keyspace = (...args): Store => {
     const [[uid], inner] = [args, open(...args)];
-    const propose: Keyspace['propose'] = async (batch, policyRevision) => {
+    const propose: Store['propose'] = async (batch, policyRevision) => {
       const proposal = encodeProposal(new Uint8Array(PROPOSAL_ID_LENGTH), batch, undefined);
       const size = sizeOf(uid, written.get(uid) ?? 0);
       const keys = batch.operations.flatMap((operation) => (operation.type === 'put' ? [operation.key] : []));

@@ -3,7 +3,7 @@ import { reconcileCluster } from '../../../../../../src/apiserver/management/lif
 import { ClusterScheduler } from '../../../../../../src/apiserver/management/lifecycle/scheduler.ts';
 import { steps } from '../../../../../../src/apiserver/management/steps.ts';
 import type { Tenant } from '../../../../../../src/apiserver/tenants/tenant.ts';
-import type { Keyspace } from '../../../../../../src/protocol/keyspace.ts';
+import type { Store } from '../../../../../../src/protocol/keyspace.ts';
 import type { Answer } from '../../../../../support/app.ts';
 import { bucketOver } from '../../snapshots/bucket.ts';
 import { adminToken, CLUSTERS, Management } from '../support.ts';
@@ -28,7 +28,7 @@ export class World {
   /** Whether clusters other than `fresh` are at their quota. */
   full = false;
   /** Runs before each storage call. */
-  onCall: ((method: keyof Keyspace) => unknown) | undefined;
+  onCall: ((method: keyof Store) => unknown) | undefined;
   readonly #runs = new Map<string, Promise<unknown>>();
   #roles = 0;
   #empty: string[] = [];
