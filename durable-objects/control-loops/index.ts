@@ -1,11 +1,12 @@
 import { ClusterScheduler } from '../../src/apiserver/management/lifecycle/scheduler.ts';
+import { ConnectionQueue } from '../../src/apiserver/outbound/connection-queue.ts';
+import { Cluster } from '../../src/controllers/cluster.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { handleRow, rowOf } from '../../src/controllers/dispatch.ts';
 import { EventFilter } from '../../src/controllers/event-filter.ts';
 import { Notes } from '../../src/controllers/notes.ts';
 import { resultOf } from '../../src/controllers/outcome.ts';
-import { RunReads } from '../../src/controllers/reads.ts';
-import type { Run } from '../../src/controllers/run.ts';
+import { Slice } from '../../src/controllers/step-meter.ts';
 import { type Job, STALL_MS, StepPool } from '../../src/controllers/step-pool.ts';
 import { Task } from '../../src/controllers/task.ts';
 import { ViewCache } from '../../src/controllers/view-cache.ts';
@@ -18,15 +19,16 @@ import { within } from '../../src/protocol/within.ts';
 import { Acknowledgements } from './acknowledgements.ts';
 import { LoopAlarm } from './alarm.ts';
 import { attemptKey } from './attempts.ts';
+import { COST_PER_OUTBOX_ROW, READ_COST } from './costs.ts';
 import { EventSink } from './event-sink.ts';
-import { fenced } from './fenced.ts';
 import { QueueMeter } from './queue-meter.ts';
-import { withRun } from './run-connection.ts';
+import { MeteredConnection, type RunOptions } from './run-connection.ts';
 import { keyOfRow } from './set-aside.ts';
 import { SizeReporter } from './size-reporter.ts';
 import { StoredState } from './stored-state.ts';
 import { Supervisor } from './supervisor.ts';
 import { TrialQueue } from './trial-queue.ts';
+import { priorityOf } from './write-budget.ts';
 
 const RETRY_MS = 5_000;
 /** A run continues from an alarm after this time or this many steps: the platform limits each invocation. */
@@ -38,6 +40,8 @@ const STEPS_PER_CLUSTER = 10;
 const BACKSTOP = 30_000;
 /** Items that one write records as started. All of them are suspect after a crash. */
 const RECORDED_ITEMS = 64;
+/** So that the items that wait for one hanging webhook leave connections for other peers, and for the replicas. */
+const RESERVED_CONNECTIONS = 2;
 /** How far the outbox is searched for essential work while the budget is spent. */
 const MAX_HELD_ROWS = 5_000;
 
@@ -62,6 +66,8 @@ export class ControlLoopsObject {
   readonly #supervisor: Promise<Supervisor>;
   readonly #alarm: LoopAlarm;
   readonly #acknowledgements = new Acknowledgements();
+  readonly #peers = new ConnectionQueue(RESERVED_CONNECTIONS);
+  readonly #slice = new Slice();
   readonly #eventFilter = new EventFilter();
   readonly #events = new EventSink(() => this.#wake?.());
   readonly #pool = new StepPool({
@@ -236,17 +242,19 @@ export class ControlLoopsObject {
   }
 
   /** Hands the rows of Clusters to their scheduler, and returns the others. */
-  async #readOutbox({ budget, connections }: Supervisor, notOlderThan: Revision | undefined): Promise<Row[]> {
+  async #readOutbox({ budget }: Supervisor, notOlderThan: Revision | undefined): Promise<Row[]> {
     const clusters = this.#clusters;
     const most = clusters === undefined && budget.readyAt('ordinary') > 0 ? MAX_HELD_ROWS : Infinity;
     const limit = Math.min(this.#queue.window, most) + (clusters?.heldRows ?? 0);
-    const outbox = connections.essential.outbox.work(limit, notOlderThan);
+    const outbox = this.#connection.outbox.work(limit, notOlderThan);
     if (clusters !== undefined) {
       const started = await clusters.poll(outbox.then((rows) => rows.filter(({ loop }) => loop === 'cluster')));
       this.#allowance.steps -= started * STEPS_PER_CLUSTER;
       if (clusters.busy) await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     }
-    return (await outbox).flatMap(rowOf);
+    const rows = await outbox;
+    budget.charge('essential', READ_COST + rows.length * COST_PER_OUTBOX_ROW);
+    return rows.flatMap(rowOf);
   }
 
   /**
@@ -266,7 +274,10 @@ export class ControlLoopsObject {
       isConfirmed && this.#acknowledge(supervisor),
     ]);
     const rows = read.filter(({ id }) => !removed.has(id));
-    if (await supervisor.review(rows)) return [];
+    // The epoch is not known yet.
+    const own = this.#connect({ account: supervisor.budget.account('essential'), epoch: undefined });
+    const cluster = new Cluster(own, async () => undefined);
+    if (await supervisor.review(cluster, rows)) return [];
     if (rows.length === 0) supervisor.budget.setThrottled(false);
     const queue = this.#queue;
     queue.update(rows, this.#now());
@@ -284,7 +295,7 @@ export class ControlLoopsObject {
     const lastRow = rows.reduce((last, { id }) => Math.max(last, id), 0);
     const due: Entry[] = [];
     for (const entry of entries) {
-      if (await supervisor.discards(entry, lastRow)) queue.discard(entry);
+      if (await supervisor.discards(cluster, entry, lastRow)) queue.discard(entry);
       else due.push(entry);
     }
     return supervisor.budget.throttledAt === undefined ? due : shuffled(due, this.#now());
@@ -303,8 +314,8 @@ export class ControlLoopsObject {
     return true;
   }
 
-  #acknowledge({ connections }: Supervisor): Promise<void> {
-    return this.#acknowledgements.flush(this.#queue, fenced(connections.essential, this.#epoch).keyspace);
+  #acknowledge({ budget }: Supervisor): Promise<void> {
+    return this.#acknowledgements.flush(this.#queue, this.#connect({ account: budget.account('essential') }).keyspace);
   }
 
   #jobOf(supervisor: Supervisor, entry: Entry, upcoming: () => string[]): Job {
@@ -335,21 +346,29 @@ export class ControlLoopsObject {
     return { queue: entry.loop, alone, run, blocked: () => queue.hold(entry, 0, this.#now()) };
   }
 
-  /** A suspect writes its events itself, since one of them may be what never finishes. */
-  #taskOf(supervisor: Supervisor, entry: Entry, isSuspect: boolean): Task {
-    const run: Run = {
-      failed: false,
-      notes: new Notes(this.#ctx.storage, this.#epoch, () => !this.#purged),
-      reads: new RunReads(() => this.#connection.latestRevision?.()),
+  #taskOf({ attempts, budget }: Supervisor, entry: Entry, isSuspect: boolean): Task {
+    const [account, epoch] = [budget.account(priorityOf(entry.loop)), this.#epoch];
+    const onAborted = (): void => attempts.noteAborted(keyOfRow(entry));
+    return new Task(async (pauseTask, onProgress) => {
+      // A suspect writes its events itself, since one of them may be what never finishes.
+      const connection = this.#connect({ account, epoch, onProgress, onAborted }, isSuspect);
+      const pause = (): Promise<void> => pauseTask().then(() => connection.run.reads.resumed());
+      const result = await this.#meter.run(entry, connection.metrics, () => handleRow(entry, connection, pause));
+      entry.spins = result.again <= 0 && !connection.hasWritten ? entry.spins + 1 : 0;
+      return result;
+    });
+  }
+
+  #connect(options: Pick<RunOptions, 'account'> & Partial<RunOptions>, awaitsEvents = false): MeteredConnection {
+    const shared: RunOptions['shared'] = {
       views: this.#views,
       eventFilter: this.#eventFilter,
-      record: async (name, write) => (isSuspect ? write() : this.#events.add(name, write)),
+      record: async (name, write) => (awaitsEvents ? write() : this.#events.add(name, write)),
     };
-    const base = fenced(supervisor.connectionFor(entry), this.#epoch);
-    return new Task((pauseTask, progress) => {
-      const pause = (): Promise<void> => pauseTask().then(() => run.reads.resumed());
-      return this.#meter.run(entry, base.metrics, () => handleRow(entry, withRun(base, run, progress), pause));
-    });
+    const notes: RunOptions['notes'] = (onRead) =>
+      new Notes(this.#ctx.storage, options.epoch ?? this.#epoch, () => !this.#purged, onRead);
+    const defaults = { notes, epoch: this.#epoch, peers: this.#peers, slice: this.#slice, shared };
+    return new MeteredConnection(this.#connection, { ...defaults, ...options });
   }
 }
 

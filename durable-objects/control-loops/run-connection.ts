@@ -1,15 +1,132 @@
+import type { Config } from '../../src/apiserver/config/index.ts';
+import { type ConnectionQueue, withQueue } from '../../src/apiserver/outbound/connection-queue.ts';
+import { IsolateLimitError } from '../../src/apiserver/tenants/isolate-errors.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
-import type { Run } from '../../src/controllers/run.ts';
+import { RunReads } from '../../src/controllers/reads.ts';
+import type { Run, RunConnection } from '../../src/controllers/run.ts';
+import { type Slice, StepMeter, stepsOfBytes } from '../../src/controllers/step-meter.ts';
+import { EPOCH_HEADER, EpochEndedError, inEpoch } from '../../src/protocol/epoch.ts';
+import type { Batch, Keyspace, ProposeResult, Revision } from '../../src/protocol/keyspace.ts';
+import {
+  ABORTED_CALL_COST,
+  COST_PER_STEP,
+  costOfBatch,
+  costOfRecords,
+  costOfWrite,
+  READ_COST,
+  type ReadResult,
+} from './costs.ts';
+import type { Account } from './write-budget.ts';
 
-/** The connection for a run. It calls `progress` at the end of each read and API call. */
-export function withRun(connection: LoopConnection, run: Run, progress: () => void): LoopConnection {
-  const { keyspace, api: send } = run.reads.over(connection);
-  const api: LoopConnection['api'] = (request) => send(request).finally(progress);
-  const list: typeof keyspace.list = (request) => keyspace.list(request).finally(progress);
-  const get: typeof keyspace.get = (keys, consistency) => keyspace.get(keys, consistency).finally(progress);
-  return Object.create(connection, {
-    run: { value: run },
-    api: { value: api },
-    keyspace: { value: { ...keyspace, list, get } },
-  });
+/** The server decodes, admits, validates and encodes a body. */
+const PASSES_PER_WRITE = 4;
+const STEPS_PER_CALL = 20_000;
+const EVENT_PATH = /\/api\/v1\/namespaces\/[^/]+\/events\b/;
+const THROTTLED = {
+  reason: 'TooManyRequests',
+  message: 'the controllers have used up spec.limits.controllerWritesPerHour',
+};
+
+export interface RunOptions {
+  account: Account;
+  /** API calls and writes fail once the cluster has left it. */
+  epoch: Revision | undefined;
+  /** All calls to peers from one Durable Object share its connections, also those of the API calls that it serves. */
+  peers: ConnectionQueue;
+  slice: Slice;
+  shared: Pick<Run, 'views' | 'eventFilter' | 'record'>;
+  notes: (onRead: (bytes: number) => void) => Run['notes'];
+  /** A read, an API call or a computation has ended. */
+  onProgress?: () => void;
+  /** An API call took down the cluster's own isolate. */
+  onAborted?: () => void;
+}
+
+/** Everything that one run does passes through `#read`, `#propose` or `#send`. */
+export class MeteredConnection implements RunConnection {
+  readonly run: Run;
+  readonly keyspace: Keyspace;
+  /** Whether the API has accepted a write other than an event. */
+  hasWritten = false;
+  readonly #base: LoopConnection;
+  readonly #options: RunOptions;
+
+  constructor(base: LoopConnection, options: RunOptions) {
+    [this.#base, this.#options] = [base, options];
+    const reads = new RunReads(() => base.latestRevision?.());
+    const meter = new StepMeter((steps) => this.#computed(steps), options.slice);
+    const notes = options.notes((bytes) => meter.count(stepsOfBytes(bytes)));
+    this.run = { ...options.shared, notes, failed: false, reads, meter };
+    this.keyspace = reads.over({
+      get: (keys, consistency) => this.#read(base.keyspace.get(keys, consistency)),
+      list: (request) => this.#read(base.keyspace.list(request)),
+      propose: (batch, policyRevision) => this.#propose(batch, policyRevision),
+      watch: (request, signal) => base.keyspace.watch(request, signal),
+    });
+  }
+
+  get config(): Config {
+    return this.#base.config;
+  }
+
+  get metrics(): RunConnection['metrics'] {
+    return this.#base.metrics;
+  }
+
+  readonly now: RunConnection['now'] = () => this.#base.now();
+  readonly customResources: RunConnection['customResources'] = () => this.#base.customResources();
+  readonly aggregated: RunConnection['aggregated'] = () => this.#base.aggregated();
+  readonly api: RunConnection['api'] = (request) => this.#send(request);
+  readonly outbound: RunConnection['outbound'] = (request) =>
+    withQueue(this.#options.peers, () => this.#base.outbound(request));
+
+  #computed(steps: number): void {
+    this.#options.account.charge(steps * COST_PER_STEP);
+    this.#options.onProgress?.();
+  }
+
+  async #read<T extends ReadResult>(call: Promise<T>): Promise<T> {
+    const { account, onProgress } = this.#options;
+    account.charge(READ_COST);
+    const result = await call.finally(onProgress);
+    account.charge(costOfRecords(result));
+    await this.run.meter.spend(
+      result.records.reduce((sum, record) => sum + stepsOfBytes(record?.value.length ?? 0), STEPS_PER_CALL),
+    );
+    return result;
+  }
+
+  async #propose(batch: Batch, policyRevision: Revision | undefined): Promise<ProposeResult> {
+    const { account, epoch } = this.#options;
+    account.charge(costOfBatch(batch));
+    const fence = epoch === undefined ? [] : [inEpoch(epoch)];
+    const conditions = [...fence, ...batch.conditions];
+    const result = await this.#base.keyspace.propose({ ...batch, conditions }, policyRevision);
+    if ('failed' in result && result.failed === fence[0]) throw new EpochEndedError();
+    return result;
+  }
+
+  async #send(request: Request): Promise<Response> {
+    const { account, epoch, peers, onProgress, onAborted } = this.#options;
+    const { method, headers } = request;
+    const isWrite = method !== 'GET';
+    if (method === 'DELETE') this.run.reads.requireConfirmed();
+    if (isWrite && !account.allowsWrite(method === 'POST')) return Response.json(THROTTLED, { status: 429 });
+    const bytes = Number(headers.get('content-length'));
+    account.charge(isWrite ? costOfWrite(bytes) : READ_COST);
+    await this.run.meter.spend(STEPS_PER_CALL + PASSES_PER_WRITE * stepsOfBytes(bytes));
+    if (epoch !== undefined) headers.set(EPOCH_HEADER, String(epoch));
+    try {
+      const response = await withQueue(peers, () => this.#base.api(request));
+      this.hasWritten ||= isWrite && response.ok && !EVENT_PATH.test(request.url);
+      return response;
+    } catch (error) {
+      account.charge(ABORTED_CALL_COST);
+      if (error instanceof IsolateLimitError) onAborted?.();
+      throw error;
+    } finally {
+      this.run.reads.called(isWrite);
+      onProgress?.();
+    }
+  }
 }

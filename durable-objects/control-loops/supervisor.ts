@@ -1,17 +1,15 @@
 import type { LoopHealth } from '../../src/apiserver/tenants/conditions.ts';
-import { IsolateLimitError } from '../../src/apiserver/tenants/isolate-errors.ts';
-import { Cluster } from '../../src/controllers/cluster.ts';
+import type { Cluster } from '../../src/controllers/cluster.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Row } from '../../src/controllers/work-queue.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { Attempts, attemptKey } from './attempts.ts';
 import { ClusterRuns } from './cluster-runs.ts';
-import { metered, RUN_COST } from './metered.ts';
-import { queued } from './queued.ts';
+import { WAKE_COST } from './costs.ts';
 import { keyOfRow, SetAside } from './set-aside.ts';
 import type { StoredState } from './stored-state.ts';
 import type { TrialQueue } from './trial-queue.ts';
-import { type Priority, priorityOf, WriteBudget } from './write-budget.ts';
+import { priorityOf, WriteBudget } from './write-budget.ts';
 
 /** What precedes the items of a pass: reading the outbox, and loading the policy and the settings. */
 const LOAD = attemptKey('load');
@@ -34,7 +32,6 @@ export class Supervisor {
   readonly attempts: Attempts;
   readonly budget: WriteBudget;
   readonly clusterRuns: ClusterRuns;
-  readonly connections: Readonly<Record<Priority, LoopConnection>>;
   readonly #connection: LoopConnection;
   readonly #setAside: SetAside;
   readonly #stored: Stored;
@@ -49,9 +46,6 @@ export class Supervisor {
     this.budget = new WriteBudget(state, () => this.#now);
     this.clusterRuns = new ClusterRuns(state, this.attempts);
     this.#setAside = new SetAside(state, this.attempts);
-    const shared = queued(connection);
-    const of = (priority: Priority): LoopConnection => metered(shared, this.budget, priority);
-    this.connections = { essential: of('essential'), cleanup: of('cleanup'), ordinary: of('ordinary') };
   }
 
   get #now(): number {
@@ -85,19 +79,8 @@ export class Supervisor {
     const until = Math.max(this.#stoppedUntil, attempts.notBefore, funded);
     if (until > this.#now) return until;
     this.#mayProbe = false;
-    await budget.charge('essential', RUN_COST);
+    budget.charge('essential', WAKE_COST);
     return undefined;
-  }
-
-  /** For the handler of the row's item. */
-  connectionFor(row: Row): LoopConnection {
-    const connection = this.connections[priorityOf(row.loop)];
-    const api = (request: Request): Promise<Response> =>
-      connection.api(request).catch((error: unknown) => {
-        if (error instanceof IsolateLimitError) this.attempts.noteAborted(keyOfRow(row));
-        throw error;
-      });
-    return Object.create(connection, { api: { value: api } });
   }
 
   load<T>(work: () => Promise<T>): Promise<T> {
@@ -105,16 +88,16 @@ export class Supervisor {
   }
 
   /** Brings back items that were set aside. Returns whether the outbox must be read again. */
-  async review(rows: readonly Row[]): Promise<boolean> {
+  async review(cluster: Cluster, rows: readonly Row[]): Promise<boolean> {
     if (this.#setAside.isEmpty) return false;
     if (rows.length === 0 && (await this.#connection.isServing?.()) === false) return false;
-    return this.#setAside.review(this.#cluster, rows);
+    return this.#setAside.review(cluster, rows);
   }
 
   /** Whether the row is to be removed without running. `lastRow` is the newest that has been read. */
-  async discards(row: Row, lastRow: number): Promise<boolean> {
+  async discards(cluster: Cluster, row: Row, lastRow: number): Promise<boolean> {
     if (!this.#setAside.has(row) && this.attempts.isHopeless(keyOfRow(row)))
-      await this.#setAside.add(this.#cluster, row, lastRow);
+      await this.#setAside.add(cluster, row, lastRow);
     return this.#setAside.has(row);
   }
 
@@ -153,10 +136,6 @@ export class Supervisor {
   #restart(): void {
     this.attempts.pardon();
     this.#stored.stoppedAt = undefined;
-  }
-
-  get #cluster(): Cluster {
-    return new Cluster(this.connections.essential, async () => undefined);
   }
 
   get #health(): LoopHealth {

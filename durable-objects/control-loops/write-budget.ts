@@ -27,14 +27,19 @@ export function priorityOf(loop: Row['loop']): Priority {
   return WORKLOAD_QUEUES.some((name) => name === loop) ? 'ordinary' : 'essential';
 }
 
+export interface Account {
+  charge(writes: number): void;
+  allowsWrite(creates: boolean): boolean;
+}
+
 type AccountName = 'main' | 'reserve';
 
-interface Account {
+interface Bucket {
   used: number;
   paused: boolean;
 }
 
-interface Stored extends Record<AccountName, Account> {
+interface Stored extends Record<AccountName, Bucket> {
   /** Writes per hour. */
   rate: number;
   /** When `used` was last brought up to date. */
@@ -75,7 +80,7 @@ export class WriteBudget {
       this.#stored = undefined;
       return;
     }
-    const carry = (name: AccountName): Account => {
+    const carry = (name: AccountName): Bucket => {
       const used = before?.[name].used ?? 0;
       // A lower limit does not turn past use into debt.
       return { used: Math.min(used, burstOf(rate)), paused: used >= burstOf(rate) };
@@ -106,7 +111,14 @@ export class WriteBudget {
     return budget[name].used < burstOf(budget.rate) + batchOf(rateOf(budget, name));
   }
 
-  async charge(priority: Priority, writes: number): Promise<void> {
+  account(priority: Priority): Account {
+    return {
+      charge: (writes) => this.charge(priority, writes),
+      allowsWrite: (creates) => this.allowsWrite(priority, creates),
+    };
+  }
+
+  charge(priority: Priority, writes: number): void {
     const budget = this.#current();
     if (budget === undefined) return;
     const account = budget.main.paused && priority !== 'ordinary' ? budget.reserve : budget.main;
@@ -115,7 +127,8 @@ export class WriteBudget {
     this.#unsaved += writes;
     if (this.#unsaved < UNSAVED_WRITES) return;
     this.#unsaved = 0;
-    await this.#state.save();
+    // A failed write resets the object.
+    this.#state.save().catch(() => undefined);
   }
 
   /** When an account will hold so many batches. */

@@ -9,8 +9,9 @@ import type { Resource } from '../machinery/api/resource.ts';
 import { MAX_BODY_BYTES } from '../machinery/codec/limits.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
 import { Cluster } from './cluster.ts';
-import { type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import { pathOf, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
+import type { RunConnection } from './run.ts';
 import { type Sliced, StepMeter } from './step-meter.ts';
 import { readView } from './views.ts';
 
@@ -104,7 +105,7 @@ export async function aggregateClusterRoles(cluster: Cluster): Promise<Outcome> 
 export class ClusterRoleAggregation {
   readonly handle: () => Promise<Outcome>;
 
-  constructor(connection: LoopConnection) {
+  constructor(connection: RunConnection) {
     this.handle = () => aggregateClusterRoles(new Cluster(connection, async () => undefined));
   }
 }

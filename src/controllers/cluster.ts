@@ -10,9 +10,10 @@ import { decodeStored } from '../machinery/codec/stored.ts';
 import { pathSegment } from '../machinery/meta/names.ts';
 import { enqueue } from '../protocol/controller-work.ts';
 import type { Selector, WorkItem } from '../protocol/keyspace.ts';
-import { ApiClient, type Caller, type LoopConnection, pathOf, unlessMissing } from './connection.ts';
+import { ApiClient, type Caller, pathOf, unlessMissing } from './connection.ts';
 import type { Notes } from './notes.ts';
 import type { Outcome } from './outcome.ts';
+import type { RunConnection } from './run.ts';
 import { type Pause, pageByPage } from './task.ts';
 
 const ENQUEUE_BATCH = 500;
@@ -36,13 +37,13 @@ export type Handler = (cluster: Cluster, item: string) => Promise<Outcome | unde
 
 /** A controller's view of the built-in objects: reads of storage (see `RunReads`), and writes through the API. */
 export class Cluster {
-  readonly connection: LoopConnection;
+  readonly connection: RunConnection;
   readonly api: ApiClient;
   readonly pause: Pause;
   /** Nothing that this run has read is older. */
   readonly startedAt: number;
 
-  constructor(connection: LoopConnection, pause: Pause, caller?: Caller) {
+  constructor(connection: RunConnection, pause: Pause, caller?: Caller) {
     this.connection = connection;
     this.api = new ApiClient(connection, caller);
     this.pause = pause;
@@ -54,17 +55,17 @@ export class Cluster {
   }
 
   get notes(): Notes {
-    return this.connection.run!.notes;
+    return this.connection.run.notes;
   }
 
   /** See `RunReads.requireConfirmed`. */
   requireConfirmedReads(): void {
-    this.connection.run?.reads.requireConfirmed();
+    this.connection.run.reads.requireConfirmed();
   }
 
   /** Has the item retried with backoff, whatever the handler returns. */
   fail(): 'failed' {
-    this.connection.run!.failed = true;
+    this.connection.run.failed = true;
     return 'failed';
   }
 

@@ -11,7 +11,6 @@ import { PATCH_VERSIONS, releaseOf } from '../machinery/api/releases.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { parseTree, stringifyJson } from '../machinery/codec/json.ts';
 import type { Keyspace, Outbox, Revision } from '../protocol/keyspace.ts';
-import type { Run } from './run.ts';
 
 export interface SizeReports {
   /** Sets the size in the tenant's Cluster object. False if there is none. */
@@ -37,8 +36,6 @@ export interface LoopConnection {
   /** The group versions that other API servers serve. */
   aggregated: () => Promise<AggregatedVersion[]>;
   now: () => Date;
-  /** Only for the handler of an item. */
-  run?: Run;
   /** Sends to peers outside of the cluster. */
   outbound: Outbound;
   /** Only for `system`, whose loops include the Cluster controller. */
@@ -67,7 +64,7 @@ export class ApiError extends Error {
 }
 
 /** The User-Agent of a component in a cluster's release. */
-export const userAgent = ({ config }: LoopConnection, component = 'kube-controller-manager'): string =>
+export const userAgent = ({ config }: Pick<LoopConnection, 'config'>, component = 'kube-controller-manager'): string =>
   `${component}/v${PATCH_VERSIONS[releaseOf(config)]}`;
 
 export interface Caller {
@@ -95,10 +92,10 @@ export function pathOf(
 
 /** A client of the API in this process; throws {@link ApiError} for every answer but 2xx. */
 export class ApiClient {
-  readonly #connection: LoopConnection;
+  readonly #connection: Pick<LoopConnection, 'config' | 'api'>;
   readonly #identity: Record<string, string>;
 
-  constructor(connection: LoopConnection, { agent, user }: Caller = {}) {
+  constructor(connection: Pick<LoopConnection, 'config' | 'api'>, { agent, user }: Caller = {}) {
     this.#connection = connection;
     this.#identity = {
       'User-Agent': userAgent(connection, agent),

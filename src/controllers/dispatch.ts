@@ -15,7 +15,7 @@ import { cleanBootstrapToken } from './bootstrap-tokens.ts';
 import { syncCertificateRequest } from './certificates.ts';
 import { Cluster } from './cluster.ts';
 import { aggregateClusterRoles } from './cluster-role-aggregation.ts';
-import { isConflict, type LoopConnection, SERVER } from './connection.ts';
+import { isConflict, SERVER } from './connection.ts';
 import type { Controller } from './controller.ts';
 import { settleDefinition } from './custom-resource-definition.ts';
 import { createEphemeralClaims } from './ephemeral-volumes.ts';
@@ -33,6 +33,7 @@ import { checkPolicyTypes } from './policy-types.ts';
 import { syncResourceClaims } from './resource-claims.ts';
 import { recountQuotas } from './resource-quota.ts';
 import { resync } from './resync.ts';
+import type { RunConnection } from './run.ts';
 import { repairServerObjects } from './server-objects.ts';
 import { syncTokenSecrets } from './service-account-tokens.ts';
 import { syncServiceCidrs } from './service-cidrs.ts';
@@ -99,11 +100,11 @@ function enabledLoops(queue: Queue, config: Config): ControlLoop[] {
   return LOOPS_BY_QUEUE.get(queue)!.filter((loop) => isOn(loop, config));
 }
 
-async function run(controller: Controller, item: string, connection: LoopConnection, pause: Pause): Promise<Outcome> {
+async function run(controller: Controller, item: string, connection: RunConnection, pause: Pause): Promise<Outcome> {
   const cluster = new Cluster(connection, pause, controller);
   if (controller.lease !== undefined && (await isHeld(cluster, controller.lease))) return 'done';
   const handle = async (): Promise<Outcome> => (await controller.run(cluster, item)) ?? 'done';
-  return controller.isOptimistic && connection.run ? connection.run.reads.optimistically(handle) : handle();
+  return controller.isOptimistic ? connection.run.reads.optimistically(handle) : handle();
 }
 
 /** None for the rows of Clusters, which have their own scheduler. */
@@ -113,11 +114,7 @@ export function rowOf({ id, loop, item }: WorkItem & { id: number }): Row[] {
   return loop === 'cluster' ? [] : [{ id, loop, item }];
 }
 
-export async function handleRow(
-  { loop, item, at = 0 }: Row,
-  connection: LoopConnection,
-  pause: Pause,
-): Promise<Result> {
+export async function handleRow({ loop, item, at = 0 }: Row, connection: RunConnection, pause: Pause): Promise<Result> {
   const enabled = enabledLoops(loop, connection.config);
   const wait = at - connection.now().getTime();
   if (wait > 0 && enabled.length > 0) return resultOf([{ again: wait }]);
@@ -131,5 +128,5 @@ export async function handleRow(
       outcomes.push('failed');
     }
   }
-  return resultOf(connection.run?.failed ? [...outcomes, 'failed'] : outcomes);
+  return resultOf(connection.run.failed ? [...outcomes, 'failed'] : outcomes);
 }

@@ -50,7 +50,7 @@ async function record(
 ): Promise<void> {
   const { apiVersion, kind, metadata } = subject;
   const { name = '', uid, resourceVersion } = metadata;
-  const run = cluster.connection.run!;
+  const run = cluster.connection.run;
   // Upstream does not filter events.k8s.io, and a state is not reported again.
   if (!action && !once && !run.eventFilter.admits(`${component} ${uid} ${type}`, cluster.now)) return;
   const namespace = metadata.namespace || 'default';

@@ -1,7 +1,7 @@
 import { servedApis } from '../apiserver/config/served-apis.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { compareVersions } from '../machinery/api/version.ts';
-import type { LoopConnection } from './connection.ts';
+import type { RunConnection } from './run.ts';
 
 /** Where a record belongs in the API. */
 export interface Location {
@@ -25,7 +25,7 @@ export class Resources {
     }
   }
 
-  static async load(connection: LoopConnection): Promise<Resources> {
+  static async load(connection: RunConnection): Promise<Resources> {
     const builtin = [...servedApis(connection.config).values()].flatMap((rows) => [...rows.values()]);
     const custom = (await connection.customResources()).toSorted((a, b) => compareVersions(a.version, b.version));
     return new Resources([...builtin, ...custom]);

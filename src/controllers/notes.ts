@@ -13,13 +13,15 @@ export class Notes {
   readonly #storage: Storage;
   readonly #epoch: Revision;
   readonly #mayWrite: () => boolean;
+  readonly #onRead: ((bytes: number) => void) | undefined;
 
-  constructor(storage: Storage, epoch: Revision, mayWrite: () => boolean) {
-    [this.#storage, this.#epoch, this.#mayWrite] = [storage, epoch, mayWrite];
+  constructor(storage: Storage, epoch: Revision, mayWrite: () => boolean, onRead?: (bytes: number) => void) {
+    [this.#storage, this.#epoch, this.#mayWrite, this.#onRead] = [storage, epoch, mayWrite, onRead];
   }
 
   async get<T>(key: string): Promise<T | undefined> {
     const text = await this.#storage.get<string>(`note ${key}`);
+    this.#onRead?.(text?.length ?? 0);
     const [epoch, value] = JSON.parse(text ?? '[]') as [Revision?, T?];
     return epoch === this.#epoch ? value : undefined;
   }

@@ -1,11 +1,6 @@
 import { SharedRound } from '../keyspace/shared-round.ts';
 import type { Keyspace, Revision } from '../protocol/keyspace.ts';
 
-interface Access {
-  keyspace: Keyspace;
-  api: (request: Request) => Promise<Response>;
-}
-
 class UnconfirmedError extends Error {}
 
 /** The reads of one run. Each step pays one quorum round for all of them, and an optimistic run none. */
@@ -47,14 +42,13 @@ export class RunReads {
     this.#round.expire();
   }
 
-  over({ api, keyspace }: Access): Access {
-    return {
-      keyspace: this.#round.over(keyspace),
-      api: async (request) => {
-        if (request.method === 'DELETE') this.requireConfirmed();
-        // What an aggregated API server shows may be newer than the round.
-        return api(request).finally(() => (request.method === 'GET' ? this.#round.expire() : this.#round.wrote()));
-      },
-    };
+  /** After an API call. What an aggregated API server shows may be newer than the round. */
+  called(isWrite: boolean): void {
+    if (isWrite) this.#round.wrote();
+    else this.#round.expire();
+  }
+
+  over(keyspace: Keyspace): Keyspace {
+    return this.#round.over(keyspace);
   }
 }

@@ -1,16 +1,28 @@
+import type { LoopConnection } from './connection.ts';
 import type { EventFilter } from './event-filter.ts';
 import type { Notes } from './notes.ts';
 import type { RunReads } from './reads.ts';
+import type { StepMeter } from './step-meter.ts';
 import type { ViewCache } from './view-cache.ts';
 
 /** What the work queue gives to one run of an item. */
 export interface Run {
   /** Set it if a write was rejected. The item is then retried with backoff, whatever its handler returns. */
   failed: boolean;
+  meter: StepMeter;
   notes: Notes;
   reads: RunReads;
   views: ViewCache;
   eventFilter: EventFilter;
   /** Writes an event, usually after this has returned. `write` must not reject. */
   record(name: string, write: () => Promise<void>): Promise<void>;
+}
+
+/** A handler's access to its cluster: metered, and fenced by the epoch. */
+export interface RunConnection
+  extends Pick<
+    LoopConnection,
+    'config' | 'keyspace' | 'api' | 'customResources' | 'aggregated' | 'now' | 'outbound' | 'metrics'
+  > {
+  readonly run: Run;
 }

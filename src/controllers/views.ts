@@ -50,7 +50,7 @@ async function read<T>(
   query: Query,
   summarize: Summarize<T>,
 ): Promise<ReadonlyMap<string, T>> {
-  const cache = cluster.connection.run?.views;
+  const cache = cluster.connection.run.views;
   const id = JSON.stringify([name, query]);
   const base = (cache?.get(id, version) ?? snapshotOf(0, [])) as Snapshot<T>;
   const next = await refresh(cluster, query, base, summarize);

@@ -13,6 +13,8 @@ const RETRY_AGE_MS = 1_000;
 /** Keeps repeated walks over a large collection to a fraction of the time. */
 const COOLDOWN_PER_PAGE_MS = 250;
 const MAX_COOLDOWN_MS = 60_000;
+/** After this many fruitless runs, an item that asks to run again at once is retried with backoff. */
+const MAX_SPINS = 2;
 /** Further delays are forgotten in hibernation, and those items run once too early. */
 const MAX_STORED = 10_000;
 
@@ -32,6 +34,8 @@ export interface Entry extends Row, Retry {
   /** Retries since the last success. Runs that a write caused before `retry.due` do not count. */
   tries: number;
   retry: Retry | undefined;
+  /** Runs in a row that wrote nothing and asked to run again at once. */
+  spins: number;
   /** Whether its last run ended with `later`. */
   waits: boolean;
   task: Task | undefined;
@@ -124,7 +128,7 @@ export class WorkQueue {
     const lastRun = this.#stored.has(row.id) ? 0 : undefined;
     const retry = tries > 0 ? { due, wakeAt } : undefined;
     const state = { due, wakeAt, tries, waits, retry, lastRun, notBefore: 0, task: undefined, dirty: false };
-    this.#entries.set(keyOf(row), { ...row, ...state, notified: false });
+    this.#entries.set(keyOf(row), { ...row, ...state, notified: false, spins: 0 });
   }
 
   /** These rows have been removed from the outbox. */
@@ -209,7 +213,10 @@ export class WorkQueue {
   }
 }
 
-function reschedule(entry: Entry, { again, failed, waits }: Result, isDone: boolean, now: number): void {
+function reschedule(entry: Entry, result: Result, isDone: boolean, now: number): void {
+  const { waits } = result;
+  const failed = result.failed || entry.spins > 0;
+  const again = entry.spins > MAX_SPINS ? Infinity : result.again;
   // A finished deletion leaves nothing to walk again; a recount does.
   const repeats = !isDone || entry.loop === 'resourcequota';
   entry.notBefore = now + (repeats ? Math.min(entry.task!.pauses * COOLDOWN_PER_PAGE_MS, MAX_COOLDOWN_MS) : 0);

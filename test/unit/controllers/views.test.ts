@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { keyOf } from '../../../src/apiserver/resources/keys.ts';
 import { Cluster, core, type Filter } from '../../../src/controllers/cluster.ts';
-import type { LoopConnection } from '../../../src/controllers/connection.ts';
+import type { RunConnection } from '../../../src/controllers/run.ts';
 import { ViewCache } from '../../../src/controllers/view-cache.ts';
 import { readKeys, readView, type View } from '../../../src/controllers/views.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
@@ -44,7 +44,7 @@ class Rig {
       return page;
     };
     return new Cluster(
-      { now: () => new Date(), keyspace: { list }, run: { views: this.#views } } as unknown as LoopConnection,
+      { now: () => new Date(), keyspace: { list }, run: { views: this.#views } } as unknown as RunConnection,
       pause,
     );
   }
@@ -61,7 +61,7 @@ class Rig {
   async everything(filter: Filter): Promise<[string, string | undefined][]> {
     const all: [string, string | undefined][] = [];
     const cluster = new Cluster(
-      { now: () => new Date(), keyspace: this.keyspace } as unknown as LoopConnection,
+      { now: () => new Date(), keyspace: this.keyspace } as unknown as RunConnection,
       async () => undefined,
     );
     await cluster.each(resource, filter, (object) =>

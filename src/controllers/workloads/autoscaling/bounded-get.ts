@@ -7,7 +7,8 @@ import type { JsonValue } from '../../../machinery/api/object.ts';
 import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json.ts';
 import { within } from '../../../protocol/within.ts';
 import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
-import { ApiError, type LoopConnection, userAgent } from '../../connection.ts';
+import { ApiError, userAgent } from '../../connection.ts';
+import type { RunConnection } from '../../run.ts';
 
 export const TIMEOUT_MS = 10_000;
 export const TIMED_OUT = 'Timeout';
@@ -51,7 +52,7 @@ async function readJson(response: Response, signal: AbortSignal): Promise<JsonVa
   }
 }
 
-async function get(connection: LoopConnection, path: string, subject: string, signal: AbortSignal): Promise<JsonValue> {
+async function get(connection: RunConnection, path: string, subject: string, signal: AbortSignal): Promise<JsonValue> {
   const headers = {
     Accept: 'application/json',
     'User-Agent': userAgent(connection),
@@ -69,7 +70,7 @@ async function get(connection: LoopConnection, path: string, subject: string, si
 }
 
 /** Throws an {@link ApiError} for whatever the server does wrong. `subject` names the resource in its message. */
-export async function boundedGet(connection: LoopConnection, path: string, subject: string): Promise<JsonValue> {
+export async function boundedGet(connection: RunConnection, path: string, subject: string): Promise<JsonValue> {
   const abort = new AbortController();
   const result = get(connection, path, subject, abort.signal);
   try {

@@ -23,7 +23,7 @@ const BACKSTOP_MS = 10_000;
 
 /** Victims are deleted in the background, where a run can no longer be stopped. */
 async function confirmBefore(cluster: Cluster, batch: WriteBatch): Promise<void> {
-  if (cluster.connection.run?.reads.isOptimistic) await batch.flush();
+  if (cluster.connection.run.reads.isOptimistic) await batch.flush();
   cluster.requireConfirmedReads();
 }
 

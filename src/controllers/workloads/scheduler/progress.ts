@@ -63,7 +63,7 @@ export class Progress {
 
   /** It lives as long as the cluster's views: until hibernation, a restart or a restore. */
   static async of(cluster: Cluster): Promise<Progress> {
-    const { views } = cluster.connection.run!;
+    const { views } = cluster.connection.run;
     if (!Progress.#all.has(views)) Progress.#all.set(views, new Progress(await cluster.notes.get(NOTE)));
     return Progress.#all.get(views)!;
   }

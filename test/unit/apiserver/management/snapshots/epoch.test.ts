@@ -1,6 +1,7 @@
 /** Work that began before a restore has no effect after it. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { fenced } from '../../../../../durable-objects/control-loops/fenced.ts';
+import { MeteredConnection } from '../../../../../durable-objects/control-loops/run-connection.ts';
+import { ConnectionQueue } from '../../../../../src/apiserver/outbound/connection-queue.ts';
 import { currentPolicy } from '../../../../../src/apiserver/policy/bundle.ts';
 import { ApiClient } from '../../../../../src/controllers/connection.ts';
 import { loopConnection } from '../../../../../src/deployment/objects.ts';
@@ -209,7 +210,12 @@ describe('with two shards', () => {
     const { cluster, storage, file } = await start();
     const connection = loopConnection(cluster.deployment, cluster.tenant.ref.uid);
     await connection.outbox.work(1);
-    const loops = fenced(connection, await connection.refresh!());
+    const loops = new MeteredConnection(connection, {
+      epoch: await connection.refresh!(),
+      account: { charge: () => undefined, allowsWrite: () => true },
+      notes: () => undefined,
+      peers: new ConnectionQueue(),
+    } as never);
     const key = shard === SIDE ? '/registry/leases/team/late' : '/late';
     const operations = [{ type: 'put', key, value: new Uint8Array(), meta: PLAIN_META } as const];
     const release = await hold(storage, shard, 1, () => loops.keyspace.propose({ conditions: [], operations }));
