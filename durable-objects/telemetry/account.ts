@@ -14,6 +14,8 @@ import {
 /** No cluster writes more than this at once, plus the rate. */
 const MAX_WRITES = 1_000_000;
 const MAX_WRITES_PER_MS = 10;
+/** A report is repeated only at once, after a lost response. */
+const KEPT_TRANSFER_IDS = 32;
 
 export interface Account {
   uid: string;
@@ -23,6 +25,8 @@ export interface Account {
   traffic: Traffic;
   footprint?: (Footprint & { at: number }) | undefined;
   snapshotBytes: number;
+  /** Of the latest transfers. */
+  transferIds?: string[];
   /** Storage has been charged up to here. */
   chargedAt: number;
 }
@@ -38,7 +42,8 @@ export const NO_USAGE: Readonly<UsageTotals> = {
 
 export function addTotals(totals: UsageTotals, more: Partial<UsageTotals>): UsageTotals {
   const sum = { ...totals };
-  for (const [name, value] of Object.entries(more)) sum[name as keyof UsageTotals] += value;
+  for (const [name, value] of Object.entries(more) as [keyof UsageTotals, number][])
+    sum[name] = (sum[name] ?? 0) + value;
   return sum;
 }
 
@@ -76,12 +81,21 @@ export function advance(account: Account, reading: Reading, now: number): Partia
   account.snapshotBytes = reading.snapshotBytes ?? account.snapshotBytes;
   const writes = advanceFootprint(account, reading, now);
   const replicas = account.footprint?.replicas ?? 1;
+  const transfer = newTransfer(account, reading);
   return {
+    ...(transfer && { transferredBytes: transfer.bytes, transferredRecords: transfer.records }),
     requests: account.traffic.requests - before.requests,
     writes,
-    replicaWrites: writes * replicas,
+    replicaWrites: writes * replicas + (transfer?.copiedRecords ?? 0),
     activeSeconds: (account.traffic.activeSeconds - before.activeSeconds) * replicas,
   };
+}
+
+function newTransfer(account: Account, { transfer }: Reading): Reading['transfer'] {
+  const { transferIds = [] } = account;
+  if (transfer === undefined || transferIds.includes(transfer.id)) return undefined;
+  account.transferIds = [...transferIds, transfer.id].slice(-KEPT_TRANSFER_IDS);
+  return transfer;
 }
 
 function advanceFootprint(account: Account, { footprint, isNew }: Reading, now: number): number {

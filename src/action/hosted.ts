@@ -4,12 +4,14 @@ import { join } from 'node:path';
 import { type Cluster, gunwale } from './command.ts';
 import type { HostedInputs } from './inputs.ts';
 import type { Plan } from './plan.ts';
-import { exportVariable, log, saveState } from './runner.ts';
+import { annotate, exportVariable, log, saveState } from './runner.ts';
 
 interface Identity {
   name: string;
   uid: string;
 }
+
+type Metadata = Identity & { annotations?: Record<string, string> };
 
 const systemKubeconfig = (folder: string): string => join(folder, 'system.kubeconfig');
 
@@ -21,8 +23,8 @@ export function startHosted(folder: string, inputs: HostedInputs, plan: Plan): C
   const { name, operation } = plan;
   writeSystemKubeconfig(folder, inputs.server);
   if (operation === 'replace') claim(name, inputs.server);
-  if (operation !== 'create') log(manage(folder, 'delete', name, '--ignore-not-found'));
-  if (operation === 'delete') return undefined;
+  if (operation === 'delete') return void cleanUp(folder, name, findCluster(folder, name));
+  if (operation === 'replace') log(manage(folder, 'delete', name, '--ignore-not-found'));
 
   const flags = [`--ttl=${inputs.ttl}`, ...(inputs.from ? [`--from=${inputs.from}`] : []), ...inputs.flags];
   // Waiting separately lets the post step delete a cluster that never becomes ready.
@@ -39,8 +41,20 @@ export function startHosted(folder: string, inputs: HostedInputs, plan: Plan): C
 /** Deletes the cluster that the main step saved, but not a later one of the same name. */
 export function stopHosted(folder: string, saved: string): void {
   const { name, uid } = JSON.parse(saved) as Identity;
-  const { items } = JSON.parse(manage(folder, 'list', '--output=json')) as { items: { metadata: Identity }[] };
-  if (items.some(({ metadata }) => metadata.uid === uid)) log(manage(folder, 'delete', name, '--ignore-not-found'));
+  const found = findCluster(folder, name);
+  if (found?.uid === uid) cleanUp(folder, name, found);
+}
+
+function findCluster(folder: string, name: string): Metadata | undefined {
+  const { items } = JSON.parse(manage(folder, 'list', '--output=json')) as { items: { metadata: Metadata }[] };
+  return items.find(({ metadata }) => metadata.name === name)?.metadata;
+}
+
+/** An owner may not delete what the operator has suspended, and that is no failure of the job. */
+function cleanUp(folder: string, name: string, found: Metadata | undefined): void {
+  if (found?.annotations?.['tenancy.gunwale.dev/suspended-by'] === undefined)
+    log(manage(folder, 'delete', name, '--ignore-not-found'));
+  else annotate('warning', `The operator has suspended cluster ${name}, so it stays until its TTL ends.`);
 }
 
 /** Keeps a second use of the action from replacing the preview of the first. */

@@ -1,21 +1,31 @@
 /** `gunwale quota`: the OwnerQuota objects in `system`. */
+
 import { createHash } from 'node:crypto';
 import { type Command, InvalidArgumentError } from 'commander';
 import { TENANCY_VERSION } from '../apiserver/tenants/cluster-resource.ts';
-import { DEFAULT_QUOTA, type OwnerQuota, type OwnerQuotaSpec, QUOTAS_PATH } from '../apiserver/tenants/owner-quota.ts';
+import {
+  DEFAULT_CREATIONS_PER_DAY,
+  DEFAULT_QUOTA,
+  formatLimits,
+  type OwnerQuota,
+  type OwnerQuotaSpec,
+  QUOTAS_PATH,
+} from '../apiserver/tenants/owner-quota.ts';
 import { names as commaList, UsageError } from '../local/usage.ts';
+import { shellWord } from '../util/shell.ts';
 import type { Client } from './client.ts';
 import { managementCommand, ownerName, systemClient } from './management.ts';
 import { outputOption, printJson, printTable, say } from './output.ts';
 import type { TargetFlags } from './target.ts';
 
-type SelectFlags = TargetFlags & { owner?: string; default?: boolean };
+type SelectFlags = TargetFlags & { owner?: string; default?: boolean; retained?: boolean };
 type SetFlags = SelectFlags & {
   clusters?: number;
   replicas?: number;
   storage?: string;
   maxTtl?: string;
   names?: string[];
+  creationsPerDay?: number;
 };
 
 export function declareQuota(parent: Command): void {
@@ -34,8 +44,11 @@ export function declareQuota(parent: Command): void {
     .option('--storage <quantity>', 'sum of their storage limits, such as 20Gi')
     .option('--max-ttl <duration>', 'longest TTL, such as 72h, or "unlimited"')
     .option('--names <patterns>', 'names that the clusters may have, such as team-a-*,dev-{owner-id}', commaList)
+    .option('--creations-per-day <count>', `clusters created in any 24 hours (${DEFAULT_CREATIONS_PER_DAY})`, count)
     .action(setQuota);
-  withSelection(managementCommand(quota, 'delete', 'delete a quota')).action(deleteQuota);
+  withSelection(managementCommand(quota, 'delete', 'delete a quota'))
+    .option('--retained', "instead, lift the suspension and limits that remain from the owner's deleted clusters")
+    .action(deleteQuota);
 }
 
 const withSelection = (command: Command): Command =>
@@ -55,7 +68,9 @@ async function selected(flags: SelectFlags): Promise<{ system: Client; names: st
   if ((flags.owner === undefined) === (flags.default === undefined))
     throw new UsageError('Pass either --owner USER or --default.');
   const system = systemClient(flags);
-  const quotas = (await listQuotas(system)).filter(({ spec }) => spec.owner === flags.owner);
+  const quotas = (await listQuotas(system)).filter(
+    ({ spec }) => spec.owner === flags.owner && (spec.retainedFrom !== undefined) === (flags.retained === true),
+  );
   return { system, names: quotas.map(({ metadata }) => metadata.name) };
 }
 
@@ -64,10 +79,12 @@ const nameFor = (owner: string | undefined): string =>
   owner === undefined ? DEFAULT_QUOTA : `owner-${createHash('sha256').update(owner).digest('hex').slice(0, 12)}`;
 
 async function setQuota(flags: SetFlags): Promise<void> {
-  const { owner, clusters, replicas, storage, maxTtl: maxTTL } = flags;
-  if ((clusters ?? replicas ?? storage ?? maxTTL ?? flags.names) === undefined)
-    throw new UsageError('Pass at least one of --clusters, --replicas, --storage, --max-ttl and --names.');
-  const spec: OwnerQuotaSpec = { owner, clusters, replicas, storage, maxTTL, names: flags.names };
+  const { owner, clusters, replicas, storage, maxTtl: maxTTL, creationsPerDay } = flags;
+  if ((clusters ?? replicas ?? storage ?? maxTTL ?? creationsPerDay ?? flags.names) === undefined)
+    throw new UsageError(
+      'Pass at least one of --clusters, --replicas, --storage, --max-ttl, --creations-per-day and --names.',
+    );
+  const spec: OwnerQuotaSpec = { owner, clusters, replicas, storage, maxTTL, creationsPerDay, names: flags.names };
   const { system, names } = await selected(flags);
   const quota = { apiVersion: TENANCY_VERSION, kind: 'OwnerQuota', metadata: { name: nameFor(owner) }, spec };
   const requests =
@@ -92,6 +109,13 @@ function printQuotas(quotas: OwnerQuota[]): void {
     spec.owner ?? '<all>',
     ...[spec.clusters, spec.replicas, spec.storage, spec.maxTTL].map((limit) => String(limit ?? '-')),
     spec.names === undefined ? '-' : spec.names.join() || '<none>',
+    String(spec.creationsPerDay ?? '-'),
+    formatLimits(spec.limits) || '-',
   ]);
-  printTable([['NAME', 'OWNER', 'CLUSTERS', 'REPLICAS', 'STORAGE', 'MAX TTL', 'NAMES'], ...rows]);
+  printTable([['NAME', 'OWNER', 'CLUSTERS', 'REPLICAS', 'STORAGE', 'MAX TTL', 'NAMES', 'PER DAY', 'LIMITS'], ...rows]);
+  for (const { metadata, spec } of quotas)
+    if (spec.retainedFrom !== undefined)
+      say(
+        `${metadata.name} remains from ${spec.retainedFrom.join(', ')}. To lift it: gunwale quota delete --retained --owner ${shellWord(spec.owner ?? '')}`,
+      );
 }

@@ -16,7 +16,7 @@ export interface UsageSummary {
   total: Sum;
 }
 
-const HEADINGS = ['REQUESTS', 'WRITES', 'STORAGE', 'SNAPSHOTS', 'COST'];
+const HEADINGS = ['REQUESTS', 'WRITES', 'STORAGE', 'SNAPSHOTS', 'COST', 'TRANSFERRED'];
 
 export function declareUsage(parent: Command): void {
   managementCommand(parent, 'usage', "show a month's requests, writes, storage and estimated cost")
@@ -44,13 +44,16 @@ async function readUsage(system: Client, { month, owner }: UsageFlags): Promise<
 }
 
 function sumOf(clusters: ClusterUsage[]): Sum {
-  const sum = (field: keyof UsageFigures): number => clusters.reduce((total, one) => total + one[field], 0);
+  // An older server counts no transfers.
+  const sum = (field: keyof UsageFigures): number => clusters.reduce((total, one) => total + (one[field] ?? 0), 0);
   return {
     clusters: new Set(clusters.map(({ uid }) => uid)).size,
     requests: sum('requests'),
     writes: sum('writes'),
     storageGigabyteMonths: sum('storageGigabyteMonths'),
     snapshotGigabyteMonths: sum('snapshotGigabyteMonths'),
+    transferredBytes: sum('transferredBytes'),
+    transferredRecords: sum('transferredRecords'),
     dollars: sum('dollars'),
   };
 }
@@ -69,6 +72,7 @@ const cells = (figures: UsageFigures): string[] => [
   figures.storageGigabyteMonths.toFixed(4),
   figures.snapshotGigabyteMonths.toFixed(4),
   `$${figures.dollars.toFixed(4)}`,
+  `${((figures.transferredBytes ?? 0) / 1e6).toFixed(1)}MB`,
 ];
 
 function printSummary({ month, clusters, owners, total }: UsageSummary): void {

@@ -22,7 +22,14 @@ import { releaseOf } from '../machinery/api/releases.ts';
 import { badRequest, conflict, type StatusError, tooManyRequests } from '../machinery/status/status.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
-import { type Keyspace, type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
+import {
+  type Keyspace,
+  type Operation,
+  PLAIN_META,
+  type Revision,
+  SETTINGS_KEY,
+  type Store,
+} from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { noSuchCluster } from './not-serving.ts';
@@ -76,6 +83,7 @@ export class TenantHandle implements Tenant {
   readonly #runtime: () => TenantRuntime;
   readonly #creation: Creation;
   readonly #round: SharedRound | undefined;
+  readonly #layer: ((store: Store) => Store) | undefined;
 
   constructor(
     ref: TenantRef,
@@ -83,7 +91,9 @@ export class TenantHandle implements Tenant {
     api: Tenant['api'],
     creation: Creation,
     round?: SharedRound,
+    layer?: (store: Store) => Store,
   ) {
+    this.#layer = layer;
     this.#round = round;
     this.ref = ref;
     this.api = api;
@@ -96,7 +106,8 @@ export class TenantHandle implements Tenant {
   }
 
   keyspace(): KeyspaceView {
-    return this.#inRound(this.#runtime().keyspace());
+    const keyspace = this.#inRound(this.#runtime().keyspace());
+    return this.#layer?.(keyspace) ?? keyspace;
   }
 
   #inRound(keyspace: KeyspaceView): KeyspaceView {
@@ -105,7 +116,11 @@ export class TenantHandle implements Tenant {
 
   sharingRound(): Tenant {
     const round = this.#round ?? new SharedRound(() => this.#runtime().keyspace().latestRevision?.());
-    return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, round);
+    return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, round, this.#layer);
+  }
+
+  withLayer(layer: (store: Store) => Store): Tenant {
+    return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, this.#round, layer);
   }
 
   async create(batchOf: FirstBatch): Promise<boolean> {

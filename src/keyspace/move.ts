@@ -35,8 +35,11 @@ export class ShardMove {
   readonly #surroundings: Surroundings;
   readonly #layouts: LayoutStore;
   readonly #members: ShardMembers;
+  readonly #onAdded: (() => void) | undefined;
 
-  constructor(route: Route, surroundings: Surroundings) {
+  /** `onAdded` is called for each new replica. */
+  constructor(route: Route, surroundings: Surroundings, onAdded?: () => void) {
+    this.#onAdded = onAdded;
     this.#route = route;
     this.#surroundings = surroundings;
     this.#layouts = new LayoutStore(new Client(route, surroundings));
@@ -92,6 +95,7 @@ export class ShardMove {
     }
     if (missing[0] !== undefined) {
       await this.#members.add(members, this.#emptiestSlot(members, kept), missing[0], this.#leaderDeadline());
+      this.#onAdded?.();
       return `adding a replica in ${missing[0]}`;
     }
     const settled = await this.#members.ask({ action: 'reconfigure', voters: kept });

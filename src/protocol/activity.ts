@@ -71,4 +71,7 @@ export interface UsageTotals {
   activeSeconds: number;
   storedByteSeconds: number;
   snapshotByteSeconds: number;
+  /** Of management operations. Absent: none. */
+  transferredBytes?: number;
+  transferredRecords?: number;
 }

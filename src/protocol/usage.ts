@@ -45,6 +45,14 @@ export interface Footprint {
   storedBytes: number;
 }
 
+/** What a management operation has read and written since its previous report. */
+export interface Transfer {
+  bytes: number;
+  records: number;
+  /** Those that went to a new replica. Unlike other writes, they take no revision. */
+  copiedRecords: number;
+}
+
 export interface ClusterIdentity {
   name: string;
   owner: string;
@@ -56,6 +64,7 @@ export interface Reading {
   uid: string;
   traffic?: Traffic | undefined;
   footprint?: Footprint | undefined;
+  transfer?: Transfer & { id: string };
   /** The rest comes from the Cluster controller. */
   identity?: ClusterIdentity;
   /** All writes of the first footprint are recent. */

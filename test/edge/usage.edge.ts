@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
@@ -33,7 +34,12 @@ test('usage outlasts a restore, a move, a restart and the deletion, and reading 
   await saveSnapshot(download(client, 'shop'), file, {});
   for (let i = 0; i < 30; i++) await shop.json(CONFIG_MAPS, { isolate: i % 3, body: { metadata: { name: `c${i}` } } });
   await restoreSnapshot(client, 'shop', await openSnapshot(file, {}));
+  const transferred = async (): Promise<number> => (await usageOf(shop.uid)).transferredRecords;
+  const objects = readFileSync(file, 'utf8').trimEnd().split('\n').length - 2;
+  // The download reads each object, and the restore reads, deletes and writes it. Each new replica gets a copy.
+  await expect.poll(transferred, { timeout: 30_000 }).toBeGreaterThanOrEqual(4 * objects);
   await updateCluster(rig, 'shop', { replicas: 3 });
+  await expect.poll(async () => Math.floor((await transferred()) / objects), { timeout: 30_000 }).toBe(6);
   await rig.restart();
   await deleteCluster(rig, 'shop');
   await expect.poll(async () => (await usageOf(shop.uid)).requests, { timeout: 90_000, interval: 500 }).toBe(30);

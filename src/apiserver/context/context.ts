@@ -121,7 +121,10 @@ export class Reinvocation {
 }
 
 /** What commits with a write that costs something, and on which conditions. */
-export type Charge = Batch;
+export interface Charge extends Batch {
+  /** Gives back what was reserved, if the write fails. Never throws. */
+  release?: () => Promise<void>;
+}
 
 /** A built-in admission plugin. It refuses by throwing a StatusError. */
 export interface Plugin {

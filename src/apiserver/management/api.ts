@@ -16,8 +16,6 @@ import { quotaAdmission, quotaDefinitionProtection } from './quotas/definition.t
 import { quotaEnforcement } from './quotas/enforcement.ts';
 import { isOperation, serveOperation } from './subresources.ts';
 
-const QUOTA_PLUGINS = [quotaAdmission, quotaDefinitionProtection, quotaEnforcement];
-
 /** Wraps `serve`, the ordinary handler of an authorized resource request. */
 export async function serveManagement(
   authorized: RequestContext,
@@ -43,7 +41,9 @@ export async function serveManagement(
     kubeconfigSecretAdmission(deployment),
     kubeconfigSecretLabels,
     definitionProtection,
-    ...QUOTA_PLUGINS,
+    quotaAdmission,
+    quotaDefinitionProtection,
+    quotaEnforcement(deployment),
   ];
   return serve({ ...ctx, plugins: [...pluginsOf(ctx), ...own] });
 }

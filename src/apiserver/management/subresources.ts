@@ -7,7 +7,7 @@ import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { mayIssueCredentials } from './credentials/permission.ts';
 import { publishedTenant, readCluster } from './lifecycle/objects.ts';
-import { mayEscalate, requireEscalate } from './lifecycle/privileges.ts';
+import { mayEscalate, requireEscalate, requireUnfrozen } from './lifecycle/privileges.ts';
 import type { Subresource } from './operations.ts';
 
 /** Loaded on first use. */
@@ -45,6 +45,8 @@ export async function serveOperation(ctx: RequestContext, deployment: Deployment
   if (cluster === undefined) throw notFound(CLUSTER_RESOURCE, info.name);
   if (cluster.metadata.deletionTimestamp !== undefined)
     throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is being deleted');
+  if (request.method !== 'GET' || info.subresource === 'snapshot')
+    await requireUnfrozen(ctx, cluster, `clusters/${info.subresource}`);
   const tenant = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
   if (tenant === undefined) throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is not ready yet');
   return handler({

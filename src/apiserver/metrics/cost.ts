@@ -53,6 +53,8 @@ const ROWS_PER_WRITE = 1.35;
 const ROWS_READ_PER_WRITE = 8;
 /** It measures 5 to 8, with the watches that the request's write reaches. */
 const CPU_MS_PER_REQUEST = 8;
+/** Assumed for each megabyte of a management operation, as CPU time and as one object's duration. It also takes a call. */
+const MS_PER_TRANSFERRED_MEGABYTE = 40;
 /** The controllers' duration in an interval in which they write: their work, and the 3 s that their sockets stay open. */
 const CONTROLLER_SECONDS = 5;
 /** The first seconds of a cluster say little about a month. */
@@ -127,13 +129,15 @@ export function billOf(amounts: Readonly<Record<BilledItem, number>>): Bill {
 
 function amountsOf(totals: Omit<UsageTotals, 'snapshotByteSeconds'>, logBytes: number): Record<BilledItem, number> {
   const { requests, writes, replicaWrites, activeSeconds, storedByteSeconds } = totals;
+  const megabytes = (totals.transferredBytes ?? 0) / MILLION;
+  const transferMs = megabytes * MS_PER_TRANSFERRED_MEGABYTE;
   return {
     rowsWritten: replicaWrites * ROWS_PER_WRITE,
-    rowsRead: replicaWrites * ROWS_READ_PER_WRITE,
-    gigabyteSeconds: activeSeconds * OBJECT_GIGABYTES,
-    billedRequests: requests + replicaWrites - writes,
+    rowsRead: replicaWrites * ROWS_READ_PER_WRITE + (totals.transferredRecords ?? 0),
+    gigabyteSeconds: (activeSeconds + transferMs / 1000) * OBJECT_GIGABYTES,
+    billedRequests: requests + replicaWrites - writes + megabytes,
     workerRequests: requests,
-    workerCpuMs: requests * CPU_MS_PER_REQUEST,
+    workerCpuMs: requests * CPU_MS_PER_REQUEST + transferMs,
     logGigabytes: logBytes / 1e9,
     storedGigabytes: gigabyteMonths(storedByteSeconds),
   };

@@ -1,8 +1,8 @@
-import { internalError } from '../../machinery/status/status.ts';
-import type { Batch, ProposeResult } from '../../protocol/keyspace.ts';
+import { tooManyRequests } from '../../machinery/status/status.ts';
+import type { Batch, Keyspace, ProposeResult } from '../../protocol/keyspace.ts';
 import { charge } from '../admission/chain.ts';
 import { pluginsOf } from '../admission/plugins.ts';
-import type { Attributes } from '../context/context.ts';
+import type { Attributes, Charge } from '../context/context.ts';
 
 /** Milliseconds for which a write tries to be charged while others are. */
 const DEADLINE_MS = 10_000;
@@ -19,15 +19,24 @@ export async function proposeCharged(
   if (attributes === undefined) return keyspace.propose(batch);
   const deadline = Date.now() + DEADLINE_MS;
   for (let contended = false; ; contended = true) {
-    const outcome = await charge(pluginsOf(attributes.ctx), attributes, contended, (charges) => {
-      if (charges.length === 0) return keyspace.propose(batch);
-      return keyspace.propose({
-        conditions: [...batch.conditions, ...charges.flatMap(({ conditions }) => conditions)],
-        operations: [...batch.operations, ...charges.flatMap(({ operations }) => operations)],
-      });
-    });
+    const outcome = await charge(pluginsOf(attributes.ctx), attributes, contended, (charges) =>
+      charges.length === 0 ? keyspace.propose(batch) : proposeWith(charges, keyspace, batch),
+    );
     if (outcome !== undefined && !isOfCharge(outcome, batch)) return outcome;
-    if (Date.now() > deadline) throw internalError('resource quota evaluation timed out');
+    if (Date.now() > deadline) throw tooManyRequests('resource quota evaluation timed out, please try again', 1);
+  }
+}
+
+async function proposeWith(charges: Charge[], keyspace: Keyspace, batch: Batch): Promise<ProposeResult> {
+  let result: ProposeResult | undefined;
+  try {
+    result = await keyspace.propose({
+      conditions: [...batch.conditions, ...charges.flatMap(({ conditions }) => conditions)],
+      operations: [...batch.operations, ...charges.flatMap(({ operations }) => operations)],
+    });
+    return result;
+  } finally {
+    if (!result?.ok) await Promise.all(charges.map(({ release }) => release?.()));
   }
 }
 

@@ -54,6 +54,8 @@ export interface Tenant {
   create(batchOf: FirstBatch): Promise<boolean>;
   /** A handle for one task, whose reads share a quorum round (`SharedRound`). */
   sharingRound(): Tenant;
+  /** A handle whose storage calls pass through `layer`, instead of any earlier one. */
+  withLayer(layer: (store: Store) => Store): Tenant;
   /** Calls the tenant's Kubernetes API as the server itself. */
   api(request: Request): Promise<Response>;
 }

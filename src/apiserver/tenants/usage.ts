@@ -14,6 +14,9 @@ export interface UsageFigures {
   /** In GB for a month of 30 days. `storage` is that of all replicas. */
   storageGigabyteMonths: number;
   snapshotGigabyteMonths: number;
+  /** Read and written by snapshots, restores, clones, moves, re-encryption and version checks. */
+  transferredBytes: number;
+  transferredRecords: number;
   /** Modelled. */
   dollars: number;
 }

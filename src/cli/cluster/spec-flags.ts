@@ -57,7 +57,11 @@ export function declareSpecFlags(command: Command): SpecChange {
     .option('--controller-write-limit <n>', 'writes of the built-in controllers per hour', count)
     .option('--simulated-node-limit <n>', 'simulated nodes', countOrZero)
     .option('--snapshot-storage-limit <size>', 'all scheduled snapshots together')
-    .option('--snapshot-rate-limit <n>', 'scheduled snapshots per day', countOrZero)
+    .option(
+      '--snapshot-rate-limit <n>',
+      "scheduled snapshots per day; also bounds an owner's downloads, restores and moves",
+      countOrZero,
+    )
     .option('--audit-limit <size>', "audit output to the operator's log per hour")
     .option(
       '--allow-egress <list>',

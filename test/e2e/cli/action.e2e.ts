@@ -75,6 +75,16 @@ test('outside a pull request, previews end with the job, however old its tokens 
   for (const folder of [job.temp, job.home]) await expectNoTrace(folder);
 });
 
+test('the cleanup leaves a cluster that the operator has suspended, with a warning', async () => {
+  const { server, operator, previews, jobFor } = await hosted();
+  const job = jobFor({});
+  await job.run(use({ server }));
+  const { name } = job.results[0]!.outputs;
+  await operator(`gunwale cluster suspend ${name}`);
+  expect(await job.finish()).toEqual([expect.stringContaining('warning: The operator has suspended')]);
+  expect(await previews()).toEqual([name]);
+});
+
 test('the post step deletes only what its step created', async () => {
   const { server, operator, previews, jobFor } = await hosted();
   await operator(`gunwale cluster create taken-7-42

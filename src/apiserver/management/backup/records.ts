@@ -2,6 +2,7 @@
  * The server's own records that a backup carries. The others belong to replicas (layout, storage limits), follow from the
  * settings or the objects (suspension, timers, quota marks), or track work that a rebuild ends (restores, key migrations).
  */
+
 import { Buffer } from 'node:buffer';
 import * as v from 'valibot';
 import type { Query } from '../../../keyspace/single-page.ts';
@@ -9,16 +10,24 @@ import { type Operation, PLAIN_META, type StoredRecord } from '../../../protocol
 import { MARKER } from '../../config/bootstrap-marker.ts';
 import { CREDENTIALS_PREFIX } from '../../policy/issued-credentials.ts';
 import { AGENTS_PREFIX } from '../../policy/node-agents.ts';
+import { CREATION_TTL_SECONDS, CREATIONS_PREFIX } from '../quotas/creations.ts';
+import { QUOTAS_KEY } from '../quotas/records.ts';
 import { fieldsOf, jsonLine, SnapshotError } from '../snapshots/format.ts';
 import { type RecordLine, recordSchema } from './protocol.ts';
 
 export const DIRECTORY_PREFIX = '/gunwale/directory/';
-export const CARRIED_KEYS: readonly string[] = [MARKER, '/gunwale/management', '/gunwale/management-digest'];
+export const CARRIED_KEYS: readonly string[] = [
+  MARKER,
+  '/gunwale/management',
+  '/gunwale/management-digest',
+  QUOTAS_KEY,
+];
 export const CREDENTIAL_PREFIXES: readonly string[] = [CREDENTIALS_PREFIX, AGENTS_PREFIX];
 export const CARRIED_PREFIXES: readonly string[] = [
   ...CREDENTIAL_PREFIXES,
   DIRECTORY_PREFIX,
   '/gunwale/deleted-snapshots/',
+  CREATIONS_PREFIX,
 ];
 
 /** API objects that snapshots leave out. */
@@ -38,5 +47,6 @@ export function putOf(line: Buffer): Extract<Operation, { type: 'put' }> {
   const { key, value, fields } = record;
   if (!CARRIED_KEYS.includes(key) && !CARRIED_PREFIXES.some((prefix) => key.startsWith(prefix)))
     throw new SnapshotError(`this version of Gunwale does not know the record ${JSON.stringify(key)}`);
-  return { type: 'put', key, value: Buffer.from(value, 'base64'), meta: { ...PLAIN_META, fields } };
+  const expiry = key.startsWith(CREATIONS_PREFIX) && { ttlSeconds: CREATION_TTL_SECONDS };
+  return { type: 'put', key, value: Buffer.from(value, 'base64'), meta: { ...PLAIN_META, fields }, ...expiry };
 }

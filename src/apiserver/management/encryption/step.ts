@@ -1,5 +1,7 @@
 /** Brings a cluster's data key up to `spec.encryption.keyVersion`. */
+
 import type { ManagedCluster, StepResult } from '../operations.ts';
+import { metered } from '../usage/transfers.ts';
 import { type Eraser, eraserOf } from './erase.ts';
 import { advanceMigration } from './migration.ts';
 
@@ -22,7 +24,9 @@ export async function reconcileEncryption(managed: ManagedCluster, eraser?: Eras
   const deadline = now() + WORK_MS;
   const status = { encryption: { keyVersion: known?.keyVersion ?? 0, migrating: true } };
   for (let steps = 1; ; steps++) {
-    const { pending, waiting, ...result } = await advanceMigration(tenant, wanted, eraser ?? eraserOf(managed));
+    const { pending, waiting, ...result } = await metered(managed, (counted) =>
+      advanceMigration(counted, wanted, eraser ?? eraserOf(managed)),
+    );
     Object.assign(status, result.status);
     if (waiting) return { status, pending, dueAt: now() + WAIT_MS };
     if (pending === undefined || steps >= WORK_STEPS || now() >= deadline) return { status, pending };

@@ -22,14 +22,24 @@ import {
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { admitBulkChange } from '../quotas/operations.ts';
+import { admitLimits } from '../quotas/operator-limits.ts';
+import { retainRestrictions } from '../quotas/retained.ts';
 import { admitProtections } from '../settings/guards.ts';
 import { inheritanceOf, privilegedClone } from './clone-limits.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
 import { overruleFinalizers } from './finalizers.ts';
-import { setMarks } from './marks.ts';
+import { isChanged, setMarks } from './marks.ts';
 import { isServer, ownerId } from './owners.ts';
-import { costlyChange, mayEscalate, objectBytes, privilegedChange, requireEscalate } from './privileges.ts';
+import {
+  costlyChange,
+  mayEscalate,
+  objectBytes,
+  privilegedChange,
+  requireEscalate,
+  requireUnfrozen,
+} from './privileges.ts';
 import { differs, jurisdictionErrors, lostReplicaErrors, nameErrors, specErrors } from './validation.ts';
 import { checkVersion, takeVersionSetting } from './version.ts';
 
@@ -47,7 +57,8 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     object.spec ??= {};
     if (!isObject(object.spec)) return;
     takeVersionSetting(object.spec, old);
-    if (old === undefined) await admitClone(attributes, object.spec, deployment);
+    const source = old === undefined ? await admitClone(attributes, object.spec, deployment) : undefined;
+    await admitLimits(attributes.ctx, object as unknown as ClusterObject, old as ClusterObject | undefined, source);
     const version = old === undefined ? DEFAULT_RELEASE : at(old, 'spec', 'version');
     if (version !== undefined && !isServer(attributes.ctx.user)) object.spec.version ??= version;
     setSpecDefaults(object.spec, old, deployment.placement);
@@ -95,6 +106,8 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   const { name } = (cluster ?? old)!.metadata;
   if (cluster === undefined) {
     if (isBuiltIn(name)) throw refusal({ ...attributes, name }, 'a built-in cluster cannot be deleted');
+    await requireUnfrozen(ctx, old!, 'deleting it');
+    await retainRestrictions(attributes, deployment);
     return overruleFinalizers(attributes);
   }
   if (isServer(ctx.user)) return;
@@ -106,6 +119,8 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   ];
   if (errors.length > 0) throw invalid(CLUSTER_KIND, name, errors);
   if (!isSuperuser(ctx.user)) await requirePrivileges(ctx, deployment, cluster, old);
+  if (old !== undefined && isChanged(cluster, old)) await requireUnfrozen(ctx, old, 'changing it');
+  await admitBulkChange(attributes, deployment);
   // Last, because it reads the cluster's objects and names them.
   await checkVersion(attributes, deployment);
 }

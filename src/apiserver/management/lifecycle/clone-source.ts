@@ -8,6 +8,7 @@ import { requireAny } from '../../admission/permission.ts';
 import type { Attributes } from '../../context/context.ts';
 import {
   CLUSTER_KIND,
+  type ClusterObject,
   isReady,
   OWNER_ANNOTATION,
   SOURCE_ANNOTATION,
@@ -19,10 +20,14 @@ import { type ManagedCluster, PermanentError } from '../operations.ts';
 import { publishedTenant, readCluster } from './objects.ts';
 import { RANGE_FIELD } from './validation.ts';
 
-/** Also gives the clone its source's Service range, since the copied Services keep their addresses. */
-export async function admitClone(attributes: Attributes, spec: JsonObject, deployment: Deployment): Promise<void> {
+/** Returns the source. Also gives the clone its source's Service range, since the copied Services keep their addresses. */
+export async function admitClone(
+  attributes: Attributes,
+  spec: JsonObject,
+  deployment: Deployment,
+): Promise<ClusterObject | undefined> {
   const { from } = spec;
-  if (typeof from !== 'string') return;
+  if (typeof from !== 'string') return undefined;
   const { ctx, name, object } = attributes;
   const reject = (cause: StatusCause): StatusError => invalid(CLUSTER_KIND, name, [cause]);
   if (from === 'system') throw reject(causes.invalid('spec.from', from, 'this cluster cannot be cloned'));
@@ -42,12 +47,13 @@ export async function admitClone(attributes: Attributes, spec: JsonObject, deplo
   const outside = cloneRefusal(deployment, source.spec.jurisdiction, spec.jurisdiction as Placement['jurisdiction']);
   if (outside !== undefined) throw reject(causes.forbidden('spec.jurisdiction', outside));
   spec.settings ??= {};
-  if (!isObject(spec.settings)) return;
+  if (!isObject(spec.settings)) return source;
   const { serviceClusterIPRange: range, kubernetesVersion } = await tenant.config();
   spec.version ??= kubernetesVersion;
   spec.settings.serviceClusterIPRange ??= range;
   if (spec.settings.serviceClusterIPRange !== range)
     throw reject(causes.invalid(RANGE_FIELD, spec.settings.serviceClusterIPRange, `must be the source's, ${range}`));
+  return source;
 }
 
 export async function sourceOf({ deployment, cluster: { metadata, spec } }: ManagedCluster): Promise<Tenant> {

@@ -5,7 +5,7 @@ import { TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 6;
+export const DEFINITION_VERSION = 7;
 
 const field =
   (type: string) =>
@@ -33,6 +33,21 @@ const placement = {
   ),
 };
 
+export const limitProperties: JsonObject = {
+  storage: string("Size of a replica's database, for example 1Gi."),
+  requestsPerSecond: integer('Request rate in each Worker isolate.'),
+  watches: integer('Open watches in each Worker isolate.'),
+  policySize: string('Size of the compiled RBAC, CRD and admission policy, for example 8Mi.'),
+  controllerWritesPerHour: integer('Writes of the built-in controllers, the scheduler and simulated nodes.'),
+  simulatedNodes: integer('Caps settings.simulatedNodes.'),
+  snapshotStorage: string('Size of all scheduled snapshots, for example 10Gi. The newest is always kept.'),
+  snapshotsPerDay: integer(
+    'Caps scheduled snapshots, and separately the downloads of each user without "escalate". It also caps their ' +
+      'restores, moves, re-encryptions and version checks together, but never below 4.',
+  ),
+  auditBytesPerHour: string("Audit output to the operator's log in each Worker isolate, for example 64Mi."),
+};
+
 const spec = object('The desired state. Every field is optional.', {
   version: string(
     'The Kubernetes release, for example "1.37". Defaults to a clone\'s source\'s, or else 1.36. It changes by one minor ' +
@@ -45,24 +60,14 @@ const spec = object('The desired state. Every field is optional.', {
   ),
   suspended: field('boolean')(
     "Stops the cluster's requests and controllers, and keeps its data. " +
-      'Lifting a suspension made by someone with the verb "escalate" requires that verb.',
+      'If someone with the verb "escalate" suspended it, changing, copying or deleting it requires that verb.',
   ),
   settings: field('object')(
     'Configuration of the API server, such as authentication, authorization, admissionPlugins and auditPolicy. ' +
       'serviceClusterIPRange can only gain a second IP family. Everyone who may read this object can read the settings.',
     { 'x-kubernetes-preserve-unknown-fields': true },
   ),
-  limits: object('Resource limits. Raising one requires the verb "escalate" on the cluster.', {
-    storage: string("Size of a replica's database, for example 1Gi."),
-    requestsPerSecond: integer('Request rate in each Worker isolate.'),
-    watches: integer('Open watches in each Worker isolate.'),
-    policySize: string('Size of the compiled RBAC, CRD and admission policy, for example 8Mi.'),
-    controllerWritesPerHour: integer('Writes of the built-in controllers, the scheduler and simulated nodes.'),
-    simulatedNodes: integer('Caps settings.simulatedNodes.'),
-    snapshotStorage: string('Size of all scheduled snapshots, for example 10Gi. The newest is always kept.'),
-    snapshotsPerDay: integer('Caps how often scheduled snapshots are saved.'),
-    auditBytesPerHour: string("Audit output to the operator's log in each Worker isolate, for example 64Mi."),
-  }),
+  limits: object('Resource limits. Raising one requires the verb "escalate" on the cluster.', limitProperties),
   egress: object('Access to the operator\'s network. Extending it requires the verb "escalate" on the cluster.', {
     allow: array(
       'Destinations that the cluster may call: a host, *.domain, IP address or CIDR, with an optional :port.',

@@ -13,10 +13,13 @@ import { differs } from './validation.ts';
 
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 
-function content({ spec, metadata: { labels, annotations, finalizers } }: ClusterObject): unknown {
+function content({ spec, metadata: { labels, annotations, finalizers, ownerReferences } }: ClusterObject): unknown {
   const { [LAST_APPLIED]: _applied, [SUSPENDED_BY_ANNOTATION]: _by, ...rest } = annotations ?? {};
-  return [spec, labels ?? {}, rest, finalizers ?? []];
+  return [spec, labels ?? {}, rest, finalizers ?? [], ownerReferences ?? []];
 }
+
+export const isChanged = (cluster: ClusterObject, old: ClusterObject): boolean =>
+  differs(content(cluster), content(old));
 
 /** Suspending a suspended cluster changes nothing, so such a write takes the suspension over from its owner. */
 async function suspendedBy(
@@ -27,7 +30,7 @@ async function suspendedBy(
   if (cluster.spec.suspended !== true) return undefined;
   const earlier = old?.metadata.annotations?.[SUSPENDED_BY_ANNOTATION];
   if (earlier !== undefined) return earlier;
-  const suspends = old?.spec.suspended !== true || !differs(content(cluster), content(old));
+  const suspends = old?.spec.suspended !== true || !isChanged(cluster, old);
   return suspends && (await mayEscalate(ctx, cluster.metadata.name)) ? ctx.user.name : undefined;
 }
 

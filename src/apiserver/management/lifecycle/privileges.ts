@@ -57,6 +57,13 @@ export async function mayEscalate(ctx: RequestContext, name: string): Promise<bo
   }
 }
 
+/** The operator's suspension freezes a cluster. Once it is being deleted, finalizers can still be removed. */
+export async function requireUnfrozen(ctx: RequestContext, { metadata }: ClusterObject, action: string): Promise<void> {
+  const by = metadata.annotations?.[SUSPENDED_BY_ANNOTATION];
+  if (by === undefined || metadata.deletionTimestamp !== undefined || isSuperuser(ctx.user)) return;
+  await requireEscalate(ctx, metadata.name, `the cluster is suspended by ${JSON.stringify(by)}, so ${action}`);
+}
+
 export const objectBytes = ({ metadata, spec }: ClusterObject): number =>
   Buffer.byteLength(JSON.stringify([metadata, spec]));
 

@@ -1,9 +1,11 @@
 /** Admission of `spec.version`. */
+
 import { at } from '../../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import type { Attributes } from '../../context/context.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { metered } from '../usage/transfers.ts';
 import { findSource } from './clone-limits.ts';
 import { publishedTenant } from './objects.ts';
 import { withSpec } from './provision.ts';
@@ -23,9 +25,15 @@ export async function checkVersion({ ctx, object, old: before }: Attributes, dep
   if (version === undefined || version === old?.spec.version) return;
   if (old !== undefined) {
     const tenant = await publishedTenant(deployment, old);
-    await tenant?.updateSettings((stored) => withSpec(stored, cluster), [], { dryRun: true, warnings: ctx.warnings });
+    if (tenant === undefined) return;
+    await metered({ deployment, tenant }, (counted) =>
+      counted.updateSettings((stored) => withSpec(stored, cluster), [], { dryRun: true, warnings: ctx.warnings }),
+    );
     return;
   }
   const source = from === undefined ? undefined : await findSource(deployment, cluster);
-  if (source !== undefined) await (await import('../versions/clone.ts')).checkClone(cluster, source, ctx.warnings);
+  if (source === undefined) return;
+  const { checkClone } = await import('../versions/clone.ts');
+  // The clone may never exist, so its source pays, as for a download.
+  await metered({ deployment, tenant: source }, (counted) => checkClone(cluster, counted, ctx.warnings));
 }

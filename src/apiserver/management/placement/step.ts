@@ -12,6 +12,7 @@ import type { Members } from '../../../protocol/members.ts';
 import type { Placement } from '../../../protocol/placement.ts';
 import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
+import { recordCopy } from '../usage/transfers.ts';
 import { withRemedy } from './lost-replicas.ts';
 import { isSameMembers } from './members.ts';
 
@@ -70,8 +71,10 @@ async function shardsOf({ deployment, tenant }: ManagedCluster): Promise<{ main:
     memory: new TenantMemory(),
     ...EXISTING,
   };
-  const open = (name: string) => new ShardMove(routeOf(deployment.env, sharded, name)!, WORKER);
-  return { main: open(MAIN), others: sharded.shards.map(({ name }) => open(name)) };
+  const open = (name: string, onAdded?: () => void) =>
+    new ShardMove(routeOf(deployment.env, sharded, name)!, WORKER, onAdded);
+  const charge = (): void => deployment.keep(recordCopy({ deployment, tenant }));
+  return { main: open(MAIN, charge), others: sharded.shards.map(({ name }) => open(name)) };
 }
 
 /** `main` begins first and ends last, so its layout shows whether any shard is still moving. */

@@ -4,12 +4,23 @@ import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { amountOf, limitsOf } from '../../tenants/limits.ts';
 import { type OwnerQuotaSpec, UNLIMITED_TTL } from '../../tenants/owner-quota.ts';
 
-export const DIMENSIONS = ['clusters', 'replicas', 'storage', 'maxTTL'] as const;
+const SUMMED = ['clusters', 'replicas', 'storage', 'creationsPerDay'] as const;
+export const DIMENSIONS = [...SUMMED, 'maxTTL'] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 /** Storage in bytes, the TTL in ms. */
 export type Amounts = Record<Dimension, number>;
 
-export const NOTHING: Readonly<Amounts> = { clusters: 0, replicas: 0, storage: 0, maxTTL: 0 };
+export const NOTHING: Readonly<Amounts> = { clusters: 0, replicas: 0, storage: 0, creationsPerDay: 0, maxTTL: 0 };
+
+const summed = (amount: (name: Dimension) => number): Amounts => ({
+  ...NOTHING,
+  ...Object.fromEntries(SUMMED.map((name) => [name, amount(name)])),
+});
+
+export const plus = (a: Amounts, b: Amounts): Amounts => summed((name) => a[name] + b[name]);
+
+export const increase = (before: Amounts, after: Amounts): Amounts =>
+  summed((name) => Math.max(0, after[name] - before[name]));
 
 /** Undefined if the quota does not set it, NaN if it is invalid. */
 export function limitOf(spec: OwnerQuotaSpec, dimension: Dimension): number | undefined {
@@ -25,6 +36,7 @@ export function amountsOf({ spec, status }: ClusterObject): Amounts {
     clusters: 1,
     replicas: spec.replicas ?? 0,
     storage: Math.max(limitsOf(spec, false).storage, status?.sizeBytes ?? 0),
+    creationsPerDay: 0,
     maxTTL: durationMilliseconds(spec.ttl ?? '') ?? Infinity,
   };
 }

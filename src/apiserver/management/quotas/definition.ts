@@ -5,11 +5,19 @@ import { causes, invalid, type StatusCause } from '../../../machinery/status/sta
 import { refusal } from '../../admission/chain.ts';
 import type { Plugin } from '../../context/context.ts';
 import { OWNER_LABEL, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
-import { DEFAULT_QUOTA, type OwnerQuota, UNLIMITED_TTL } from '../../tenants/owner-quota.ts';
+import { restrictionErrors } from '../../tenants/limits.ts';
+import {
+  DEFAULT_CREATIONS_PER_DAY,
+  DEFAULT_QUOTA,
+  MAX_RETAINED_NAMES,
+  type OwnerQuota,
+  UNLIMITED_TTL,
+} from '../../tenants/owner-quota.ts';
+import { limitProperties } from '../lifecycle/definition.ts';
 import { isServer, ownerId } from '../lifecycle/owners.ts';
 import { limitOf } from './amounts.ts';
-import { touchQuotas } from './enforcement.ts';
 import { isNamePattern } from './names.ts';
+import { QUOTAS_KEY, touch } from './records.ts';
 
 const NAME = `ownerquotas.${TENANCY_GROUP}`;
 
@@ -31,6 +39,22 @@ const spec: JsonObject = {
     replicas: count('Sum of spec.replicas.'),
     storage: text('Sum of spec.limits.storage, for example 20Gi.', 32),
     maxTTL: text(`Longest spec.ttl, for example 72h, or "${UNLIMITED_TTL}". With a limit, clusters need a TTL.`, 32),
+    creationsPerDay: count(
+      `Clusters that the owner may create in any 24 hours. Default: ${DEFAULT_CREATIONS_PER_DAY}.`,
+    ),
+    limits: {
+      type: 'object',
+      description:
+        'Lowers the default and the maximum of spec.limits in the clusters that the owner creates. Needs spec.owner.',
+      properties: limitProperties,
+    },
+    retainedFrom: {
+      type: 'array',
+      description:
+        "Set by the server on a quota that keeps the operator's suspension or limits of deleted clusters in force.",
+      maxItems: MAX_RETAINED_NAMES,
+      items: text('The name of such a cluster.', 63),
+    },
     names: {
       type: 'array',
       description: "Patterns, one of which a cluster's name must match when it is created or transferred.",
@@ -63,6 +87,7 @@ export const quotaDefinition: JsonObject = {
           { name: 'Storage', type: 'string', jsonPath: '.spec.storage' },
           { name: 'Max TTL', type: 'string', jsonPath: '.spec.maxTTL' },
           { name: 'Names', type: 'string', jsonPath: '.spec.names' },
+          { name: 'Retained From', type: 'string', jsonPath: '.spec.retainedFrom' },
         ],
         schema: {
           openAPIV3Schema: {
@@ -77,7 +102,9 @@ export const quotaDefinition: JsonObject = {
 };
 
 function quotaErrors({ metadata, spec }: OwnerQuota): StatusCause[] {
-  const errors: StatusCause[] = [];
+  const errors: StatusCause[] = restrictionErrors({ limits: spec.limits });
+  if (spec.limits !== undefined && spec.owner === undefined)
+    errors.push(causes.forbidden('spec.limits', "only an owner's own quota can have limits"));
   if (metadata.name === DEFAULT_QUOTA && spec.owner !== undefined)
     errors.push(causes.forbidden('spec.owner', `the quota "${DEFAULT_QUOTA}" applies to every owner`));
   if (metadata.name !== DEFAULT_QUOTA && spec.owner === undefined)
@@ -112,7 +139,7 @@ export const quotaAdmission: Plugin = {
     const errors = quotaErrors(object as unknown as OwnerQuota);
     if (errors.length > 0) throw invalid({ group: TENANCY_GROUP, name: 'OwnerQuota' }, name, errors);
   },
-  charge: async () => touchQuotas(),
+  charge: async () => ({ conditions: [], operations: [touch(QUOTAS_KEY)] }),
 };
 
 /** Deleting the definition would delete every quota. */

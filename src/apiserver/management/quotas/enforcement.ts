@@ -1,16 +1,9 @@
 /**
  * Keeps each owner's clusters within their quota. Use is summed from the Cluster objects, so there is no counter to repair.
- * A write that adds to it commits on condition that no quota has changed and no other such write has committed since.
+ * A write that adds to it commits with a reservation, on condition that no quota has changed.
  */
 
-import { decodeStored } from '../../../machinery/codec/stored.ts';
-import {
-  type Condition,
-  type Keyspace,
-  type Operation,
-  PLAIN_META,
-  type StoredRecord,
-} from '../../../protocol/keyspace.ts';
+import type { Keyspace } from '../../../protocol/keyspace.ts';
 import { refusal } from '../../admission/chain.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes, Charge, Plugin } from '../../context/context.ts';
@@ -22,109 +15,111 @@ import {
   OWNER_LABEL,
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
-import { formatBytes } from '../../tenants/limits.ts';
 import { type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
-import { eachRecord } from '../lifecycle/objects.ts';
-import { type Amounts, amountsOf, DIMENSIONS, type Dimension, limitOf, NOTHING } from './amounts.ts';
-import { nameViolations } from './names.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
+import { mayEscalate } from '../lifecycle/privileges.ts';
+import { type Amounts, amountsOf, increase, NOTHING, plus } from './amounts.ts';
+import { countCreations, recordCreation } from './creations.ts';
+import { ownedBy, QUOTAS_KEY, unchanged } from './records.ts';
+import { Reservation, type Reserved } from './reservation.ts';
+import { type Growth, growing, violations, violationsWithEscalate } from './violations.ts';
 
-/** Written with every quota. Absent if there has never been one. */
-const QUOTAS_KEY = '/gunwale/quotas/changed';
+/** A write that fits only if earlier ones fail waits for them, and then takes them for cancelled. */
+const WAITS_MS: readonly number[] = [20, 80, 200, 700, 1_000, 2_000];
 
-/** Owners share 256 records, so that none has to be deleted. */
-const growthKey = (ownerId: string): string => `/gunwale/quotas/growth/${ownerId.slice(0, 2)}`;
-
-const touch = (key: string): Operation => ({ type: 'put', key, value: new Uint8Array(), meta: PLAIN_META });
-
-const unchanged = (key: string, record: StoredRecord | undefined): Condition =>
-  record === undefined ? { type: 'absent', key } : { type: 'revision', key, revision: record.modRevision };
-
-export const touchQuotas = (): Charge => ({ conditions: [], operations: [touch(QUOTAS_KEY)] });
-
-async function* ownedBy<T>(keyspace: Keyspace, prefix: string, ownerIds: string[]): AsyncGenerator<T> {
-  const labels = [{ op: 'in' as const, key: OWNER_LABEL, values: ownerIds }];
-  for await (const record of eachRecord(keyspace, { prefix, selector: { labels, fields: [] } }))
-    yield decodeStored(record) as unknown as T;
+interface Write {
+  attributes: Attributes;
+  keyspace: Keyspace;
+  growth: Growth;
+  now: Date;
 }
 
-/** What the owner's other clusters take. */
-async function usedBeside(keyspace: Keyspace, ownerId: string, name: string): Promise<Amounts> {
-  const used = { ...NOTHING };
-  for await (const cluster of ownedBy<ClusterObject>(keyspace, CLUSTERS_PREFIX, [ownerId])) {
-    if (cluster.metadata.name === name || isBuiltIn(cluster.metadata.name)) continue;
-    const amounts = amountsOf(cluster);
-    for (const dimension of ['clusters', 'replicas', 'storage'] as const) used[dimension] += amounts[dimension];
+const ownerOf = ({ metadata }: ClusterObject): string | undefined => metadata.annotations![OWNER_ANNOTATION];
+
+function growthOf({ object, old, ctx: { user } }: Attributes): Growth {
+  const cluster = object as unknown as ClusterObject;
+  const id = cluster.metadata.labels![OWNER_LABEL]!;
+  return {
+    cluster,
+    owner: { id, uid: ownerOf(cluster) === user.name ? user.uid : undefined },
+    before: old?.metadata.labels?.[OWNER_LABEL] === id ? amountsOf(old as unknown as ClusterObject) : NOTHING,
+    after: { ...amountsOf(cluster), creationsPerDay: old === undefined && !isSuperuser(user) ? 1 : 0 },
+  };
+}
+
+/** What the owner's other clusters take, by uid. */
+async function usedBeside({ keyspace, growth: { cluster, owner } }: Write): Promise<Map<string | undefined, Amounts>> {
+  const used = new Map<string | undefined, Amounts>();
+  for await (const other of ownedBy<ClusterObject>(keyspace, CLUSTERS_PREFIX, [owner.id])) {
+    const { name, uid } = other.metadata;
+    if (name !== cluster.metadata.name && !isBuiltIn(name)) used.set(uid, amountsOf(other));
   }
   return used;
 }
 
-/** The strictest of the owner's own quotas that set this limit, else the default. */
-function bindingQuota(quotas: OwnerQuota[], dimension: Dimension): OwnerQuota | undefined {
-  const setting = quotas.filter(({ spec }) => spec[dimension] !== undefined);
-  const own = setting.filter(({ spec }) => spec.owner !== undefined);
-  return own.sort((a, b) => limitOf(a.spec, dimension)! - limitOf(b.spec, dimension)!)[0] ?? setting[0];
-}
-
-interface Growth {
-  cluster: ClusterObject;
-  /** What the cluster took of this owner's quota before the write, and takes after it. */
-  before: Amounts;
-  after: Amounts;
-}
-
-function excess({ cluster, before, after }: Growth, others: Amounts, quota: OwnerQuota, name: Dimension): string[] {
-  if (others[name] + after[name] <= limitOf(quota.spec, name)!) return [];
-  const show = name === 'storage' ? formatBytes : String;
-  const use =
-    name === 'maxTTL'
-      ? `ttl=${cluster.spec.ttl ?? 'none'}`
-      : `${name}=${show(after[name] - before[name])}, used: ${name}=${show(others[name] + before[name])}`;
-  return [`exceeded quota: ${quota.metadata.name}, requested: ${use}, limited: ${name}=${quota.spec[name]}`];
-}
-
-async function charge(attributes: Attributes, contended: boolean): Promise<Charge | undefined> {
-  const { keyspace, user } = attributes.ctx;
-  const cluster = attributes.object as unknown as ClusterObject;
-  const old = attributes.old as unknown as ClusterObject | undefined;
-  const { name, labels, annotations } = cluster.metadata;
-  const [id, owner] = [labels![OWNER_LABEL]!, annotations![OWNER_ANNOTATION]];
-  const before = old?.metadata.labels?.[OWNER_LABEL] === id ? amountsOf(old) : NOTHING;
-  const growth: Growth = { cluster, before, after: amountsOf(cluster) };
-  const growing = DIMENSIONS.filter((dimension) => growth.after[dimension] > before[dimension]);
-  if (growing.length === 0 || isBuiltIn(name)) return undefined;
-
-  // After a conflict, writers queue at the leader instead of racing again.
-  const key = growthKey(id);
-  const [grown] = contended ? (await keyspace.get([key], { type: 'turn' })).records : [];
-  const { records } = await keyspace.get(contended ? [QUOTAS_KEY] : [QUOTAS_KEY, key], { type: 'leader' });
-  const conditions = [unchanged(QUOTAS_KEY, records[0])];
-  if (records[0] === undefined) return { conditions, operations: [] };
-
+function quotasOf({ attributes: { ctx }, keyspace, growth: { cluster, owner } }: Write): Promise<OwnerQuota[]> {
   // The default is for tenants: it would stop the operator from creating a cluster without a TTL.
-  const ids = owner === user.name && isSuperuser(user) ? [id] : [id, ''];
-  const [quotas, others] = await Promise.all([
-    Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, ids)),
-    usedBeside(keyspace, id, name),
-  ]);
-  const reasons = growing.flatMap((dimension) => {
-    const quota = bindingQuota(quotas, dimension);
-    return quota === undefined ? [] : excess(growth, others, quota, dimension);
-  });
-  if (growing.includes('clusters'))
-    reasons.push(...nameViolations(name, { id, uid: owner === user.name ? user.uid : undefined }, quotas));
-  if (reasons.length > 0) {
-    // This read lets the next writer in the queue go.
-    if (contended) await keyspace.get([key], { type: 'linearizable' });
-    const causes = reasons.map((message) => ({ reason: 'OwnerQuotaExceeded', message }));
-    throw refusal(attributes, `owner ${JSON.stringify(owner)} ${reasons.join('; ')}`, causes);
-  }
-  if (quotas.length > 0) conditions.push(unchanged(key, contended ? grown : records[1]));
-  return { conditions, operations: [touch(key)] };
+  const ids = ownerOf(cluster) === ctx.user.name && isSuperuser(ctx.user) ? [owner.id] : [owner.id, ''];
+  return Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, ids));
 }
 
-export const quotaEnforcement: Plugin = {
+/** Whether the write fits beside these reservations. Throws 403 if it does not fit even without them. */
+async function fits(write: Write, reserved: Reserved[]): Promise<boolean> {
+  const { attributes, keyspace, growth, now } = write;
+  const [quotas, used, creationsPerDay] = await Promise.all([
+    quotasOf(write),
+    usedBeside(write),
+    countCreations(keyspace, growth.owner.id, now),
+  ]);
+  const committed = [...used.values()].reduce(plus, { ...NOTHING, creationsPerDay });
+  // A creation may have committed since its reservation was read, and after the creations were counted.
+  const pending = reserved.map((each) =>
+    used.has(each.uid) ? { ...NOTHING, creationsPerDay: each.creationsPerDay } : each,
+  );
+  const expected = pending.reduce(plus, committed);
+  if (violations(growth, expected, quotas).length === 0) return true;
+  const check = (await mayEscalate(attributes.ctx, growth.cluster.metadata.name)) ? violationsWithEscalate : violations;
+  const reasons = check(growth, committed, quotas);
+  if (reasons.length === 0) return check(growth, expected, quotas).length === 0;
+  const causes = reasons.map((message) => ({ reason: 'OwnerQuotaExceeded', message }));
+  throw refusal(attributes, `owner ${JSON.stringify(ownerOf(growth.cluster))} ${reasons.join('; ')}`, causes);
+}
+
+async function reserve(write: Write): Promise<Charge> {
+  const { cluster, owner, before, after } = write.growth;
+  const reservation = new Reservation(write.keyspace, owner.id);
+  const uid = write.attributes.old === undefined ? cluster.metadata.uid : undefined;
+  try {
+    const { conditions, operations } = await reservation.reserve({ ...increase(before, after), uid });
+    for (let attempt = 0; !(await fits(write, await reservation.earlier())); attempt++) {
+      if (attempt < WAITS_MS.length) await new Promise((resolve) => setTimeout(resolve, WAITS_MS[attempt]));
+      else await reservation.revokeEarlier();
+    }
+    if (after.creationsPerDay > 0) operations.push(recordCreation(owner.id, cluster.metadata.uid!, write.now));
+    return { conditions, operations, release: () => reservation.release() };
+  } catch (error) {
+    await reservation.release();
+    throw error;
+  }
+}
+
+async function charge(attributes: Attributes, deployment: Deployment): Promise<Charge | undefined> {
+  const growth = growthOf(attributes);
+  if (growing(growth).length === 0 || isBuiltIn(growth.cluster.metadata.name)) return undefined;
+  // Not the request's keyspace, for which a reservation would count as its commit.
+  const write = { attributes, growth, keyspace: deployment.system.sharingRound().keyspace(), now: deployment.now() };
+  if (attributes.dryRun) return void (await fits(write, []));
+  const [changed] = (await attributes.ctx.keyspace.get([QUOTAS_KEY], { type: 'leader' })).records;
+  const sameQuotas = unchanged(QUOTAS_KEY, changed);
+  if (isSuperuser(attributes.ctx.user) && (changed === undefined || (await quotasOf(write)).length === 0))
+    return { conditions: [sameQuotas], operations: [] };
+  const reserved = await reserve(write);
+  return { ...reserved, conditions: [sameQuotas, ...reserved.conditions] };
+}
+
+export const quotaEnforcement = (deployment: Deployment): Plugin => ({
   name: 'OwnerQuota',
   resources: [`${TENANCY_GROUP}/clusters`],
   operations: ['CREATE', 'UPDATE'],
-  charge,
-};
+  charge: (attributes) => charge(attributes, deployment),
+});

@@ -9,7 +9,7 @@ const OWNER_ID_LENGTH = 16;
 /** With a hyphen, one owner's uid could be the start or the end of another's. */
 const USABLE_UID = /^[a-z0-9]{1,63}$/;
 
-interface Owner {
+export interface Owner {
   id: string;
   /** Known only in the owner's own requests. */
   uid: string | undefined;

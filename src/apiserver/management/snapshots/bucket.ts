@@ -1,9 +1,11 @@
 /** A cluster's scheduled snapshots in R2. */
+
 import { Buffer } from 'node:buffer';
 import { badRequest, notFound } from '../../../machinery/status/status.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { type TransferMeter } from '../usage/transfers.ts';
 import { decrypted } from './envelope.ts';
 import { SnapshotError } from './format.ts';
 
@@ -30,12 +32,17 @@ export class SnapshotBucket {
   readonly #bucket: R2Bucket;
   readonly #deployment: Deployment;
   readonly #prefix: string;
+  readonly #meter: TransferMeter | undefined;
 
-  constructor({ deployment, cluster }: { deployment: Deployment; cluster: { metadata: ClusterId } }) {
+  constructor(
+    { deployment, cluster }: { deployment: Deployment; cluster: { metadata: ClusterId } },
+    meter?: TransferMeter,
+  ) {
     const bucket = deployment.env.SNAPSHOTS;
     if (bucket === undefined)
       throw badRequest('scheduled snapshots need an R2 bucket: add the binding SNAPSHOTS to wrangler.toml and deploy');
     this.#bucket = bucket;
+    this.#meter = meter;
     this.#deployment = deployment;
     // Unlike the tenant uid of `default`, the object's uid differs in a new deployment that reuses the bucket.
     this.#prefix = `${cluster.metadata.name}/${cluster.metadata.uid}/`;
@@ -68,7 +75,7 @@ export class SnapshotBucket {
     const retired = (await system.settings())?.retiredRootKeys ?? [];
     const body = NAME.test(name) ? (await this.#bucket.get(this.#prefix + name + SUFFIX))?.body : undefined;
     if (body === undefined) throw notFound({ group: '', name: 'snapshot' }, name);
-    return decrypted(body, (kind) => {
+    return decrypted(this.#meter?.file(body) ?? body, (kind) => {
       if (kind !== 'root-key') throw new SnapshotError('the snapshot is not encrypted with a root key');
       return [env.GUNWALE_ROOT_KEY, ...retired].join();
     });
@@ -84,7 +91,9 @@ export class SnapshotBucket {
     const parts: R2UploadedPart[] = [];
     const pending: Uint8Array[] = [];
     const sendPart = async (): Promise<void> => {
-      parts.push(await upload.uploadPart(parts.length + 1, await nextPart(chunks, pending)));
+      const part = await nextPart(chunks, pending);
+      this.#meter?.add({ bytes: part.length });
+      parts.push(await upload.uploadPart(parts.length + 1, part));
     };
     try {
       do {

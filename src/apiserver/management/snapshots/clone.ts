@@ -166,7 +166,7 @@ function bootstrapped(marker: StoredRecord, config: Config): Operation[] {
 }
 
 export function cloneInto(managed: ManagedCluster, source: Tenant): Promise<StepResult> {
-  return runJob(managed, `copying cluster ${source.ref.name}`, () =>
-    copy(managed.cluster, managed.tenant.sharingRound(), source.sharingRound()),
+  return runJob(managed, `copying cluster ${source.ref.name}`, ({ cluster, tenant }, meter) =>
+    copy(cluster, tenant.sharingRound(), meter.over(source).sharingRound()),
   );
 }

@@ -1,9 +1,12 @@
 /** Subresources `snapshot` (a new or a scheduled snapshot, as a plain file) and `snapshots` (the scheduled ones). */
+
 import { Buffer } from 'node:buffer';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import { endsOnce } from '../../request/ends-once.ts';
 import { respondJson } from '../json.ts';
 import type { Subresource } from '../operations.ts';
+import { admitOperation } from '../quotas/operations.ts';
+import { TransferMeter } from '../usage/transfers.ts';
 import { SnapshotBucket } from './bucket.ts';
 import { ObjectReader, snapshotChunks } from './reader.ts';
 
@@ -58,16 +61,26 @@ function streamOf(source: Source, signal: AbortSignal): ReadableStream<Uint8Arra
 export const snapshotResponse = (source: Source, signal: AbortSignal, headers: Record<string, string> = {}): Response =>
   new Response(streamOf(source, signal), { headers: { ...HEADERS, ...headers } });
 
+async function* flushing(source: Source, meter: TransferMeter): Source {
+  try {
+    yield* source;
+  } finally {
+    meter.flush();
+  }
+}
+
 export const snapshot: Subresource = {
   async GET(request) {
     const { tenant, deployment, url } = request;
     const { signal } = request.request;
     const name = url.searchParams.get('scheduled');
+    await admitOperation(request, 'download');
+    const meter = new TransferMeter(request);
     const source =
       name === null
-        ? snapshotChunks(await ObjectReader.open(tenant), deployment.now(), signal)
-        : await new SnapshotBucket(request).open(name);
-    return snapshotResponse(source, signal);
+        ? snapshotChunks(await ObjectReader.open(meter.over(tenant)), deployment.now(), signal)
+        : await new SnapshotBucket(request, meter).open(name);
+    return snapshotResponse(flushing(source, meter), signal);
   },
 };
 

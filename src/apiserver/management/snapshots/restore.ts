@@ -33,8 +33,8 @@ export const finishRestore: ReconcileStep = async (managed) => {
   const key = restoreMarker(managed.tenant.ref);
   const [marker] = (await system.get([key], { type: 'linearizable' })).records;
   if (marker === undefined) return {};
-  return runJob(managed, 'restoring a snapshot', async function* (): Job {
-    const result = yield* settle(managed);
+  return runJob(managed, 'restoring a snapshot', async function* (metered): Job {
+    const result = yield* settle(metered);
     if (result.dueAt !== undefined) return result;
     const removed = await system.propose({
       conditions: [{ type: 'revision', key, revision: marker.modRevision }],

@@ -67,7 +67,7 @@ export const scheduledSnapshots: ReconcileStep = async (managed) => {
     const lowered = { ...plan, retain: Infinity };
     const { obsolete, newest, limitation } = await planPruning(bucket, lowered);
     if (obsolete.length === 0) return reported(managed, { dueAt }, limitation ?? slowed);
-    const result = await runJob(managed, PRUNING, () => check(bucket, newest!));
+    const result = await runJob(managed, PRUNING, (_, meter) => check(new SnapshotBucket(managed, meter), newest!));
     return result.pending === undefined ? pruned({ ...result, dueAt }, lowered) : result;
   };
   if (intervalMs === Infinity) return unsaved(Infinity);
@@ -76,7 +76,9 @@ export const scheduledSnapshots: ReconcileStep = async (managed) => {
   const revision = await passiveRevision(managed.tenant);
   if (revision === last?.revision && !hasFailed(managed))
     return unsaved(now + intervalMs - ((now - dueAt) % intervalMs));
-  const result = await runJob(managed, 'saving a snapshot', () => saveAndCheck(managed, bucket, revision, limits));
+  const result = await runJob(managed, 'saving a snapshot', (metered, meter) =>
+    saveAndCheck(metered, new SnapshotBucket(managed, meter), revision, limits),
+  );
   if (result.pending !== undefined) return result;
   const countedSince = status?.snapshotsCountedSince ?? result.status?.lastSnapshot?.time;
   const saved = {

@@ -12,7 +12,10 @@ import { receiveBody } from '../../request/upload.ts';
 import { CLUSTER_RESOURCE, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
+import { admitOperation } from '../quotas/operations.ts';
+import { restrictRestore } from '../quotas/retained.ts';
 import { flagsFor, requireProtections } from '../settings/guards.ts';
+import { recordTransfer } from '../usage/transfers.ts';
 import { changeInto, type VersionChange } from '../versions/change.ts';
 import { addFinding, messagesOf, noFindings, requireNoBlockers } from '../versions/check.ts';
 import { entryBlocker } from '../versions/copies.ts';
@@ -71,6 +74,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     await resumeRestore(managed, current);
     throw conflictOf(managed, 'another restore is in progress');
   }
+  await admitOperation(managed, 'change');
   const { simulatedNodes, kubernetesVersion } = await tenant.config();
   const isClone = managed.url.searchParams.get('clone') === 'true';
   const fresh: Restore = {
@@ -118,6 +122,7 @@ async function abort(request: SubresourceRequest): Promise<RestoreStatus> {
 async function receivePart(request: SubresourceRequest): Promise<RestoreStatus> {
   const { tenant, url, deployment } = request;
   const body = await receiveBody(request.request, MAX_LINE_BYTES);
+  recordTransfer(request, { bytes: body.length });
   const [current, config] = await Promise.all([RestoreRecord.read(tenant), tenant.config()]);
   const record = requireOwn(request, current);
   const { phase, parts, message } = record.value;
@@ -190,6 +195,7 @@ async function acceptLines(
   if (saved !== undefined && saved !== own)
     restore.message ??= `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
   checkProtections(request.cluster, restore, config);
+  if (read.complete) addNotice(restore, await restrictRestore(request, read.header!.cluster));
   return accepted;
 }
 
@@ -207,7 +213,11 @@ function checkProtections({ metadata: { name }, spec }: ClusterObject, restore: 
   );
   const added = missing.filter((each) => !isRequestedOff(each));
   if (added.length === 0 || !restore.read.complete) return;
-  const notice = `the snapshot is of a protected copy, so the cluster now has ${flagsFor(added)}`;
+  addNotice(restore, `the snapshot is of a protected copy, so the cluster now has ${flagsFor(added)}`);
+}
+
+function addNotice(restore: Restore, notice: string | undefined): void {
+  if (notice === undefined) return;
   restore.message = restore.message === undefined ? notice : `${restore.message}; ${notice}`;
 }
 

@@ -53,5 +53,7 @@ const usageOf = ({ totals, ...cluster }: LedgerEntry): ClusterUsage => ({
   writes: totals.writes,
   storageGigabyteMonths: gigabyteMonths(totals.storedByteSeconds),
   snapshotGigabyteMonths: gigabyteMonths(totals.snapshotByteSeconds),
+  transferredBytes: totals.transferredBytes ?? 0,
+  transferredRecords: totals.transferredRecords ?? 0,
   dollars: priceUsage(totals),
 });

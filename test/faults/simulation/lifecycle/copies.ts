@@ -128,6 +128,7 @@ async function request(
       body: [body],
       arrayBuffer: async () => new Uint8Array(body).buffer,
     },
+    user: { name: 'gunwale:operator', groups: ['system:masters'] },
     mayEscalate: async () => false,
   } as unknown as SubresourceRequest);
   return response.json();

@@ -158,6 +158,10 @@ class PlainTenant implements Tenant {
     return new PlainTenant({ ref: this.ref, config: this.#config }, () => round.overStore(this.keyspace()));
   }
 
+  withLayer(layer: (store: KeyspaceView) => KeyspaceView): Tenant {
+    return new PlainTenant({ ref: this.ref, config: this.#config }, () => layer(this.keyspace()));
+  }
+
   create(): never {
     throw new TypeError('the simulation has no Cluster controller');
   }

@@ -1,4 +1,6 @@
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { ownerId } from '../../../../../src/apiserver/management/lifecycle/owners.ts';
+import { recordCreation } from '../../../../../src/apiserver/management/quotas/creations.ts';
 import { OWNER_ANNOTATION, TENANCY_VERSION } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { type OwnerQuotaSpec, QUOTAS_PATH } from '../../../../../src/apiserver/tenants/owner-quota.ts';
 import { PLAIN_META } from '../../../../../src/protocol/keyspace.ts';
@@ -48,6 +50,74 @@ test('concurrent creates in several isolates get exactly the quota', async () =>
   );
   expect(responses.map(({ status }) => status).sort()).toEqual([...Array(3).fill(201), ...Array(9).fill(403)]);
   expect((await create('other', {}, 'bob')).status).toBe(201);
+});
+
+test('twenty concurrent clones in five isolates each commit at their first attempt', async () => {
+  await setQuota('default', { clusters: 21 });
+  await m.create('a', {}, 'ann');
+  const isolates = Array.from({ length: 5 }, otherIsolate);
+  for (const isolate of isolates) await (await isolate(CLUSTERS)).text();
+  let proposals = 0;
+  m.deployment.storage.intercept = (_, method) => method === 'propose' && proposals++;
+  const responses = await Promise.all(
+    Array.from({ length: 20 }, (_, i) =>
+      isolates[i % 5]!(CLUSTERS, { method: 'POST', body: JSON.stringify(manifest(`c${i}`, { from: 'a' })) }),
+    ),
+  );
+  expect(responses.map(({ status }) => status)).toEqual(Array(20).fill(201));
+  // A reservation and a commit.
+  expect(proposals).toBe(40);
+});
+
+test('a failed create leaves no reservation, and a stalled one loses it', async () => {
+  await setQuota('default', { clusters: 2 });
+  await m.create('a', {}, 'ann');
+  const reservations = async (): Promise<string[]> => (await m.inventory()).filter((key) => key.includes('/reserved/'));
+  expect((await create('a')).status).toBe(409);
+  expect(await reservations()).toEqual([]);
+  let overtaking: Answer | undefined;
+  m.deployment.storage.intercept = async (_, method) => {
+    if (method !== 'propose' || (await reservations()).length === 0) return;
+    m.deployment.storage.intercept = undefined;
+    overtaking = await create('c');
+  };
+  expect([(await create('b')).status, overtaking?.status]).toEqual([403, 201]);
+  expect(await reservations()).toEqual([]);
+});
+
+test("a create yields to an earlier release's writes, and gets 429 at the deadline", async () => {
+  await m.create('a', {}, 'ann');
+  const key = (await m.inventory()).find((each) => each.includes('/growth/'))!;
+  const { storage } = m.deployment;
+  vi.useFakeTimers({ toFake: ['Date'] });
+  storage.intercept = async (_, method) => {
+    if (method !== 'propose') return;
+    vi.setSystemTime(Date.now() + 2_000);
+    const operations = [{ type: 'put' as const, key, value: new Uint8Array(), meta: PLAIN_META }];
+    await storage.shards.get('system')!.propose({ conditions: [], operations });
+  };
+  const { status, headers } = await create('b').finally(vi.useRealTimers);
+  expect([status, headers.get('retry-after')]).toEqual([429, '1']);
+});
+
+test('creationsPerDay counts deleted clusters and concurrent creates, for 24 hours', async () => {
+  await setQuota('default', { creationsPerDay: 3 });
+  await m.create('a', {}, 'ann');
+  await m.change('DELETE', `${CLUSTERS}/a`, undefined, 'ann');
+  expect(await statuses(['a', 'b', 'c'].map((name) => create(name)))).toEqual([201, 201, 403]);
+  expect((await create('d')).body.message).toContain('used: creationsPerDay=3, limited: creationsPerDay=3');
+  expect((await create('d', {}, 'bob')).status).toBe(201);
+  m.elapsedMs += 86_400_001;
+  expect((await create('e')).status).toBe(201);
+});
+
+test('creations are bounded without any quota, except with escalate', async () => {
+  const id = await ownerId('ann');
+  const operations = Array.from({ length: 1_999 }, (_, i) => recordCreation(id, String(i), m.deployment.now()));
+  await m.deployment.system.keyspace().propose({ conditions: [], operations });
+  expect(await statuses([create('a'), create('b')])).toEqual([201, 403]);
+  await m.grant('ann', 'escalate');
+  expect((await create('c')).status).toBe(201);
 });
 
 test('concurrent updates get exactly the quota', async () => {
@@ -153,6 +223,8 @@ test('an invalid quota is refused with its field', async () => {
     ['default', { clusters: -1 }, 'clusters'],
     ['default', { storage: 'lots' }, 'storage'],
     ['default', { storage: '-1Gi' }, 'storage'],
+    ['default', { limits: { watches: 1 } }, 'limits'],
+    ['other', { owner: 'ann', limits: { storage: 'lots' } }, 'limits.storage'],
     ['default', { maxTTL: '3d' }, 'maxTTL'],
     ['default', { maxTTL: '0s' }, 'maxTTL'],
   ] as const) {

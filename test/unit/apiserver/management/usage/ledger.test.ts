@@ -32,6 +32,15 @@ test('a repeated or late reading counts nothing and writes nothing', () => {
   expect(entries('2026-03-04')).toMatchObject([{ totals: { requests: 8, writes: 101, replicaWrites: 303 } }]);
 });
 
+test('a transfer counts once, also before the owner is known, and a copied record is a write of one replica', () => {
+  const { record, entries } = ledgerOver();
+  for (const id of ['x', 'y', 'x']) record('2026-03-01', { transfer: { id, bytes: 50, records: 3, copiedRecords: 2 } });
+  record('2026-03-01', owned('ann'));
+  expect(entries('2026-03-02')).toMatchObject([
+    { owner: 'ann', totals: { transferredBytes: 100, transferredRecords: 6, writes: 0, replicaWrites: 4 } },
+  ]);
+});
+
 test("an idle cluster's storage is charged to each month, until its deletion", () => {
   const { record, entries } = ledgerOver();
   record('2026-01-31', { ...owned('ann'), ...wrote(1), snapshotBytes: 2 });
