@@ -8,6 +8,7 @@ import { createGunzip } from 'node:zlib';
 import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
 import { UsageError } from '../local/usage.ts';
 import { type Status, statusOf } from '../local/version-report.ts';
+import { type ServerCause, statusHasCause } from '../machinery/status/server-causes.ts';
 import type { ExecPlugin } from './exec-plugin.ts';
 import { oneLine } from './terminal.ts';
 
@@ -67,6 +68,10 @@ export class ApiError extends RequestError {
 
 export function hasStatus(error: unknown, ...statuses: number[]): boolean {
   return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
+}
+
+export function hasCause(error: unknown, ...causes: ServerCause[]): boolean {
+  return error instanceof ApiError && causes.some((cause) => statusHasCause(error.body, cause));
 }
 
 export class Client {

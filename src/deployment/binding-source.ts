@@ -1,6 +1,6 @@
 /** The settings and keys of `default` come from the binding `GUNWALE_CONFIG`. The other clusters store theirs. */
 
-import { type Config, parseConfig } from '../apiserver/config/index.ts';
+import { type Config, ConfigError, parseConfig } from '../apiserver/config/index.ts';
 import { generateSettings } from '../apiserver/tenants/settings.ts';
 import type { SettingsSource, TenantSource } from '../apiserver/tenants/settings-source.ts';
 import { deploymentSettingsOf, storedTenantSource } from '../apiserver/tenants/stored-source.ts';
@@ -12,7 +12,7 @@ function readConfig(text: string, kubernetesVersion?: Release): Config {
   try {
     return parseConfig(kubernetesVersion ? JSON.stringify({ ...JSON.parse(text), kubernetesVersion }) : text);
   } catch (error) {
-    const field = /^configuration: (\w+)[.:]/.exec((error as Error).message)?.[1];
+    const field = error instanceof ConfigError ? error.field : undefined;
     const cause = field === undefined ? 'is not a JSON object' : `has a missing or invalid field "${field}"`;
     const scope = kubernetesVersion === undefined ? '' : ` for a cluster of Kubernetes ${kubernetesVersion}`;
     throw serviceUnavailable(`GUNWALE_CONFIG ${cause}${scope}: correct it with "wrangler secret put GUNWALE_CONFIG".`);

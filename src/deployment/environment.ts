@@ -9,6 +9,7 @@ import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
+import { withCause } from '../machinery/status/server-causes.ts';
 import { serviceUnavailable } from '../machinery/status/status.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import type { CreationRecord } from '../protocol/creation.ts';
@@ -71,7 +72,10 @@ export function requireRootKey(env: Bindings): string {
     const remedy = env.GUNWALE_CONFIG
       ? 'run "gunwale deploy --enable-clusters", or upload it with "wrangler secret put GUNWALE_ROOT_KEY"'
       : 'run "gunwale deploy" to set it up';
-    throw serviceUnavailable(`This Worker has no root key (secret GUNWALE_ROOT_KEY): ${remedy}.`);
+    throw withCause(
+      'RootKeyMissing',
+      serviceUnavailable(`This Worker has no root key (secret GUNWALE_ROOT_KEY): ${remedy}.`),
+    );
   }
   if (!isRootKeyRing(rootKey))
     throw serviceUnavailable(

@@ -1,5 +1,6 @@
 import { TENANCY_GROUP } from '../apiserver/tenants/cluster-resource.ts';
 import type { StoredSettings } from '../apiserver/tenants/settings.ts';
+import { withCause } from '../machinery/status/server-causes.ts';
 import { notFound, type StatusError, serviceUnavailable, unauthorized } from '../machinery/status/status.ts';
 
 export const noSuchCluster = (name: string): StatusError => notFound({ group: TENANCY_GROUP, name: 'clusters' }, name);
@@ -8,7 +9,7 @@ export const noSuchCluster = (name: string): StatusError => notFound({ group: TE
 function suspended(name: string): StatusError {
   const error = serviceUnavailable(`cluster "${name}" is suspended: "gunwale cluster resume ${name}" starts it again`);
   error.headers.Warning = `299 - "cluster ${name} is suspended"`;
-  return error;
+  return withCause('ClusterSuspended', error);
 }
 
 /** The error for a request to a cluster that is in a state, or has no settings yet. */

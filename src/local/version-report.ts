@@ -19,7 +19,10 @@ const STATUS = v.pipe(
   v.object({
     kind: v.literal('Status'),
     message: v.string(),
-    details: v.fallback(v.optional(v.object({ causes: v.array(v.object({ message: v.string() })) })), undefined),
+    details: v.fallback(
+      v.optional(v.object({ causes: v.array(v.object({ reason: v.optional(v.string()), message: v.string() })) })),
+      undefined,
+    ),
   }),
 );
 

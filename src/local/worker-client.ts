@@ -1,9 +1,10 @@
 import { type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RECOVERY_GUIDE } from '../protocol/keyspace.ts';
+import { statusHasCause } from '../machinery/status/server-causes.ts';
 import type { LauncherMessage } from '../protocol/launcher.ts';
 import { UsageError } from './usage.ts';
+import { statusOf } from './version-report.ts';
 
 const TIMEOUT_MS = 2_000;
 const READ_TIMEOUT_MS = 30_000;
@@ -30,7 +31,7 @@ export class WorkerClient {
     const response = await this.#request({ path: '/readyz' }, cf);
     const body = await bodyOf(response);
     if (response?.statusCode === 200) return 'ready';
-    return response?.statusCode === 503 && body.includes(' is suspended') ? 'suspended' : undefined;
+    return statusHasCause(statusOf(body), 'ClusterSuspended') ? 'suspended' : undefined;
   }
 
   /** Whether the process responds at all, however long that takes. A process of replicas does so with an error. */
@@ -44,7 +45,7 @@ export class WorkerClient {
     const options = { method: 'POST', timeout: READ_TIMEOUT_MS, signal };
     const response = await this.#request(options, LAUNCHER, JSON.stringify(message));
     const body = await bodyOf(response);
-    const isStorageLost = body.includes(RECOVERY_GUIDE);
+    const isStorageLost = statusHasCause(statusOf(body), 'StorageLost');
     if (isStorageLost || ([403, 404, 422].includes(response?.statusCode ?? 0) && body !== ''))
       throw new UsageError(`--suspend: ${JSON.parse(body).message}`);
     return response?.statusCode === 204;

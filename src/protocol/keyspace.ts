@@ -369,7 +369,7 @@ export interface StorageLoss {
 export const isTotalLoss = ({ survivors, unreachable }: StorageLoss): boolean =>
   survivors.length + unreachable.length === 0;
 
-/** Ends the message of a StorageLostError. Commands recognize that error in a response by it. */
+/** Ends the message of a StorageLostError. Older commands recognize that error by it, so it must not change. */
 export const RECOVERY_GUIDE = 'docs/operations.md#recovery';
 
 /** The shard existed, and so many replicas have lost their storage that waiting cannot bring a quorum back. */

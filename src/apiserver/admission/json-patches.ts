@@ -1,6 +1,6 @@
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import { jsonPatch } from '../../machinery/apply/json-patch.ts';
-import { jsonPatchFault } from '../../machinery/apply/json-patch-faults.ts';
+import { isFailedTest, jsonPatchFault } from '../../machinery/apply/json-patch-faults.ts';
 import { spendOnTree } from '../../machinery/meta/tree-size.ts';
 import { StatusError } from '../../machinery/status/status.ts';
 import { spend } from '../../util/work-meter.ts';
@@ -10,9 +10,9 @@ export class PatchFault extends Error {
   /** Whether it is a test that did not hold. */
   readonly isTest: boolean;
 
-  constructor(message: string) {
+  constructor(message: string, isTest = false) {
     super(message);
-    this.isTest = message.startsWith('testing value ') && message.endsWith(' failed: test failed');
+    this.isTest = isTest;
   }
 }
 
@@ -45,5 +45,5 @@ export function applyOperations(given: KubeObject, operations: readonly JsonValu
     if (made instanceof StatusError) bad = middle;
     else [document, good] = [made, middle];
   }
-  throw new PatchFault(jsonPatchFault(document, operations[good]!));
+  throw new PatchFault(jsonPatchFault(document, operations[good]!), isFailedTest(document, operations[good]!));
 }

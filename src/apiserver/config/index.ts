@@ -158,11 +158,20 @@ export type Config = v.InferOutput<typeof schema> & Restrictions;
 /** The fields that an operator may store as a cluster's settings. */
 export const SETTING_NAMES: readonly string[] = Object.keys(fields.entries).filter((name) => name !== 'tenant');
 
+export class ConfigError extends Error {
+  /** The top-level field at fault, if its name is a plain word. */
+  readonly field: string | undefined;
+
+  constructor(path: string | null, reason: string) {
+    super(`configuration: ${path === null ? '' : `${path}: `}${reason}`);
+    this.field = /^(\w+)(?:\.|$)/.exec(path ?? '')?.[1];
+  }
+}
+
 /** Reads a cluster's whole configuration. Throws with the path and the reason of the first fault. */
 export function parseConfig(text: string): Config {
   const result = v.safeParse(schema, parseJsonText(text), { abortEarly: true });
   if (result.success) return result.output;
   const issue = result.issues[0];
-  const path = v.getDotPath(issue);
-  throw new Error(`configuration: ${path === null ? '' : `${path}: `}${issue.message}`);
+  throw new ConfigError(v.getDotPath(issue), issue.message);
 }

@@ -1,3 +1,4 @@
+import { withCause } from '../../machinery/status/server-causes.ts';
 import {
   expired,
   internalError,
@@ -32,7 +33,7 @@ import { WholeResponse } from './whole-response.ts';
 function storageLost({ message }: StorageLostError): StatusError {
   const error = plainError(message);
   error.headers.Warning = `299 - "the storage of this cluster is missing: see ${RECOVERY_GUIDE}"`;
-  return error;
+  return withCause('StorageLost', error);
 }
 
 /** What a client is told of an error that is not a StatusError; undefined for faults of the server's own. */

@@ -6,6 +6,7 @@ import type { TenantUid } from '../../machinery/api/identity.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { DEFAULT_RELEASE, isRelease, type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { keyPairFault } from '../../machinery/certificates/key-pair.ts';
+import { withCause } from '../../machinery/status/server-causes.ts';
 import {
   badRequest,
   requestEntityTooLarge,
@@ -233,8 +234,11 @@ export async function decryptSettingsWith(value: Uint8Array, keys: Uint8Array[])
   const options = { keyManagementAlgorithms: [HEADER.alg] };
   const opened = await Promise.any(keys.map((key) => compactDecrypt(jwe, key, options))).catch(() => undefined);
   if (opened === undefined)
-    throw serviceUnavailable(
-      'GUNWALE_ROOT_KEY is not the root key that this cluster was created with: upload the original one with "wrangler secret put GUNWALE_ROOT_KEY".',
+    throw withCause(
+      'RootKeyMismatch',
+      serviceUnavailable(
+        'GUNWALE_ROOT_KEY is not the root key that this cluster was created with: upload the original one with "wrangler secret put GUNWALE_ROOT_KEY".',
+      ),
     );
   return withKnownRelease(JSON.parse(decoder.decode(opened.plaintext)) as StoredSettings);
 }

@@ -13,8 +13,7 @@ import { chunksOf, snapshotProtections } from '../../apiserver/management/snapsh
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
-import { RECOVERY_GUIDE } from '../../protocol/keyspace.ts';
-import { type Client, hasStatus, RequestError } from '../client.ts';
+import { type Client, hasCause, hasStatus, RequestError } from '../client.ts';
 import { retry } from '../retry.ts';
 import { progressPrinter } from '../snapshot/source.ts';
 import type { BackupFile } from './file.ts';
@@ -34,7 +33,7 @@ export type Outcome = Map<string, 'Restored' | 'Unchanged' | 'Kept'>;
 const isTransient = (error: unknown): boolean =>
   error instanceof RequestError &&
   (error.status === undefined || hasStatus(error, 429, 500, 502, 503, 504)) &&
-  !error.message.includes(RECOVERY_GUIDE);
+  !hasCause(error, 'StorageLost');
 
 export const deploymentInfo = (operator: Operator): Promise<DeploymentInfo> =>
   operator.json('GET', `${BACKUP_PATH}/info`);

@@ -5,8 +5,7 @@ import { chosenRelease } from '../../local/flags/release.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
-import { RECOVERY_GUIDE } from '../../protocol/keyspace.ts';
-import { ApiError, type Client, hasStatus, RequestError } from '../client.ts';
+import { ApiError, type Client, hasCause, hasStatus, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';
 import { say } from '../output.ts';
 import { retry } from '../retry.ts';
@@ -38,7 +37,7 @@ export function provision(operator: Client, flags: DeployFlags, settings: Settin
 export function awaitReady(client: Client, flags: DeployFlags): Promise<unknown> {
   return untilLive(client, flags, () =>
     client.text('GET', '/readyz').catch((error: unknown) => {
-      if (hasStatus(error, 503) && (error as Error).message.includes(' is suspended')) return;
+      if (hasCause(error, 'ClusterSuspended')) return;
       if (client.target.authorization || !hasStatus(error, 401, 403)) throw error;
     }),
   );
@@ -56,7 +55,7 @@ export async function untilLive<T>(
     return await retry(flags.timeoutMs, attempt, (error) => {
       if (!(error instanceof RequestError)) return false;
       if (hasStatus(error, 400, 401, 403, 409, 413, 422) && !isTemporary(error)) return false;
-      if (error.message.includes('is not the root key') || error.message.includes(RECOVERY_GUIDE)) return false;
+      if (hasCause(error, 'RootKeyMismatch', 'StorageLost')) return false;
       if (error.message !== shown) process.stderr.write(`Still waiting (${error.message})\n`);
       shown = error.message;
       return true;

@@ -23,6 +23,12 @@ function indexFault(key: string): string {
   return `value was not a proper array index: '${key}': strconv.Atoi: parsing ${JSON.stringify(key)}: invalid syntax`;
 }
 
+/** Whether an operation that does not apply is a test that found another value, rather than a missing path. */
+export function isFailedTest(document: JsonValue, operation: JsonValue): boolean {
+  if (!isObject(operation) || operation.op !== 'test' || typeof operation.path !== 'string') return false;
+  return placeOf(document, operation.path).parent !== undefined;
+}
+
 /** Why an operation of a JSON patch does not apply to a document, in the words of the library that upstream uses. */
 export function jsonPatchFault(document: JsonValue, operation: JsonValue): string {
   const { op, path, from } = isObject(operation) ? operation : ({} as JsonObject);

@@ -1,7 +1,18 @@
 import { spend } from '../../util/work-meter.ts';
 import type { Literal } from './ast.ts';
 import type { Overload } from './functions.ts';
-import { CelList, CelMap, Fault, fits, Optional, THROW_STEPS, typeName, Uint, type Value } from './values.ts';
+import {
+  CelList,
+  CelMap,
+  Fault,
+  fits,
+  NoOverload,
+  Optional,
+  THROW_STEPS,
+  typeName,
+  Uint,
+  type Value,
+} from './values.ts';
 
 /** Thrown when an evaluation has cost more than it may; nothing takes it up. */
 export class CostExceeded {
@@ -99,5 +110,5 @@ export function dispatch(name: string, candidates: readonly Overload[], args: Va
     const matches = types.length === args.length && types.every((type, i) => fits(args[i]!, type));
     if (matches) return call!(...args);
   }
-  throw new Fault(`no such overload: ${name}(${args.map(typeName).join(', ')})`);
+  throw new NoOverload(`no such overload: ${name}(${args.map(typeName).join(', ')})`);
 }

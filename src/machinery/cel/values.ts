@@ -44,7 +44,10 @@ export class Fault {
 /** Two values cannot be compared. `==` fails with it, while `!=` is true. */
 export class Incomparable extends Fault {}
 
-export const noOverload = () => new Fault('no such overload');
+/** No function or operator takes arguments of these types. */
+export class NoOverload extends Fault {}
+
+export const noOverload = () => new NoOverload('no such overload');
 
 export class Uint {
   readonly value: bigint;

@@ -19,6 +19,9 @@ export type Entry = readonly [key: string, value: JsonValue];
 /** Malformed JSON; the message is Go's (`unexpected end of JSON input`). */
 export class JsonSyntaxError extends Error {}
 
+/** Names the character that is invalid. */
+export class JsonCharacterError extends JsonSyntaxError {}
+
 /** The text may be JSON, but exceeds a limit. */
 export class JsonLimitError extends JsonSyntaxError {}
 
@@ -186,21 +189,23 @@ export class Parser {
   #checkString(raw: string): void {
     for (let i = 0; i < raw.length; i++) {
       const c = raw.charCodeAt(i);
-      if (c < 0x20) throw new JsonSyntaxError(`invalid character ${quoteCharacter(raw[i])} in string literal`);
+      if (c < 0x20) throw new JsonCharacterError(`invalid character ${quoteCharacter(raw[i])} in string literal`);
       if (c !== BACKSLASH) continue;
       const code = raw[++i];
       if (code === 'u') {
         const hex = raw.slice(i + 1, i + 5);
         const bad = /[^0-9a-fA-F]/.exec(hex);
         if (bad)
-          throw new JsonSyntaxError(`invalid character ${quoteCharacter(bad[0])} in \\u hexadecimal character escape`);
+          throw new JsonCharacterError(
+            `invalid character ${quoteCharacter(bad[0])} in \\u hexadecimal character escape`,
+          );
         if (hex.length < 4) {
           const next = this.#at + 1 + raw.length < this.#text.length ? '"' : ' ';
-          throw new JsonSyntaxError(`invalid character ${quoteCharacter(next)} in \\u hexadecimal character escape`);
+          throw new JsonCharacterError(`invalid character ${quoteCharacter(next)} in \\u hexadecimal character escape`);
         }
         i += 4;
       } else if (code === undefined || !ESCAPES.has(code)) {
-        throw new JsonSyntaxError(`invalid character ${quoteCharacter(code ?? ' ')} in string escape code`);
+        throw new JsonCharacterError(`invalid character ${quoteCharacter(code ?? ' ')} in string escape code`);
       }
     }
   }
@@ -273,7 +278,7 @@ export class Parser {
   #fail(context: string, atEnd?: string): never {
     const character = this.#text[this.#at] ?? atEnd;
     if (character === undefined) throw new JsonSyntaxError('unexpected end of JSON input');
-    throw new JsonSyntaxError(`invalid character ${quoteCharacter(character)} ${context}`);
+    throw new JsonCharacterError(`invalid character ${quoteCharacter(character)} ${context}`);
   }
 }
 

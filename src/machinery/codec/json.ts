@@ -2,7 +2,15 @@ import { byteString } from '../../util/base64.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, rawJSON, setKey, WrittenNumber } from '../api/object.ts';
 import { levelsToIndent } from './indentation.ts';
-import { type Entry, endOfString, JsonSyntaxError, type Limits, type ParsedValue, Parser } from './json-parser.ts';
+import {
+  type Entry,
+  endOfString,
+  JsonCharacterError,
+  JsonSyntaxError,
+  type Limits,
+  type ParsedValue,
+  Parser,
+} from './json-parser.ts';
 import { MAX_VALUES } from './limits.ts';
 import { LiteralCursor } from './literals.ts';
 import { replaceMany } from './text-builder.ts';
@@ -42,8 +50,7 @@ export function parseJson(source: string | Uint8Array, limits: Limits = REQUEST_
   try {
     return new Parser(text, limits).parse();
   } catch (error) {
-    if (!(error instanceof JsonSyntaxError) || !error.message.startsWith('invalid character') || ASCII.test(text))
-      throw error;
+    if (!(error instanceof JsonCharacterError) || ASCII.test(text)) throw error;
     // Go looks at bytes: outside ASCII it names the first one of a character.
     const bytes = typeof source === 'string' ? new TextEncoder().encode(source) : source;
     return new Parser(byteString(bytes), limits).parse();

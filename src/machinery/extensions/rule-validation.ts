@@ -13,7 +13,7 @@ import {
 } from '../cel/declarations.ts';
 import { CostExceeded } from '../cel/evaluation.ts';
 import { schemaValue } from '../cel/json-values.ts';
-import { Fault, NONE, Optional, type Value } from '../cel/values.ts';
+import { Fault, NONE, NoOverload, Optional, type Value } from '../cel/values.ts';
 import { isFloatAt } from '../codec/floats.ts';
 import type { Structural, ValidationRule } from '../meta/structural.ts';
 import { MAX_CAUSES } from '../status/cause-limit.ts';
@@ -241,7 +241,7 @@ class RuleRun {
       const why = `no further validation rules will be run due to call cost exceeds limit for rule: ${shown}`;
       this.#stop(field, schema, `'${message}': ${why}`);
     }
-    const isOverload = message.startsWith('no such overload');
+    const isOverload = outcome.fault instanceof NoOverload;
     const where = 'call arguments did not match a supported operator, function or macro signature for rule';
     const why = isOverload ? `'${message}': ${where}: ${shown}` : `${message} evaluating rule: ${shown}`;
     this.faults.push(causes.invalid(field, schema.type ?? '', why));

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { ClusterObject } from '../../../apiserver/tenants/cluster-resource.ts';
 import { MAIN } from '../../../keyspace/shards.ts';
-import { ApiError, type Client, hasStatus } from '../../client.ts';
+import { ApiError, type Client, hasCause, hasStatus } from '../../client.ts';
 import { postCluster } from '../../cluster/create.ts';
 import { deleteCluster } from '../../cluster/delete.ts';
 import { untilSettled } from '../../cluster/wait.ts';
@@ -88,7 +88,7 @@ export class TemporaryCluster {
     try {
       return await postCluster(this.system, this.name, { ttl: `${this.lifetimeSeconds}s`, settings });
     } catch (error) {
-      const lacksRootKey = hasStatus(error, 404) || (error instanceof ApiError && /no root key/.test(error.message));
+      const lacksRootKey = hasStatus(error, 404) || hasCause(error, 'RootKeyMissing');
       if (lacksRootKey || hasStatus(error, 400, 401, 403, 409, 422)) this.#mayExist = false;
       if (lacksRootKey) throw new Error(`${NEEDS_ROOT_KEY} (${(error as Error).message})`);
       return explainRefusal(error);
@@ -129,7 +129,7 @@ export class TemporaryCluster {
 }
 
 function explainRefusal(error: unknown): never {
-  const isRefused = hasStatus(error, 401, 403) && !/quota/i.test((error as Error).message);
+  const isRefused = hasStatus(error, 401, 403) && !hasCause(error, 'OwnerQuotaExceeded');
   throw isRefused ? new Error(`${NEEDS_OPERATOR} (${(error as Error).message})`) : error;
 }
 

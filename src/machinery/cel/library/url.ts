@@ -34,7 +34,7 @@ class Url extends Opaque {
 const shown = (text: string) => JSON.stringify(text);
 
 /** Why a text is no absolute URI or path (Go's url.ParseRequestURI); `undefined` for one. */
-export function uriError(text: string): string | undefined {
+export function uriError(text: string, allowsRelative = false): string | undefined {
   const fail = (why: string) => `parse ${shown(text)}: ${why}`;
   if (text === '') return fail('empty url');
   if ([...text].some((c) => c < ' ' || c === '\x7f')) return fail('net/url: invalid control character in URL');
@@ -42,7 +42,7 @@ export function uriError(text: string): string | undefined {
   if (text.startsWith(':')) return fail('missing protocol scheme');
   const rest = colon === null ? text : text.slice(colon[0].length);
   if (colon === null && /^[^/?#]*:/.test(text)) return fail('first path segment in URL cannot contain colon');
-  if (!rest.startsWith('/') && colon === null) return fail('invalid URI for request');
+  if (!rest.startsWith('/') && colon === null) return allowsRelative ? undefined : fail('invalid URI for request');
   const authority = /^\/\/([^/?#]*)/.exec(rest)?.[1] ?? '';
   const faulty = authorityError(authority);
   if (faulty !== undefined) return fail(faulty);
@@ -54,8 +54,7 @@ export function uriError(text: string): string | undefined {
 export function urlError(text: string): string | undefined {
   const [beforeFragment = ''] = text.split('#');
   if (beforeFragment === '') return undefined;
-  const why = uriError(beforeFragment);
-  return why?.endsWith(': invalid URI for request') ? undefined : why;
+  return uriError(beforeFragment, true);
 }
 
 function authorityError(authority: string): string | undefined {
