@@ -2,7 +2,6 @@
 
 import { Writer } from '../protocol/bytes.ts';
 import { encodeProposal, proposalId } from '../protocol/commands.ts';
-import { plainLength } from '../protocol/encrypted-value.ts';
 import {
   type Batch,
   type Consistency,
@@ -31,6 +30,7 @@ import {
   encodeWork,
 } from '../protocol/messages.ts';
 import { encodeConditional, type Precondition } from '../protocol/nearby.ts';
+import { isValueTooLarge } from '../protocol/value-limit.ts';
 import { boundedGet } from './bounded-get.ts';
 import { ATTEMPT_MS, Calls } from './calls.ts';
 import { NearbyReader } from './nearby-reader.ts';
@@ -43,8 +43,6 @@ import { readFrom } from './shared-round.ts';
 import type { Surroundings } from './surroundings.ts';
 import { openWatch } from './watch.ts';
 
-/** Largest value of a record in bytes. */
-export const MAX_VALUE = 3 << 20;
 /** One attempt of a read that waits at the replica. */
 const WAITING_ATTEMPT_MS = 4_000;
 const NO_PROPOSAL = new Uint8Array();
@@ -94,7 +92,7 @@ export class Client implements Store {
 
   async #propose(batch: Batch, preconditions: readonly Precondition[], policy?: Revision): Promise<ProposeResult> {
     for (const operation of batch.operations) {
-      if (operation.type === 'put' && plainLength(operation) > MAX_VALUE) throw new TooLargeError('value is too large');
+      if (operation.type === 'put' && isValueTooLarge(operation)) throw new TooLargeError('value is too large');
     }
     const { memory } = this.#route;
     for (let tries = 1; ; tries++) {

@@ -11,7 +11,6 @@ import {
   KIND,
   proposalId,
 } from '../../src/protocol/commands.ts';
-import { plainLength } from '../../src/protocol/encrypted-value.ts';
 import {
   type Batch,
   CompactedError,
@@ -33,11 +32,10 @@ import {
 } from '../../src/protocol/keyspace.ts';
 import { decodeAnswer, decodePolicyAnswer, encodePolicyAnswer } from '../../src/protocol/messages.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
+import { isValueTooLarge } from '../../src/protocol/value-limit.ts';
 import { decodeFrame } from '../../src/protocol/watch.ts';
 import { MapStorage } from './map-storage.ts';
 import { wholePage } from './whole-page.ts';
-
-const MAX_VALUE = 3 << 20;
 
 export interface MemoryKeyspace extends Store {
   latestRevision(): Revision;
@@ -104,7 +102,7 @@ class Memory implements MemoryKeyspace {
 
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
     for (const operation of batch.operations) {
-      if (operation.type === 'put' && plainLength(operation) > MAX_VALUE) throw new TooLargeError('value is too large');
+      if (operation.type === 'put' && isValueTooLarge(operation)) throw new TooLargeError('value is too large');
     }
     const payload = encodeProposal(this.#newId(), batch, policyRevision);
     const outcome = this.#apply(KIND.batch, payload)!;

@@ -1,6 +1,7 @@
 import { isEnabled } from '../../machinery/api/features.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { decodeBody, decodeObject, type Expected, type FieldValidation, typeOf } from '../../machinery/codec/body.ts';
+import { withDeletionRoom } from '../../machinery/codec/limits.ts';
 import { type Decoded, decodeTyped } from '../../machinery/codec/typed.ts';
 import { badRequest, StatusError } from '../../machinery/status/status.ts';
 import type { ClientRequest } from '../request/client-request.ts';
@@ -79,10 +80,12 @@ export async function readObject(
   onStrict?: (decoded: Decoded) => string[],
 ): Promise<JsonObject> {
   const bytes = await readBody(ctx.request);
-  const object = decodeObject(bytes, contentType(ctx.request), expected, fieldValidation, ctx.warnings, (decoded) => {
-    ctx.literals = decoded.literals;
-    return onStrict?.(decoded) ?? decoded.strict;
-  });
+  const decode = (): JsonObject =>
+    decodeObject(bytes, contentType(ctx.request), expected, fieldValidation, ctx.warnings, (decoded) => {
+      ctx.literals = decoded.literals;
+      return onStrict?.(decoded) ?? decoded.strict;
+    });
+  const object = ctx.info.verb === 'update' ? withDeletionRoom(decode) : decode();
   reserveForTree(ctx.request, object);
   ctx.audit?.requestObject(object);
   return object;

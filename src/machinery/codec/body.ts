@@ -3,7 +3,8 @@ import type { Release } from '../api/releases.ts';
 import { DEFAULT_RELEASE } from '../api/releases.ts';
 import { badRequest, unknownBodyFormat } from '../status/status.ts';
 import type { ParsedValue } from './json.ts';
-import { JsonSyntaxError, parseJson } from './json.ts';
+import { JsonSyntaxError, parseJson, REQUEST_LIMITS } from './json.ts';
+import { bodyValueLimit } from './limits.ts';
 import type { ProtobufObject } from './protobuf.ts';
 import { decodeProtobuf, ProtobufError, type TypeName } from './protobuf.ts';
 import type { Decoded } from './typed.ts';
@@ -190,7 +191,11 @@ function formatOf(contentType: string, custom: boolean): Body['format'] {
 
 function read(bytes: Uint8Array, format: Body['format'], expected?: TypeName): Body {
   if (format === 'protobuf') return { format, decoded: decodeProtobuf(bytes, expected) };
-  return { format, parsed: format === 'json' ? parseJson(bytes) : parseYaml(bytes) };
+  const values = bodyValueLimit();
+  return {
+    format,
+    parsed: format === 'json' ? parseJson(bytes, { ...REQUEST_LIMITS, values }) : parseYaml(bytes, values),
+  };
 }
 
 /** The text of a reading error; anything else is a fault of the server and passes through. */

@@ -1,5 +1,5 @@
 /** Bounds on what a request may decode to. Time and memory follow the number of values, which bytes alone do not bound. */
-import type { JsonObject, JsonValue } from '../api/object.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { requestEntityTooLarge, type StatusError } from '../status/status.ts';
 
 /** Twice what etcd takes, as upstream. */
@@ -15,12 +15,30 @@ export const MAX_FINDINGS = 100;
 /** Characters of a path in such a report. */
 export const MAX_SHOWN_PATH = 1024;
 
+/** Room for the deletion mark, finalizers and conditions of an object that only just fitted. */
+export const DELETION_VALUES = 1_000;
+
+let decodedValues = MAX_VALUES;
+
+/** The limit of the body that is being decoded. */
+export const bodyValueLimit = (): number => decodedValues;
+
+/** Lets a synchronous `decode` read an object that is being deleted, which a client sends back to remove a finalizer. */
+export function withDeletionRoom<T>(decode: () => T): T {
+  decodedValues = MAX_VALUES + DELETION_VALUES;
+  try {
+    return decode();
+  } finally {
+    decodedValues = MAX_VALUES;
+  }
+}
+
 /** Counts the values that one decoding makes. */
 export class ValueBudget {
   readonly #error: new (
     message: string,
   ) => Error;
-  #left = MAX_VALUES;
+  #left = decodedValues;
 
   constructor(error: new (message: string) => Error) {
     this.#error = error;
@@ -71,14 +89,17 @@ export function estimateValues(encoded: Uint8Array): number {
   return values;
 }
 
-/** Room for a finalizer, a deletion timestamp or a manager on an object that was stored before there was a limit. */
-const SLACK = 1_000;
-
-export function gainsTooManyValues(object: JsonValue, old: JsonValue | undefined): boolean {
+export function gainsTooManyValues(object: KubeObject, old: KubeObject | undefined): boolean {
   const { values } = treeSize(object);
   if (values < MAX_VALUES) return false;
-  const before = old === undefined ? 0 : treeSize(old).values;
-  return before < MAX_VALUES || values > before + SLACK;
+  if (old === undefined) return true;
+  const [before, most] = [treeSize(old).values, MAX_VALUES + DELETION_VALUES];
+  const isTerminating = object.metadata.deletionTimestamp !== undefined;
+  const isMarked = isTerminating && old.metadata.deletionTimestamp === undefined;
+  // An object above the room was stored before there was a limit.
+  if (isMarked || before > most) return values > before + DELETION_VALUES;
+  if (isTerminating) return values > most;
+  return before < MAX_VALUES || values > Math.max(before, most - DELETION_VALUES / 2);
 }
 
 export const tooManyValues = (): StatusError =>

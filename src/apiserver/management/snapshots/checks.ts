@@ -1,11 +1,11 @@
 /** What a restore requires of each object, whatever its target. `save`, `verify` and schedules run the same checks. */
 import type { Buffer } from 'node:buffer';
-import { MAX_VALUE } from '../../../keyspace/client.ts';
 import { MAX_TYPED_DEPTH } from '../../../machinery/codec/decoder.ts';
 import { TOO_MANY_VALUES } from '../../../machinery/codec/limits.ts';
 import { isPolicyKey, type Operation } from '../../../protocol/keyspace.ts';
 import { encodeBody } from '../../../protocol/records.ts';
 import { fitsRow, MAX_PROPOSAL_BYTES } from '../../../protocol/sizes.ts';
+import { isValueTooLarge } from '../../../protocol/value-limit.ts';
 import { type Config, parseConfig } from '../../config/index.ts';
 import { compile } from '../../policy/bundle.ts';
 import {
@@ -91,5 +91,5 @@ async function measure(line: ParsedLine, { target = defaultTarget(), inspect }: 
 function isStorable(operation: Operation): boolean {
   if (operation.type !== 'put') return true;
   const { key, meta, value, work = [] } = operation;
-  return value.length <= MAX_VALUE && fitsRow(key, encodeBody(key, meta, value), work);
+  return !isValueTooLarge({ key, value }) && fitsRow(key, encodeBody(key, meta, value), work);
 }

@@ -6,7 +6,7 @@ import { toStorage } from '../../../machinery/api/conversion.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../../machinery/api/resource.ts';
 import { countValues, parseRawJson, parseTree } from '../../../machinery/codec/json.ts';
-import { MAX_VALUES } from '../../../machinery/codec/limits.ts';
+import { DELETION_VALUES, MAX_VALUES } from '../../../machinery/codec/limits.ts';
 import { keepsRawJson, message, messageName } from '../../../machinery/codec/plan.ts';
 import { encodeStored } from '../../../machinery/codec/stored.ts';
 import { checkStoredTypes } from '../../../machinery/codec/stored-types.ts';
@@ -87,7 +87,9 @@ export function lineOf({ key, value, meta }: PlainRecord): Buffer {
 
 /** Earlier releases stored objects of any number of values, which can cost seconds and 100 MiB to handle. */
 export const isOversized = (line: Buffer): boolean =>
-  line.length > MAX_VALUES && countValues(line.toString()) > MAX_VALUES + ENVELOPE_VALUES;
+  line.length > MAX_VALUES &&
+  countValues(line.toString()) >
+    MAX_VALUES + ENVELOPE_VALUES + (line.includes('"deletionTimestamp"') ? DELETION_VALUES : 0);
 
 /** A line whose object has an identity. */
 export interface ParsedLine extends Line {

@@ -1,6 +1,5 @@
 /** Writes copied objects into a cluster that serves no clients, with the records and work that they imply. */
 import { decodeProtectedHeader } from 'jose';
-import { MAX_VALUE } from '../../../keyspace/client.ts';
 import { visitPage } from '../../../keyspace/single-page.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
@@ -13,6 +12,7 @@ import {
   REGISTRY_PREFIX,
   type StoredRecord,
 } from '../../../protocol/keyspace.ts';
+import { MAX_VALUE } from '../../../protocol/value-limit.ts';
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import { rootCA } from '../../config/agents.ts';
 import type { Config } from '../../config/index.ts';
