@@ -9,12 +9,15 @@ import { REGISTRY_PREFIX, STAGING_PREFIX } from '../../src/protocol/keyspace.ts'
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { decodeRecord, HEADER, stampRecord } from '../../src/protocol/records.ts';
 import type { StateMachine } from '../keyspace/state.ts';
+import { FailoverReserve, MAX_RESERVE_BYTES, type Put } from './failover-reserve.ts';
 import { Refusal } from './refusal.ts';
 
 /** How far past the quota the history of permitted updates may grow. */
 export const HEADROOM_BYTES: number = 768 << 20;
 /** Growth per update of an object that is being deleted: its deletion mark, conditions and their managed fields. */
 const TERMINATION_BYTES = 4 << 10;
+/** Proposals in flight can pass the quota by this much, in the log and in the state. */
+const OVERSHOOT_BYTES = 32 << 20;
 const PUBLISHED_CAS = '/registry/configmaps/kube-system/extension-apiserver-authentication';
 
 /** Far below the quota the size is read only once per this many proposals or bytes, because reading it runs a query. */
@@ -24,6 +27,8 @@ export class StorageQuota {
   readonly #databaseSize: () => number;
   #size = Infinity;
   #since = { proposals: 0, bytes: 0 };
+  /** While the database is full. `admittedBytes`: of all proposals since, which history may still hold. */
+  #full: { reserve: FailoverReserve; admittedBytes: number } | undefined;
 
   constructor(databaseSize: () => number) {
     this.#databaseSize = databaseSize;
@@ -38,12 +43,27 @@ export class StorageQuota {
     this.#size = this.#databaseSize();
     this.#since = { proposals: 0, bytes: 0 };
     const excess = this.#size - quota;
-    const operations = excess >= 0 ? proposalOperations(proposal) : [];
-    if (!operations.some(isCopy) && !operations.every((operation) => permitted(state, operation, excess, quota))) {
+    if (excess < 0) this.#full = undefined;
+    else if (!this.#admitsWhenFull(state, proposal, excess, quota)) {
       const cause = `the database has ${this.#size} bytes and its quota is ${quota}: delete objects or raise the quota`;
       logPlatformError('storage quota', new Error(cause));
       throw new Refusal('noSpace');
     }
+  }
+
+  #admitsWhenFull(state: Pick<StateMachine, 'get'>, proposal: Uint8Array, excess: number, quota: number): boolean {
+    const operations = proposalOperations(proposal);
+    if (operations.some(isCopy)) return true;
+    this.#full ??= { reserve: new FailoverReserve(), admittedBytes: 0 };
+    const { reserve, admittedBytes } = this.#full;
+    const size = Math.min(quota, MAX_RESERVE_BYTES);
+    // A restart forgets the charges, so the database's size bounds the reserve too. Others' history does not use it up.
+    const isOpen = excess <= size + OVERSHOOT_BYTES + Math.min(HEADROOM_BYTES, 2 * admittedBytes);
+    const growing = operations.filter((operation): operation is Put => !permitted(state, operation, excess, quota));
+    if (!growing.every((put) => isOpen && reserve.take(state, put, size))) return false;
+    for (const operation of operations) if (operation.type === 'delete') reserve.release(operation.key);
+    this.#full.admittedBytes += proposal.length;
+    return true;
   }
 }
 

@@ -17,7 +17,7 @@ export interface ClusterTraits {
   inDirectory: boolean;
   /** Limits apply even if none is set, and it gets only a share of what all clusters use. */
   limitedByDefault: boolean;
-  /** Owners are its clients, so limits apply to each user. It has no storage limit, which could lock the operator out. */
+  /** Owners are its clients, so limits apply to each user. Its storage limit does not bind the operator. */
   limitsPerUser: boolean;
   /** Its administrators are the operator: they may reach any address, manage replicas and see the processes' load. */
   trusted: boolean;

@@ -181,8 +181,10 @@ export class MemoryBudget {
   }
 
   #exceedsShare(bytes: number, kind: WorkKind, share: MemoryShare | undefined): boolean {
-    const factor = bytes <= this.limit * SMALL_SHARE ? 2 : 1;
-    return share !== undefined && share.held(kind) >= this.limit * CEILINGS[kind] * TENANT_SHARE * factor;
+    const isSmall = bytes <= this.limit * SMALL_SHARE;
+    return (
+      share !== undefined && share.held(kind, isSmall) >= this.limit * CEILINGS[kind] * TENANT_SHARE * (isSmall ? 2 : 1)
+    );
   }
 
   #admits(bytes: number, kind: WorkKind, share: MemoryShare | undefined): boolean {

@@ -13,7 +13,8 @@ export class MemoryShare {
     shares.set(signal, this);
   }
 
-  held(kind: string): number {
+  /** What counts against a new reservation. */
+  held(kind: string, _isSmall = false): number {
     return this.#held.get(kind) ?? 0;
   }
 

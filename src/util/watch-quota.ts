@@ -1,10 +1,18 @@
 /** The part of an isolate's memory budget that open watches take while idle, in the Worker and in replicas. */
+import { type Account, FairShares } from './fair-shares.ts';
 import { isolateMemory, type MemoryBudget, type Reservation } from './memory-budget.ts';
 
 /** Watches last long, so they must leave room for requests. */
 const SHARE = 0.75;
 /** Cancelled requests and evicted objects release nothing. Their memory stops counting after this time. */
 const LEASE_MS = 150_000;
+
+interface WatchClient {
+  tenant: string;
+  account: Account;
+  /** Resolved when the watch must end. */
+  preempted: PromiseWithResolvers<void>;
+}
 
 /** Identifies a holder without keeping it alive. */
 export class WatchLease {
@@ -15,7 +23,11 @@ export class WatchLease {
   /** A second name under which it is counted, with the leases of other owners. */
   readonly group: string | undefined;
 
-  constructor(owner = '', group?: string) {
+  /** Set on a client's watch, which others can preempt. */
+  readonly client: WatchClient | undefined;
+
+  constructor(owner = '', group?: string, client?: WatchClient) {
+    this.client = client;
     this.owner = owner;
     this.group = group;
   }
@@ -32,6 +44,8 @@ export class WatchQuota {
   /** Least recently renewed first. */
   readonly #leases = new Set<WatchLease>();
   readonly #owners = new Map<string, Held>();
+  /** By `count/OWNER` and `bytes/TENANT`. */
+  readonly #shares = new Map<string, FairShares<WatchLease>>();
   #bytes = 0;
 
   constructor(budget: MemoryBudget) {
@@ -46,6 +60,7 @@ export class WatchQuota {
   }
 
   heldBy(owner: string): Readonly<Held> {
+    this.#expire();
     return this.#owners.get(owner) ?? { count: 0, bytes: 0 };
   }
 
@@ -53,6 +68,20 @@ export class WatchQuota {
   admits(bytes: number, heldBytes = 0): boolean {
     this.#expire();
     return this.#bytes + bytes + heldBytes / 2 <= this.#limit;
+  }
+
+  /** Ends a watch of a client that holds more than that of `lease`. Returns the bytes that this frees, 0 if there is none. */
+  preemptFor({ owner, client }: WatchLease, bytes: number, lacking: keyof Held): number {
+    if (client === undefined) return 0;
+    const victim =
+      lacking === 'count'
+        ? this.#shares.get(`count/${owner}`)?.victimFor(client.account, 1)
+        : this.#shares.get(`bytes/${client.tenant}`)?.victimFor(client.account, 2 * bytes);
+    if (victim === undefined) return 0;
+    const freed = victim.bytes;
+    this.renew(victim, 0);
+    victim.client?.preempted.resolve();
+    return freed;
   }
 
   /** Sets a holder's size, 0 to release it. Must be repeated every minute. */
@@ -79,7 +108,21 @@ export class WatchQuota {
     if (this.#leases.delete(lease)) this.#count(lease, -1);
   }
 
-  #count({ owner, group, bytes }: WatchLease, sign: 1 | -1): void {
+  #share(name: string, account: Account, lease: WatchLease, amount: number): void {
+    const shares = this.#shares.get(name) ?? new FairShares<WatchLease>();
+    shares.add(account, amount);
+    if (amount > 0) shares.addItem(account, lease);
+    else shares.removeItem(account, lease);
+    if (shares.total > 0) this.#shares.set(name, shares);
+    else this.#shares.delete(name);
+  }
+
+  #count(lease: WatchLease, sign: 1 | -1): void {
+    const { owner, group, bytes, client } = lease;
+    if (client !== undefined) {
+      this.#share(`count/${owner}`, client.account, lease, sign);
+      this.#share(`bytes/${client.tenant}`, client.account, lease, sign * bytes);
+    }
     this.#bytes += sign * bytes;
     for (const name of group === undefined ? [owner] : [owner, group]) {
       const held = this.heldBy(name);

@@ -1,10 +1,13 @@
 /** `spec.limits.auditBytesPerHour`: what a cluster's audit events may cost the operator. */
+
 import { Buffer } from 'node:buffer';
 import { LRUCache } from 'lru-cache';
-import { mapOf, text } from '../../machinery/api/fields.ts';
+import { list, mapOf, text } from '../../machinery/api/fields.ts';
 import { ANONYMOUS } from '../../machinery/api/identity.ts';
 import { type StatusError, tooManyRequests } from '../../machinery/status/status.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
+import { type Account as Client, FairShares, RecentShares } from '../../util/fair-shares.ts';
+import { accountOf } from '../tenants/client-account.ts';
 import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
 import { formatBytes, limitCause } from '../tenants/limits.ts';
 import type { AuditEvent } from './event.ts';
@@ -15,6 +18,8 @@ const HOUR_MS = 3_600_000;
 /** How much of the allowance may be spent, so that neither bodies nor strangers displace the record of who did what. */
 const BODIES_SHARE = 1 / 8;
 const UNAUTHENTICATED_SHARE = 1 / 2;
+/** Clients below their share may overdraw this much, which the refill repays before the others get any. */
+const RESERVE_SHARE = 1 / 4;
 /** A write to the queue is billed as a request and rows, however small it is. */
 const MIN_QUEUED_BYTES = 16 << 10;
 const DROPPED_ANNOTATION = `${TENANCY_GROUP}/dropped-events`;
@@ -23,6 +28,9 @@ interface Account {
   spent: number;
   at: number;
   dropped: number;
+  /** In KiB. */
+  recent?: RecentShares;
+  overdrawn?: FairShares | undefined;
 }
 
 /** Not kept with a cluster's server, which every change of its settings replaces. */
@@ -42,9 +50,9 @@ export class Allowance {
 
   get account(): Account {
     const now = this.#now();
-    const account = accounts.get(this.#key) ?? { spent: 0, at: now, dropped: 0 };
+    const account: Account = accounts.get(this.#key) ?? { spent: 0, at: now, dropped: 0 };
     const refill = (Math.max(0, now - account.at) * this.limit) / HOUR_MS;
-    account.spent = Math.max(0, Math.min(account.spent, this.limit) - refill);
+    account.spent = Math.max(0, Math.min(account.spent, this.limit + (account.overdrawn?.total ?? 0)) - refill);
     account.at = now;
     accounts.set(this.#key, account);
     return account;
@@ -54,6 +62,22 @@ export class Allowance {
     const { account } = this;
     if (account.spent + bytes > this.limit * share) return false;
     account.spent += bytes;
+    return true;
+  }
+
+  takeFor(client: Client, bytes: number): boolean {
+    const { account } = this;
+    account.recent ??= new RecentShares(HOUR_MS / 6);
+    account.recent.advance(account.at);
+    if (account.spent <= this.limit) account.overdrawn = undefined;
+    if (!this.take(bytes)) {
+      account.overdrawn ??= new FairShares();
+      if (!account.recent.isBelowShare(client, bytes / 1024)) return false;
+      if (!account.overdrawn.fitsReserve(client, bytes, this.limit * RESERVE_SHARE)) return false;
+      account.overdrawn.add(client, bytes);
+      account.spent += bytes;
+    }
+    account.recent.add(client, bytes / 1024);
     return true;
   }
 }
@@ -78,15 +102,18 @@ export function limitedLog(
   sink: EventWriter,
   { cluster, allowance, encode, isStrict, counts }: LimitedLog,
 ): EventWriter {
-  const fits = (event: AuditEvent, share: number): boolean =>
-    allowance.take(Buffer.byteLength(encode(event)) + 1, share);
+  const sizeOf = (event: AuditEvent): number => Buffer.byteLength(encode(event)) + 1;
+  const fits = (event: AuditEvent): boolean => {
+    const { username, groups } = mapOf(event.user);
+    const name = text(username);
+    if (name === '' || name === ANONYMOUS) return allowance.take(sizeOf(event), UNAUTHENTICATED_SHARE);
+    return allowance.takeFor(accountOf({ name, groups: list(groups).map(text) }), sizeOf(event));
+  };
   const fitting = (event: AuditEvent): AuditEvent | undefined => {
-    const share = ['', ANONYMOUS].includes(text(mapOf(event.user).username)) ? UNAUTHENTICATED_SHARE : 1;
-    if (event.requestObject === undefined && event.responseObject === undefined)
-      return fits(event, share) ? event : undefined;
-    if (fits(event, BODIES_SHARE)) return event;
+    if (event.requestObject === undefined && event.responseObject === undefined) return fits(event) ? event : undefined;
+    if (allowance.take(sizeOf(event), BODIES_SHARE)) return event;
     const reduced = withoutBodies(event);
-    if (!fits(reduced, share)) return undefined;
+    if (!fits(reduced)) return undefined;
     counts.auditErrors('limit-truncate', 1);
     return reduced;
   };

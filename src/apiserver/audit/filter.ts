@@ -1,3 +1,4 @@
+import type { UserInfo } from '../../machinery/api/identity.ts';
 import type { Config } from '../config/index.ts';
 import type { Outbound } from '../outbound/index.ts';
 import type { UnverifiedCredential } from '../policy/credential.ts';
@@ -11,6 +12,8 @@ import type { Layer } from './latency.ts';
 /** The variables that the filters add. */
 export interface FilterVariables {
   credential?: UnverifiedCredential;
+  /** Set if `user` is impersonated. */
+  authenticated?: UserInfo;
   issued?: IssuedCredential;
   /** Audit annotations from authentication, which precedes the record. */
   annotations?: Record<string, string>;

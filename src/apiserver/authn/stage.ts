@@ -71,6 +71,7 @@ export const impersonation: Filter<{ metrics: Metrics }> = ({ config, now, metri
     const outcome = await timed(record, 'impersonation', work.catch(refuse));
     if (outcome !== undefined) {
       record?.impersonated(outcome.user, outcome.constraint);
+      c.set('authenticated', c.get('user'));
       c.set('user', outcome.user);
     }
     await next();

@@ -22,6 +22,8 @@ export interface RequestContext {
   readonly auditId: string;
   readonly info: RequestInfo;
   readonly user: UserInfo;
+  /** Who impersonates `user`, and is charged for the request. */
+  readonly authenticated?: UserInfo | undefined;
   /** The policy's guarded keyspace: answers under a newer policy re-run the request's decisions. */
   readonly keyspace: Keyspace;
   /** The request's hold on RBAC and custom resources; absent only in unit tests of the store. */

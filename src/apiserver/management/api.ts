@@ -14,6 +14,7 @@ import { installManagement } from './lifecycle/install.ts';
 import { isServer, limitToOwned } from './lifecycle/owners.ts';
 import { quotaAdmission, quotaDefinitionProtection } from './quotas/definition.ts';
 import { quotaEnforcement } from './quotas/enforcement.ts';
+import { storageShares } from './storage-shares.ts';
 import { isOperation, serveOperation } from './subresources.ts';
 
 /** Wraps `serve`, the ordinary handler of an authorized resource request. */
@@ -41,6 +42,7 @@ export async function serveManagement(
     kubeconfigSecretAdmission(deployment),
     kubeconfigSecretLabels,
     definitionProtection,
+    storageShares(deployment),
     quotaAdmission,
     quotaDefinitionProtection,
     quotaEnforcement(deployment),

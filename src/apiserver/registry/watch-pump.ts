@@ -84,12 +84,13 @@ export class WatchPump {
   }
 
   async #run(transport: WatchTransport): Promise<void> {
-    const { stream, signal, timeoutMs } = this.#options;
+    const { stream, signal, timeoutMs, lease } = this.#options;
     this.#transport = transport;
     this.#schedule(timeoutMs);
     this.#unregister = shutdown.onEndWatches(() => this.#stop());
     // Not by way of the stream: what another request has woken goes on no more once this one is cut off.
     signal.addEventListener('abort', () => this.#disconnected());
+    void lease.client?.preempted.promise.then(() => this.#stop());
     if (signal.aborted) this.#stop();
     // The events go to a callback, because this function would retain them while it waits for the client.
     const forward = this.#forward.bind(this);

@@ -89,6 +89,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     auditId: c.get('auditId'),
     info,
     user: c.get('user'),
+    authenticated: c.get('authenticated'),
     keyspace: OBJECT_VERBS.has(info.verb) && info.isResourceRequest ? reservingReads(request, keyspace) : keyspace,
     policy,
     config,

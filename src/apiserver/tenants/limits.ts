@@ -20,13 +20,13 @@ const SNAPSHOT_STORAGE_FACTOR = 10;
 export const DEFAULTS: Limits = {
   storage: 1 << 30,
   requestsPerSecond: 200,
-  watches: 2_000,
+  watches: 4_000,
   policySize: 16 << 20,
   controllerWritesPerHour: 5_000,
   simulatedNodes: 100,
   snapshotStorage: SNAPSHOT_STORAGE_FACTOR * 2 ** 30,
   snapshotsPerDay: 288,
-  auditBytesPerHour: 64 << 20,
+  auditBytesPerHour: 256 << 20,
 };
 const NAMES = Object.keys(DEFAULTS) as (keyof Limits)[];
 const UNLIMITED: Limits = { ...DEFAULTS, ...Object.fromEntries(NAMES.map((name) => [name, Infinity])) };

@@ -1,3 +1,7 @@
+import { type Account, FairShares } from '../../../util/fair-shares.ts';
+
+/** For the other clients of a holder whose seats are all taken. */
+const RESERVE = 128;
 /** Seats that a tenant gets however busy the others are. */
 const GUARANTEED = 4;
 /** The most that a group takes from the others. */
@@ -16,6 +20,7 @@ function add(counts: Map<string, number>, key: string, change: number): void {
 export class SharedSeats {
   readonly #held = new Map<string, number>();
   readonly #groups = new Map<string, number>();
+  readonly #clients = new Map<string, { common: FairShares; reserve: FairShares }>();
   readonly #total: number;
   readonly #groupMost: number;
   #free: number;
@@ -24,6 +29,25 @@ export class SharedSeats {
     this.#total = total;
     this.#free = total;
     this.#groupMost = total * GROUP_SHARE;
+  }
+
+  /** Takes a seat for one of the holder's clients, and returns the function that releases it. */
+  takeFor(account: Account, holder: string, group: string): (() => void) | undefined {
+    const clients = this.#clients.get(holder) ?? { common: new FairShares(), reserve: new FairShares() };
+    const { common, reserve } = clients;
+    const from = (shares: FairShares, name: string): (() => void) | undefined => {
+      if (!this.take(name, group)) return undefined;
+      this.#clients.set(holder, clients);
+      shares.add(account, 1);
+      return () => {
+        this.release(name, group);
+        shares.add(account, -1);
+        if (common.total + reserve.total === 0) this.#clients.delete(holder);
+      };
+    };
+    const release = from(common, holder);
+    if (release || !common.isBelowShare(account, 1) || !reserve.fitsReserve(account, 1, RESERVE)) return release;
+    return from(reserve, `reserve/${account[0]}/${holder}`);
   }
 
   take(holder: string, group: string = holder): boolean {

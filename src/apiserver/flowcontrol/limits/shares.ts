@@ -1,17 +1,23 @@
 /** Who is counted together in the resources that all clusters of an isolate share. */
+
 import { LRUCache } from 'lru-cache';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { MemoryShare } from '../../../util/memory-share.ts';
 import type { Restrictions } from '../../config/restrictions.ts';
+import { serviceAccountNamespace } from '../../tenants/client-account.ts';
 
-/** All of an owner's clusters, or else all clients of one cluster. */
-export const groupOf = (tenant: string, { owner }: Restrictions): string =>
-  owner === undefined ? tenant : `owner/${owner}`;
+/** All of an owner's clusters, or else all clients of one cluster. In `system`: a user, or all service accounts. */
+export function groupOf(tenant: string, { name }: UserInfo, { owner, limitsPerUser }: Restrictions): string {
+  if (!limitsPerUser) return owner === undefined ? tenant : `owner/${owner}`;
+  return serviceAccountNamespace(name) === undefined ? `${tenant}/user/${name}` : `${tenant}/service accounts`;
+}
 
 /** Whose limits an authenticated user's request counts against. Undefined for the operator in `system`. */
 export function holderOf(tenant: string, user: UserInfo, { limitsPerUser }: Restrictions): string | undefined {
   if (!limitsPerUser) return tenant;
-  return user.groups.includes('system:masters') ? undefined : `${tenant}/user/${user.name}`;
+  if (user.groups.includes('system:masters')) return undefined;
+  const namespace = serviceAccountNamespace(user.name);
+  return namespace === undefined ? `${tenant}/user/${user.name}` : `${tenant}/namespace/${namespace}`;
 }
 
 /** Not kept with a cluster's server, which every change of its settings replaces. */
@@ -42,5 +48,27 @@ export class GroupedMemoryShare extends MemoryShare {
   override add(kind: string, bytes: number): void {
     this.#own.add(kind, bytes);
     this.#group.add(kind, bytes);
+  }
+}
+
+const RESERVED_BYTES = 256 << 10;
+
+/** One class of a cluster's clients, such as its nodes. A few small requests pass, whatever the other classes hold. */
+export class ClassMemoryShare extends MemoryShare {
+  readonly #own = new MemoryShare();
+  readonly #cluster: MemoryShare;
+
+  constructor(cluster: MemoryShare) {
+    super();
+    this.#cluster = cluster;
+  }
+
+  override held(kind: string, isSmall = false): number {
+    return isSmall && this.#own.held(kind) < RESERVED_BYTES ? 0 : this.#cluster.held(kind);
+  }
+
+  override add(kind: string, bytes: number): void {
+    this.#own.add(kind, bytes);
+    this.#cluster.add(kind, bytes);
   }
 }

@@ -2,16 +2,18 @@ import { LRUCache } from 'lru-cache';
 import { ANONYMOUS, type UserInfo } from '../../../machinery/api/identity.ts';
 import type { StatusError } from '../../../machinery/status/status.ts';
 import { NoSpaceError } from '../../../protocol/keyspace.ts';
+import type { Account } from '../../../util/fair-shares.ts';
 import type { MemoryShare } from '../../../util/memory-share.ts';
 import { TokenBucket } from '../../../util/token-bucket.ts';
 import type { Filter } from '../../audit/filter.ts';
 import { endsOnce } from '../../request/ends-once.ts';
 import { type Observed, pause } from '../../request/stage.ts';
 import { afterBody } from '../../request/streamed-response.ts';
+import { accountOf } from '../../tenants/client-account.ts';
 import { rateExceeded, shareExceeded, storageExceeded } from './errors.ts';
 import { isolateSeats } from './seats.ts';
-import { GroupedMemoryShare, groupOf, holderOf } from './shares.ts';
-import { Throttle } from './throttle.ts';
+import { ClassMemoryShare, GroupedMemoryShare, groupOf, holderOf } from './shares.ts';
+import { Throttle, type Ticket } from './throttle.ts';
 
 /** A 429 is held back this long, which slows down clients that ignore Retry-After. */
 const REJECTION_DELAY_MS = 500;
@@ -26,6 +28,13 @@ const MAX_ALLOWANCES = 1_024;
 interface Allowance {
   throttle: Throttle;
   memory: MemoryShare;
+  classes: Map<string, MemoryShare>;
+}
+
+function memoryOf({ memory, classes }: Allowance, [name = '']: Account): MemoryShare {
+  const share = classes.get(name) ?? new ClassMemoryShare(memory);
+  classes.set(name, share);
+  return share;
 }
 
 /** The operator's limits. They come before priority and fairness, which a cluster's own administrators configure. */
@@ -41,7 +50,11 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
   function allowanceOf(holder: string, group: string): Allowance {
     const known = allowances.get(holder);
     if (known !== undefined) return known;
-    const made = { throttle: new Throttle(requestsPerSecond), memory: new GroupedMemoryShare(group) };
+    const made = {
+      throttle: new Throttle(requestsPerSecond),
+      memory: new GroupedMemoryShare(group),
+      classes: new Map(),
+    };
     allowances.set(holder, made);
     return made;
   }
@@ -50,6 +63,14 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
     observed.terminated = true;
     if (delayedRejections.take(Date.now())) await sleep(REJECTION_DELAY_MS);
     throw error;
+  }
+
+  async function waitFor(ticket: Ticket): Promise<void> {
+    for (let reached = ticket.arrivedAt; ticket.startsAt !== undefined && ticket.startsAt - reached >= 1; ) {
+      const delay = ticket.startsAt - reached;
+      reached = ticket.startsAt;
+      await sleep(delay);
+    }
   }
 
   return async (c, next) => {
@@ -61,19 +82,24 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
     if (client === undefined) return next();
     // Deletions and unauthenticated requests are counted apart from the rest.
     const holder = isKnown && method === 'DELETE' ? `deletions/${client}` : client;
-    const group = config.limitsPerUser ? client : groupOf(uid, config);
-    const { throttle, memory } = allowanceOf(holder, group);
-    const delay = throttle.reserve(now().getTime());
-    if (delay === undefined) return reject(c.get('observed'), rateExceeded(requestsPerSecond));
-    if (!isolateSeats.take(holder, group)) return reject(c.get('observed'), shareExceeded('concurrent requests'));
-    const release = endsOnce(signal, () => isolateSeats.release(holder, group));
-    memory.include(signal);
-    if (delay >= 1) await sleep(delay);
+    const [group, account] = [groupOf(uid, c.get('user'), config), accountOf(c.get('user'))];
+    const allowance = allowanceOf(holder, group);
+    const { throttle } = allowance;
+    const releaseSeat = isolateSeats.takeFor(account, holder, group);
+    if (releaseSeat === undefined) return reject(c.get('observed'), shareExceeded('concurrent requests'));
+    const release = endsOnce(signal, releaseSeat);
+    const ticket = throttle.reserve(account, now().getTime());
+    if (ticket.startsAt !== ticket.arrivedAt) await waitFor(ticket);
+    if (ticket.startsAt === undefined) {
+      release();
+      return reject(c.get('observed'), rateExceeded(requestsPerSecond));
+    }
+    memoryOf(allowance, account).include(signal);
     await next();
     afterBody(c.res, (streamed) => {
       release();
       const received = Number(headers.get('content-length')) || 0;
-      throttle.charge(received + (c.get('bytes') ?? streamed?.bytes ?? 0), now().getTime());
+      throttle.charge(account, received + (c.get('bytes') ?? streamed?.bytes ?? 0), now().getTime());
     });
     if (c.res.status === 401 && token !== '') revoked.set(token, true);
     else if (c.res.ok) revoked.delete(token);

@@ -1,28 +1,50 @@
 import { ANONYMOUS, type TenantUid, type UserInfo } from '../../../machinery/api/identity.ts';
 import { MemoryExhaustedError } from '../../../util/memory-budget.ts';
+import { settledElsewhere } from '../../../util/settled-elsewhere.ts';
 import { WatchLease, watchQuota } from '../../../util/watch-quota.ts';
 import type { Restrictions } from '../../config/restrictions.ts';
+import { accountOf } from '../../tenants/client-account.ts';
 import { shareExceeded, watchesExceeded } from './errors.ts';
 import { groupOf, holderOf } from './shares.ts';
 
 /** A few watches, whatever the other clusters of the group hold. */
 const GUARANTEED_BYTES = 64 << 10;
 
-/** Counts a new watch against its cluster's limit and the isolate's quota. Throws what becomes a 429. */
+interface Watcher {
+  tenant: TenantUid;
+  user: UserInfo;
+  authenticated?: UserInfo | undefined;
+  config?: Restrictions;
+}
+
+function fitsShare({ owner, group }: WatchLease, bytes: number): boolean {
+  const held = watchQuota.heldBy(owner).bytes;
+  // A group must leave a quarter as much free as it holds.
+  const ofGroup = held + bytes <= GUARANTEED_BYTES ? 0 : watchQuota.heldBy(group!).bytes;
+  return watchQuota.admits(bytes, Math.max(held, ofGroup / 2));
+}
+
+/**
+ * Counts a new watch against its cluster's limit and the isolate's quota. Where either is reached, it replaces watches of a
+ * client that holds more, or else throws what becomes a 429.
+ */
 export function leaseWatch(
-  { tenant, user, config = {} }: { tenant: TenantUid; user: UserInfo; config?: Restrictions },
+  { tenant, user: acting, authenticated: user = acting, config = {} }: Watcher,
   bytes: number,
 ): WatchLease {
-  if (!watchQuota.admits(bytes)) throw new MemoryExhaustedError();
   const holder = user.name === ANONYMOUS ? `${tenant}/anonymous` : holderOf(tenant, user, config);
-  const lease = new WatchLease(holder ?? tenant, `group/${config.limitsPerUser ? holder : groupOf(tenant, config)}`);
-  if (config.limits !== undefined && holder !== undefined) {
-    const held = watchQuota.heldBy(lease.owner);
-    if (held.count >= config.limits.watches) throw watchesExceeded(config.limits.watches);
-    // A group must leave a quarter as much free as it holds.
-    const ofGroup = held.bytes + bytes <= GUARANTEED_BYTES ? 0 : watchQuota.heldBy(lease.group!).bytes;
-    const counted = Math.max(held.bytes, ofGroup / 2);
-    if (!watchQuota.admits(bytes, counted)) throw shareExceeded('memory for watches');
+  const client = { tenant, account: accountOf(user), preempted: settledElsewhere() };
+  const lease = new WatchLease(holder ?? tenant, `group/${groupOf(tenant, user, config)}`, client);
+  const limits = holder === undefined ? undefined : config.limits;
+  let freed = 0;
+  if (limits !== undefined && watchQuota.heldBy(lease.owner).count >= limits.watches) {
+    freed = watchQuota.preemptFor(lease, bytes, 'count');
+    if (freed === 0) throw watchesExceeded(limits.watches);
+  }
+  while (freed < bytes && !(limits === undefined ? watchQuota.admits(bytes) : fitsShare(lease, bytes))) {
+    const more = watchQuota.preemptFor(lease, bytes, 'bytes');
+    if (more === 0) throw watchQuota.admits(bytes) ? shareExceeded('memory for watches') : new MemoryExhaustedError();
+    freed += more;
   }
   watchQuota.renew(lease, bytes);
   return lease;

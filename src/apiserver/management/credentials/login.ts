@@ -1,19 +1,17 @@
 /** `clusters/NAME/login` exchanges the caller's identity in `system` for a short credential in their own name. */
+
 import * as v from 'valibot';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { forbidden } from '../../../machinery/status/status.ts';
-import type { PolicyBundle } from '../../policy/bundle.ts';
-import { type CredentialFields, type IssuedCredential, remainingMs } from '../../policy/issued-credentials.ts';
+import type { CredentialFields } from '../../policy/issued-credentials.ts';
 import { type LoginProviders, MAX_LOGIN_SECONDS } from '../../tenants/credentials.ts';
 import { CLUSTERS } from '../../tenants/management.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource } from '../operations.ts';
-import { deletion, expired, issuerName, MAX_CREDENTIALS, newCredential, updatePolicy, validity } from './store.ts';
+import { issuerName } from './allowance.ts';
+import { addCredential, validity } from './store.ts';
 import { identityName } from './subresources.ts';
 
-const MAX_PER_USER = 50;
-/** Users who may only log in cannot use up the credentials that administrators need. */
-const RESERVED = 100;
 /** The groups come from the operator's provider, which cannot be asked for fewer. */
 const MAX_IDENTITY_BYTES = 8 << 10;
 
@@ -44,22 +42,6 @@ function identityOf(user: UserInfo, isAdmin: boolean, cluster: string): Pick<Cre
   return { user: user.name, groups };
 }
 
-/** The user's oldest logins, which make room for one more. Throws 403 if the cluster has no room. */
-function displaced(
-  bundle: PolicyBundle,
-  login: Omit<CredentialFields, 'id'>,
-  cluster: string,
-  now: Date,
-): IssuedCredential[] {
-  const valid = [...bundle.credentials.values()].filter((one) => !one.node && remainingMs(one, now) > 0);
-  const own = valid.filter((one) => one.login && one.user === login.user);
-  const oldest = own.sort((a, b) => b.revision - a.revision).slice(MAX_PER_USER - 1);
-  const limit = MAX_CREDENTIALS - (login.groups.includes('system:masters') ? 0 : RESERVED);
-  if (valid.length - oldest.length >= limit)
-    throw forbidden(CLUSTERS, cluster, `it has ${limit} credentials or more: an administrator must revoke some`);
-  return oldest;
-}
-
 export const login: Subresource = {
   async GET({ systemConfig }) {
     const providers: LoginProviders = {
@@ -82,11 +64,7 @@ export const login: Subresource = {
       issuedBy: issuerName(user.name),
       login: true,
     };
-    const { id, token, operation } = await newCredential(config, info);
-    await updatePolicy({ config, keyspace: tenant.keyspace(), now }, (bundle) => [
-      ...[...displaced(bundle, info, name, now), ...expired(bundle, now)].map(deletion),
-      operation,
-    ]);
+    const { id, token } = await addCredential({ config, keyspace: tenant.keyspace(), now }, info);
     return respondJson({ id, ...info, token }, 201);
   },
 };

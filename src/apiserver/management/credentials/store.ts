@@ -2,7 +2,7 @@
 
 import type { KeyspaceView } from '../../../keyspace/view.ts';
 import type { TenantUid } from '../../../machinery/api/identity.ts';
-import { forbidden } from '../../../machinery/status/status.ts';
+import { unauthorized } from '../../../machinery/status/status.ts';
 import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
 import { generateToken, tokenHash } from '../../authn/issued-token-format.ts';
 import type { Config } from '../../config/index.ts';
@@ -16,12 +16,9 @@ import {
   type StoredCredential,
 } from '../../policy/issued-credentials.ts';
 import type { CredentialInfo, KubeconfigResponse, Revocation } from '../../tenants/credentials.ts';
-import { CLUSTERS } from '../../tenants/management.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
+import { displacedBy, hasRoom } from './allowance.ts';
 
-/** Every isolate that serves the tenant holds them all. Those of nodes are bounded by the number of nodes. */
-export const MAX_CREDENTIALS = 1_000;
-const MAX_ISSUER_LENGTH = 256;
 const ATTEMPTS = 60;
 
 export interface PolicyStore {
@@ -52,14 +49,6 @@ export const validity = (
   expiresAt: new Date(Math.min(now.getTime() + lifetimeMs, notAfter ? Date.parse(notAfter) : Infinity)).toISOString(),
 });
 
-export const issuerName = (user: string): string => user.slice(0, MAX_ISSUER_LENGTH);
-
-export const hasRoom = ({ credentials }: PolicyBundle, now: Date): boolean =>
-  [...credentials.values()].filter((one) => !one.node && remainingMs(one, now) > 0).length < MAX_CREDENTIALS;
-
-export const tooManyCredentials = (cluster: string): Error =>
-  forbidden(CLUSTERS, cluster, `it has the maximum of ${MAX_CREDENTIALS} credentials: revoke some first`);
-
 /** Commits what `plan` derives from the policy, provided that the policy has not changed since. */
 export async function updatePolicy(
   { config, keyspace }: PolicyStore,
@@ -86,26 +75,43 @@ export async function newCredential(
   return { id, token, operation: { type: 'put', key: credentialKey(id), value, meta: PLAIN_META } };
 }
 
+/** Stores a credential within the cluster's allowance. Throws 401 if one that it derives from is gone. */
+export async function addCredential(
+  store: PolicyStore,
+  info: Omit<CredentialFields, 'id'>,
+): Promise<{ id: string; token: string }> {
+  const { config, now } = store;
+  const { operation, ...credential } = await newCredential(config, info);
+  await updatePolicy(store, (bundle) => {
+    if (info.derivedFrom?.some((id) => !bundle.credentials.has(id))) throw unauthorized();
+    return [
+      ...[...displacedBy(info, bundle, config.tenant.name, now), ...expired(bundle, now)].map(deletion),
+      operation,
+    ];
+  });
+  return credential;
+}
+
 /** Oldest first. */
 export async function listCredentials(tenant: Tenant, now: Date): Promise<CredentialInfo[]> {
   return unexpired(await currentPolicy(tenant.ref.uid, tenant.keyspace()), now);
 }
 
-/** Throws 403 if the tenant has {@link MAX_CREDENTIALS}. */
+/** As {@link addCredential}, for an issuer. While there is room, concurrent calls commit together. */
 export async function issueCredential(
   tenant: Tenant,
   info: Omit<CredentialFields, 'id'>,
   now: Date,
 ): Promise<KubeconfigResponse> {
-  const { uid, name } = tenant.ref;
+  const { uid } = tenant.ref;
   const keyspace = tenant.keyspace();
   const [config, current] = await Promise.all([tenant.config(), currentPolicy(uid, keyspace)]);
   const { id, token, operation } = await newCredential(config, info);
   const operations = [...expired(current, now).map(deletion), operation];
   const allowedBy = async (bundle: PolicyBundle): Promise<boolean> => hasRoom(bundle, now);
   const { ok } = await commitPolicyWrite(uid, { batch: { conditions: [], operations }, keyspace, allowedBy });
-  if (!ok) throw tooManyCredentials(name);
-  return { id, ...info, token, certificateAuthority: config.serverCA };
+  const stored = ok ? { id, token } : await addCredential({ config, keyspace, now }, info);
+  return { id: stored.id, ...info, token: stored.token, certificateAuthority: config.serverCA };
 }
 
 export type Selector = (holder: Pick<CredentialFields, 'user' | 'node' | 'join'> & { id?: string }) => boolean;

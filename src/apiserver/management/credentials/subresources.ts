@@ -1,4 +1,5 @@
 /** `clusters/NAME/kubeconfig` issues a credential and `console` a sign-in link; `credentials` lists and revokes them. */
+
 import * as v from 'valibot';
 import { badRequest } from '../../../machinery/status/status.ts';
 import { Tunnels } from '../../nodes/tunnel.ts';
@@ -6,8 +7,9 @@ import type { CredentialFields } from '../../policy/issued-credentials.ts';
 import type { CredentialRequest, KubeconfigResponse } from '../../tenants/credentials.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
+import { issuerName } from './allowance.ts';
 import { createLink, linkEntries } from './sign-in.ts';
-import { issueCredential, issuerName, listCredentials, revokeCredentials, type Selector, validity } from './store.ts';
+import { issueCredential, listCredentials, revokeCredentials, type Selector, validity } from './store.ts';
 
 const DAY_SECONDS = 24 * 3600;
 const MAX_DAYS = 3650;

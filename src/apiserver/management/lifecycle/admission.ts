@@ -1,6 +1,5 @@
 /** Admission in `system`: defaults, validation and permissions for Cluster objects, and protection of their definition. */
 
-import { shardSize } from '../../../keyspace/size.ts';
 import { at, int, list } from '../../../machinery/api/fields.ts';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
@@ -10,7 +9,6 @@ import { JURISDICTIONS, LOCATIONS_WITHIN, type Placement } from '../../../protoc
 import { refusal } from '../../admission/chain.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes, Plugin, RequestContext } from '../../context/context.ts';
-import { storageExceeded } from '../../flowcontrol/limits/errors.ts';
 import {
   CLUSTER_FINALIZER,
   CLUSTER_KIND,
@@ -32,19 +30,9 @@ import { DEFINITION_NAME } from './definition.ts';
 import { overruleFinalizers } from './finalizers.ts';
 import { isChanged, setMarks } from './marks.ts';
 import { isServer, ownerId } from './owners.ts';
-import {
-  costlyChange,
-  mayEscalate,
-  objectBytes,
-  privilegedChange,
-  requireEscalate,
-  requireUnfrozen,
-} from './privileges.ts';
+import { costlyChange, mayEscalate, privilegedChange, requireEscalate, requireUnfrozen } from './privileges.ts';
 import { differs, jurisdictionErrors, lostReplicaErrors, nameErrors, specErrors } from './validation.ts';
 import { checkVersion, takeVersionSetting } from './version.ts';
-
-/** Enough to suspend a cluster or change its TTL. */
-const SMALL_CHANGE_BYTES = 1024;
 
 export const clusterAdmission = (deployment: Deployment): Plugin => ({
   name: 'ClusterLifecycle',
@@ -137,7 +125,6 @@ async function requirePrivileges(
     privilegedChange(cluster, old, ctx.user.name) ??
     (await specChange(ctx, deployment, cluster, old));
   if (change !== undefined) return requireEscalate(ctx, name, change);
-  await requireRoom(ctx, deployment, cluster, old);
 }
 
 /** A clone is judged with the settings that it inherits, which come into force when an override is removed. */
@@ -155,20 +142,6 @@ async function specChange(
   const merged = await inheritanceOf(deployment, old ?? cluster);
   if (old !== undefined) return costlyChange(metadata.name, merged(old.spec), merged(spec));
   return costlyChange(metadata.name, {}, merged(spec)) ?? privilegedClone(deployment, cluster);
-}
-
-/** The storage limit of `system` stops only owners from adding to it, so that the operator and the controller still work. */
-async function requireRoom(
-  ctx: RequestContext,
-  { env, system }: Deployment,
-  cluster: ClusterObject,
-  old: ClusterObject | undefined,
-): Promise<void> {
-  const limit = ctx.config?.limits?.storage ?? Infinity;
-  if (limit === Infinity || (old !== undefined && objectBytes(cluster) <= objectBytes(old) + SMALL_CHANGE_BYTES))
-    return;
-  if (((await shardSize(env, system.ref)) ?? 0) >= limit && !(await mayEscalate(ctx, cluster.metadata.name)))
-    throw storageExceeded(limit);
 }
 
 /** Deleting the definition would delete every cluster, and changing or shadowing it would stop the controller. */

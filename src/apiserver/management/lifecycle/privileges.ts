@@ -64,8 +64,7 @@ export async function requireUnfrozen(ctx: RequestContext, { metadata }: Cluster
   await requireEscalate(ctx, metadata.name, `the cluster is suspended by ${JSON.stringify(by)}, so ${action}`);
 }
 
-export const objectBytes = ({ metadata, spec }: ClusterObject): number =>
-  Buffer.byteLength(JSON.stringify([metadata, spec]));
+const objectBytes = ({ metadata, spec }: ClusterObject): number => Buffer.byteLength(JSON.stringify([metadata, spec]));
 
 /** An object that is already far above the bound was stored by the operator or an earlier release. */
 function outgrowsBound(cluster: ClusterObject, old: ClusterObject | undefined): boolean {

@@ -50,9 +50,12 @@ function sinkOf(settings: object, limits: ClusterLimits, given: Partial<SinkRunt
 
 const event = (username: string, bytes: number): AuditEvent => ({ user: { username }, requestURI: 'x'.repeat(bytes) });
 
-it('reads of a large object lose their bodies by default, and a change of settings refills nothing', async () => {
+it('reads of a large object lose their bodies, and a change of settings refills nothing', async () => {
   const lines = captured('log');
-  const { tenant, call } = await auditedCluster({ auditPolicy: policyOf('RequestResponse') });
+  const { tenant, call } = await auditedCluster(
+    { auditPolicy: policyOf('RequestResponse') },
+    { auditBytesPerHour: '64Mi' },
+  );
   const path = '/api/v1/namespaces/default/configmaps';
   await call(path, { metadata: { name: 'large' }, data: { a: 'x'.repeat(200_000) } });
   for (let i = 0; i < 100; i++) {

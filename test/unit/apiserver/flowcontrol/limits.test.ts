@@ -26,8 +26,13 @@ async function limited(limits: ClusterLimits, settings: object = {}) {
   const app = await testApp([], undefined, {}, { config, loopback: undefined, now: () => now, sleep });
   const call = (method: string, path: string, body?: object, token = 'admin') =>
     app.call(method, path, body, token ? { authorization: `Bearer ${token}` } : {});
-  const watch = (signal: AbortSignal) =>
-    app.fetch(new Request(`https://test${NAMESPACES}?watch=1`, { signal, headers: { authorization: 'Bearer admin' } }));
+  const watch = (signal: AbortSignal, headers: object = {}) =>
+    app.fetch(
+      new Request(`https://test${NAMESPACES}?watch=1`, {
+        signal,
+        headers: { authorization: 'Bearer admin', ...headers },
+      }),
+    );
   return { call, watch, sleep };
 }
 
@@ -35,7 +40,7 @@ describe('spec', () => {
   it('settings lift nothing, and default has only what is set', () => {
     const settings = { limits: { watches: 1e6 }, egress: { allow: ['::/0'] }, storageQuotaBytes: 2 ** 33 };
     expect(restrict(configOf('t', settings), {})).toMatchObject({
-      limits: { watches: 2_000 },
+      limits: { watches: 4_000 },
       egress: { allow: [] },
       storageQuotaBytes: 2 ** 30,
     });
@@ -60,19 +65,24 @@ describe('spec', () => {
 });
 
 describe('request rate', () => {
+  function delayOf(throttle: Throttle, now: number): number | undefined {
+    const { startsAt } = throttle.reserve(['a'], now);
+    return startsAt === undefined ? undefined : startsAt - now;
+  }
+
   it('allows a burst, then spaces requests, then rejects them', () => {
     const throttle = new Throttle(4);
     for (const now of [0, 60_000])
-      expect(times(7, () => throttle.reserve(now))).toEqual([0, 0, 0, 0, 250, 500, undefined]);
+      expect(times(7, () => delayOf(throttle, now))).toEqual([0, 0, 0, 0, 250, 500, undefined]);
   });
 
   it('counts large transfers, and forgives them after a while', () => {
     const throttle = new Throttle(100);
-    throttle.charge(4 * 65_536, 0);
-    const delays = times(200, () => throttle.reserve(0)).filter((delay) => delay !== undefined);
+    throttle.charge(['a'], 4 * 65_536, 0);
+    const delays = times(200, () => delayOf(throttle, 0)).filter((delay) => delay !== undefined);
     expect([delays.length, ...delays.slice(5, 8)]).toEqual([146, 0, 10, 20]);
-    times(1_000, () => throttle.charge(1e9, 0));
-    expect([throttle.reserve(0), throttle.reserve(5_000)]).toEqual([undefined, 0]);
+    times(1_000, () => throttle.charge(['a'], 1e9, 0));
+    expect([delayOf(throttle, 0), delayOf(throttle, 5_000)]).toEqual([undefined, 0]);
   });
 
   it('binds administrators, but neither deletions nor another tenant', async () => {
@@ -115,6 +125,38 @@ it('counts open watches per tenant', async () => {
   first.abort();
   expect((await tenant.watch(rest.signal)).status).toBe(200);
   rest.abort();
+});
+
+it('ends a watch of the user who holds them all, whoever they impersonate', async () => {
+  vi.stubGlobal('IdentityTransformStream', TransformStream);
+  const { watch } = await limited({ watches: 3 }, { staticTokens: 'admin,admin,,system:masters\nb,b,,system:masters' });
+  const client = new AbortController();
+  const responses: Response[] = [];
+  for (const name of 'wxyz')
+    responses.push(await watch(client.signal, { 'impersonate-user': name, 'impersonate-group': 'system:masters' }));
+  responses.push(await watch(client.signal, { authorization: 'Bearer b' }));
+  expect(responses.map(({ status }) => status)).toEqual([200, 200, 200, 429, 200]);
+  expect(await responses[0]!.text()).not.toContain('ERROR');
+  client.abort();
+});
+
+it('a namespace that fills the policy size leaves room for others, and can still delete', async () => {
+  const { call } = await limited({ policySize: '1Mi' });
+  const rolesOf = (name: string) => `/apis/rbac.authorization.k8s.io/v1/namespaces/${name}/roles`;
+  let count = 0;
+  const create = async (path: string, bytes: number): Promise<number> => {
+    const rules = [{ verbs: ['get'], apiGroups: [''], resources: ['pods'], resourceNames: ['x'.repeat(bytes)] }];
+    return (await call('POST', path, { metadata: { name: `r${count++}`, finalizers: ['a.b/c', 'a.b/d'] }, rules }))
+      .status;
+  };
+  for (const name of 'ab') await call('POST', NAMESPACES, { metadata: { name } });
+  for (const bytes of [300_000, 20_000]) while ((await create(rolesOf('a'), bytes)) === 201);
+  const statuses = [];
+  for (const path of [rolesOf('a'), rolesOf('b'), ROLES]) statuses.push(await create(path, 20_000));
+  expect([...statuses, await create(ROLES, 200_000)]).toEqual([403, 201, 201, 403]);
+  const { body } = await call('DELETE', `${rolesOf('a')}/r0`);
+  body.metadata.finalizers.pop();
+  expect((await call('PUT', `${rolesOf('a')}/r0`, body)).status).toBe(200);
 });
 
 it('concurrent writes stay within the policy size, and a deletion makes room', async () => {

@@ -2,7 +2,7 @@ import { UnsecuredJWT } from 'jose';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { generateToken } from '../../../../src/apiserver/authn/issued-token-format.ts';
 import { revocationOf } from '../../../../src/apiserver/authn/revocation.ts';
-import { MAX_CREDENTIALS } from '../../../../src/apiserver/management/credentials/store.ts';
+import { MAX_CREDENTIALS } from '../../../../src/apiserver/management/credentials/allowance.ts';
 import { currentPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import {
   CREDENTIALS_PREFIX,

@@ -1,4 +1,7 @@
 import { beforeAll, expect, test, vi } from 'vitest';
+import { displacedBy } from '../../../../src/apiserver/management/credentials/allowance.ts';
+import type { PolicyBundle } from '../../../../src/apiserver/policy/bundle.ts';
+import type { IssuedCredential } from '../../../../src/apiserver/policy/issued-credentials.ts';
 import { CLUSTERS, Management } from './lifecycle/support.ts';
 
 const USERS = [
@@ -70,4 +73,39 @@ test('the last credentials are kept for administrators', async () => {
     await Promise.all(Array.from({ length: 100 }, () => m.call('POST', `${CLUSTERS}/full/kubeconfig`, {})));
   expect((await login('bob', 'full')).body.message).toContain('it has 900 credentials or more');
   expect((await login('ops', 'full')).status).toBe(201);
+});
+
+test("console links count among a user's credentials", async () => {
+  await m.create('linked', { limits: { requestsPerSecond: 10_000 } });
+  for (let i = 0; i < 6; i++) {
+    const { token } = (await login('bob', 'linked')).body;
+    for (let link = 0; link < 10; link++)
+      expect((await m.call('POST', '/clusters/linked/gunwale/console/links', {}, token)).status).toBe(201);
+  }
+  expect((await m.call('GET', `${CLUSTERS}/linked/credentials`)).body.items).toHaveLength(50);
+});
+
+const loginOf = (user: string, ...groups: string[]) => ({ user, groups, issuedBy: user, login: true });
+const kubeconfigBy = (issuedBy: string) => ({ user: 'x', groups: [], issuedBy });
+
+test.each<[string, number, (i: number) => object, object, number | 'rejected']>([
+  ['a user displaces one of many users', 900, (i) => loginOf(`u${i % 18}`), loginOf('new'), 1],
+  ['a user displaces a service account', 900, (i) => loginOf(`system:serviceaccount:n${i}:a`), loginOf('new'), 1],
+  [
+    'a user displaces no administrator',
+    900,
+    (i) => loginOf(`u${i % 18}`, 'system:masters'),
+    loginOf('new'),
+    'rejected',
+  ],
+  ['an issuer displaces a user', 1_000, () => loginOf('eve'), kubeconfigBy('ops'), 1],
+  ["an issuer passes another's kubeconfigs", 1_000, () => kubeconfigBy('ann'), kubeconfigBy('ops'), 0],
+  ['an issuer does not pass their own', 1_000, () => kubeconfigBy('ann'), kubeconfigBy('ann'), 'rejected'],
+  ['the reserve ends', 1_016, (i) => kubeconfigBy(i < 1_000 ? 'ann' : 'ops'), kubeconfigBy('ops'), 'rejected'],
+])('in a full cluster, %s', (_, length, held, wanted, expected) => {
+  const all = Array.from({ length }, (_, i) => ({ id: `${i}`, revision: i, expiresAt: '2000-01-01', ...held(i) }));
+  const bundle = { credentials: new Map(all.map((one) => [one.id, one])) } as unknown as PolicyBundle;
+  const displace = () => displacedBy(wanted as IssuedCredential, bundle, 'c', new Date(0));
+  if (expected === 'rejected') expect(displace).toThrow('revoke some');
+  else expect(displace()).toHaveLength(expected);
 });

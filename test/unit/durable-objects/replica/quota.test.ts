@@ -68,3 +68,20 @@ it('lets a full cluster encrypt a Secret and mark it as deleted, but not grow it
   expect(await after(await encrypted({}), { deletionTimestamp: 'x' })).toBe('ok');
   expect(await after(await encrypted({}), { labels: { deletionTimestamp: 'x' } })).toBe('noSpace');
 });
+
+it('keeps a reserve for nodes and for the pods of each namespace', () => {
+  const size = vi.fn(() => QUOTA);
+  const quota = new StorageQuota(size);
+  const pod = (name: string) => ({
+    ...put(`/registry/pods/${name}`, { name: 'x'.repeat(1_000_000) }),
+    meta: { ...PLAIN_META, terms: ['owner:1'] },
+  });
+  const outcomes = Array.from({ length: 18 }, (_, i) => outcome(quota, [pod(`a/${i}`)]));
+  expect(outcomes.indexOf('noSpace')).toBe(16);
+  const lease = put('/registry/leases/kube-node-lease/n', {});
+  for (const write of [pod('b/0'), pod('a/0'), lease]) expect(outcome(quota, [write])).toBe('ok');
+  outcome(quota, [{ type: 'delete', key: pod('a/0').key }]);
+  expect(outcome(quota, [pod('a/16')])).toBe('ok');
+  size.mockReturnValue(QUOTA + (97 << 20));
+  expect([outcome(quota, [pod('b/1')]), outcome(new StorageQuota(size), [pod('b/1')])]).toEqual(['ok', 'noSpace']);
+});

@@ -43,7 +43,7 @@ test.each([
   { limits: { simulatedNodes: 101 } },
   { limits: { snapshotStorage: '11Gi' } },
   { limits: { snapshotsPerDay: 289 } },
-  { limits: { auditBytesPerHour: '65Mi' } },
+  { limits: { auditBytesPerHour: '257Mi' } },
   { snapshots: { interval: '1s', retain: 1000 } },
   { settings: { simulatedNodes: 101 } },
   { settings: { auditLogOptions: { format: 'legacy' } } },
@@ -192,6 +192,27 @@ describe('limits of system', () => {
     expect((await configOf('system')).storageQuotaBytes).toBe(8 * 2 ** 30);
     expect(await tryCreate({})).toContain('spec.limits.storage');
     expect([await tryCreate({}, 'ops'), await tryUpdate('small', { suspended: true })]).toEqual(['allowed', 'allowed']);
+  });
+
+  test('on storage bind all objects, and leave each owner a share of a reserve', async () => {
+    const roleRef = { kind: 'ClusterRole', name: 'cluster-admin' };
+    const binding = { metadata: { name: 'ops' }, roleRef, subjects: [{ kind: 'User', name: 'ops' }] };
+    await m.change(
+      'POST',
+      '/clusters/system/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings',
+      binding,
+    );
+    await m.update('system', { limits: { storage: '4Mi' } });
+    const secret = { metadata: { generateName: 's' }, stringData: { a: 'x'.repeat(30_000) } };
+    const store = async (size: number, length: number): Promise<number[]> => {
+      vi.mocked(shardSize).mockResolvedValue(size);
+      const create = () => m.call('POST', '/clusters/system/api/v1/namespaces/default/secrets', secret, 'ops');
+      return (await Promise.all(Array.from({ length }, create))).map(({ status }) => status).sort();
+    };
+    expect(await store(4 << 20, 4)).toEqual([201, 201, 403, 403]);
+    expect(await outcome('POST', CLUSTERS, manifest('bobs'), 'bob')).toBe('allowed');
+    expect(await store(0, 1)).toEqual([201]);
+    expect(await store(4 << 20, 3)).toEqual([201, 201, 403]);
   });
 
   test('count the requests of each user, and not those of the operator', async () => {
