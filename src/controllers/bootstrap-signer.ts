@@ -5,6 +5,7 @@ import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
 import { parseRfc3339 } from '../machinery/api/time.ts';
 import { type Cluster, core, fieldIs, pathTo } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
+import { stepsOfBytes } from './step-meter.ts';
 
 const configMaps = core('configmaps');
 const SIGNATURE_PREFIX = 'jws-kubeconfig-';
@@ -30,6 +31,7 @@ export async function signClusterInfo(cluster: Cluster): Promise<void> {
   await cluster.each(core('secrets'), tokens, async (secret) => {
     const token = signingToken(secret, cluster.now);
     if (token === undefined) return;
+    await cluster.meter.spend(stepsOfBytes(kubeconfig.length));
     const signer = new CompactSign(encoder.encode(kubeconfig)).setProtectedHeader({ alg: 'HS256', kid: token.id });
     const [header, , signature] = (await signer.sign(encoder.encode(token.secret))).split('.');
     data[SIGNATURE_PREFIX + token.id] = `${header}..${signature}`;

@@ -8,11 +8,10 @@ import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../
 import type { Resource } from '../machinery/api/resource.ts';
 import { MAX_BODY_BYTES } from '../machinery/codec/limits.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import { Cluster } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
 import { pathOf, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
-import type { RunConnection } from './run.ts';
-import { type Sliced, StepMeter } from './step-meter.ts';
+import type { Sliced } from './step-meter.ts';
 import { readView } from './views.ts';
 
 /** Roles may aggregate aggregated roles (view into edit into admin): so many turns at most. */
@@ -41,12 +40,13 @@ const summarize = (role: KubeObject): Role => ({
 
 /** The keys of the selected roles in the order of their first selector, in batches of a page's size. */
 function* selectedKeys(role: KubeObject, roles: Roles): Sliced<string[][]> {
+  yield 20 * roles.size;
   const unselected = new Map([...roles].filter(([, { name }]) => name !== role.metadata.name));
   const batches: string[][] = [];
   let room = 0;
   for (const selector of selectorsOf(role)) {
     for (const [key, { labels, bytes }] of unselected) {
-      yield;
+      yield 0;
       if (!matchesLabelSelector(selector, labels)) continue;
       unselected.delete(key);
       if (bytes > room) {
@@ -64,7 +64,7 @@ function* selectedKeys(role: KubeObject, roles: Roles): Sliced<string[][]> {
 async function selectedRules(cluster: Cluster, role: KubeObject, roles: Roles): Promise<JsonValue[]> {
   const rules = new Map<string, JsonValue>();
   let bytes = 0;
-  for (const keys of await new StepMeter(() => undefined).run(selectedKeys(role, roles))) {
+  for (const keys of await cluster.meter.run(selectedKeys(role, roles))) {
     const { records } = await cluster.connection.keyspace.get(keys, { type: 'linearizable' });
     for (const rule of records.flatMap((record) => (record ? list(decodeStored(record).rules) : []))) {
       // Stored fields have a fixed order.
@@ -100,12 +100,4 @@ export async function aggregateClusterRoles(cluster: Cluster): Promise<Outcome> 
     if (!changed) return 'done';
   }
   return 'later';
-}
-
-export class ClusterRoleAggregation {
-  readonly handle: () => Promise<Outcome>;
-
-  constructor(connection: RunConnection) {
-    this.handle = () => aggregateClusterRoles(new Cluster(connection, async () => undefined));
-  }
 }

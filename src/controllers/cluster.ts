@@ -14,6 +14,7 @@ import { ApiClient, type Caller, pathOf, unlessMissing } from './connection.ts';
 import type { Notes } from './notes.ts';
 import type { Outcome } from './outcome.ts';
 import type { RunConnection } from './run.ts';
+import type { StepMeter } from './step-meter.ts';
 import { type Pause, pageByPage } from './task.ts';
 
 const ENQUEUE_BATCH = 500;
@@ -52,6 +53,10 @@ export class Cluster {
 
   get now(): number {
     return this.connection.now().getTime();
+  }
+
+  get meter(): StepMeter {
+    return this.connection.run.meter;
   }
 
   get notes(): Notes {

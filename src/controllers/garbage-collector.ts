@@ -83,7 +83,8 @@ class Collection {
     const [object] = await this.#ownership.read([key]);
     if (object === undefined || object.deleting) return;
     const dependents = await this.#ownership.withOwners([object]);
-    const unresolved = object.owners.filter((ref) => !dependents[0]?.solid.includes(ref));
+    const solid = new Set(dependents[0]?.solid);
+    const unresolved = object.owners.filter((ref) => !solid.has(ref));
     for (const ref of await this.#ownership.misplaced(object, unresolved)) await this.#warnMisplaced(object, ref);
     await this.#release(dependents);
   }

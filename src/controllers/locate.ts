@@ -43,15 +43,12 @@ export class Resources {
 
   /** Reads a storage key; undefined below no known prefix. */
   ofKey(key: string): Location | undefined {
-    for (const [prefix, resource] of this.#byPrefix) {
-      if (!key.startsWith(`${prefix}/`)) continue;
-      const parts = key.slice(prefix.length + 1).split('/');
-      if (parts.length !== (resource.namespaced ? 2 : 1)) continue;
-      const [first = '', second = ''] = parts;
-      return resource.namespaced
-        ? { resource, namespace: first, name: second }
-        : { resource, namespace: '', name: first };
-    }
-    return undefined;
+    const parts = key.split('/');
+    const name = parts.pop()!;
+    const global = this.#byPrefix.get(parts.join('/'));
+    if (global?.namespaced === false) return { resource: global, namespace: '', name };
+    const namespace = parts.pop()!;
+    const resource = this.#byPrefix.get(parts.join('/'));
+    return resource?.namespaced ? { resource, namespace, name } : undefined;
   }
 }

@@ -11,6 +11,8 @@ import { type Pause, pageByPage } from './task.ts';
 export const FOREGROUND = 'foregroundDeletion';
 /** The size of an owner is unknown until it is read. */
 const OWNERS_PER_READ = 2;
+/** Each search by name scans a whole collection. */
+const NAMES_PER_SEARCH = 128;
 
 export interface Summary extends Location {
   key: string;
@@ -119,14 +121,20 @@ export class Ownership {
   /** Of references that did not resolve, those that name an owner in another namespace than the dependent's. */
   async misplaced(object: Summary, refs: readonly OwnerReference[]): Promise<OwnerReference[]> {
     const found: OwnerReference[] = [];
-    for (const ref of refs) {
-      const resource = this.#resources.ofKind(ref.apiVersion, ref.kind);
+    for (const [resource, own] of Map.groupBy(refs, (ref) => this.#resources.ofKind(ref.apiVersion, ref.kind))) {
       if (!resource?.namespaced) continue;
-      const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'metadata.name', values: [ref.name] }] };
-      await visitPage(this.#keyspace, { prefix: `${resource.storage!.prefix}/`, selector }, (records) => {
-        if (this.#summaries(records).some(({ uid, namespace }) => uid === ref.uid && namespace !== object.namespace))
-          found.push(ref);
-      });
+      const elsewhere = new Map<string, string>();
+      const visit = (records: readonly StoredRecord[]): void => {
+        for (const { uid, namespace, name } of this.#summaries(records))
+          if (namespace !== object.namespace) elsewhere.set(uid, name);
+      };
+      const names = [...new Set(own.map(({ name }) => name))];
+      while (names.length > 0) {
+        const values = names.splice(-NAMES_PER_SEARCH);
+        const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'metadata.name', values }] };
+        await visitPage(this.#keyspace, { prefix: `${resource.storage!.prefix}/`, selector }, visit);
+      }
+      found.push(...own.filter(({ uid, name }) => elsewhere.get(uid) === name));
     }
     return found;
   }

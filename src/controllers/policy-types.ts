@@ -4,6 +4,7 @@ import { resolvedSchema } from '../apiserver/discovery/openapi/resolved.ts';
 import { withGates } from '../machinery/api/features.ts';
 import { at, int } from '../machinery/api/fields.ts';
 import type { Resource } from '../machinery/api/resource.ts';
+import { spend } from '../util/work-meter.ts';
 import type { Cluster } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
@@ -13,11 +14,17 @@ const MANAGER = 'validatingadmissionpolicy-status-controller';
 
 function served(config: ApiSettings, custom: readonly Resource[]): Served {
   const rows = [...[...servedApis(config).values()].flatMap((resources) => [...resources.values()]), ...custom];
+  const names = rows.flatMap((row) => [...new Set([row.resource, row.singular])].map((name) => ({ name, row })));
+  const byName = Map.groupBy(names, ({ name }) => name);
+  const named = (name: string): Resource[] => {
+    const found = byName.get(name) ?? [];
+    spend(10 * found.length);
+    return found.map(({ row }) => row);
+  };
   return {
     kindsOf: (group, version, name) =>
-      rows
+      named(name)
         .filter((row) => row.version === version && (group === '' || row.group === group))
-        .filter(({ resource, singular }) => resource === name || singular === name)
         .map((row) => ({ group: row.group, version: row.version, kind: row.kind })),
     schemaOf: (kind) => resolvedSchema(kind, custom, config.kubernetesVersion),
   };
@@ -33,7 +40,9 @@ export async function checkPolicyTypes(cluster: Cluster, name: string): Promise<
   if (int(generation) <= int(at(policy.status, 'observedGeneration'))) return 'done';
   const suffix = String((cluster.now % 1000) * 1_000_000);
   const types = served(connection.config, await connection.customResources());
-  const expressionWarnings = withGates(connection.config, () => typeWarnings(policy, types, suffix));
+  const expressionWarnings = await cluster.meter.measure(() =>
+    withGates(connection.config, () => typeWarnings(policy, types, suffix)),
+  );
   await unlessMissing(
     api.apply(`${path}/status?fieldManager=${MANAGER}&force=true`, {
       apiVersion: 'admissionregistration.k8s.io/v1',

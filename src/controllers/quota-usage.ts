@@ -11,6 +11,7 @@ import { add, addInto, listOf, type ResourceList } from '../machinery/api/resour
 import { stringifyJson } from '../machinery/codec/json.ts';
 import type { Cluster } from './cluster.ts';
 import { countDevices } from './quota-devices.ts';
+import { filterSliced, stepsOfBytes } from './step-meter.ts';
 import { readKeys, readView } from './views.ts';
 
 export interface Usage {
@@ -43,7 +44,10 @@ export async function countUsage(cluster: Cluster, rows: readonly Resource[], qu
   const names = Object.keys(listOf(mapOf(quota.spec).hard));
   const { config } = cluster.connection;
   const usage: Usage = { used: {}, changesAt: Infinity };
-  for (const resource of rows.filter((row) => countable(row, names))) {
+  const version = `${releaseOf(config)} ${stringifyJson(mapOf(quota.spec))}`;
+  const counted = filterSliced(rows, (row) => countable(row, names), 50 + 10 * names.length);
+  for (const resource of await cluster.meter.run(counted)) {
+    await cluster.meter.spend(stepsOfBytes(version.length));
     addInto(usage.used, Object.fromEntries(entriesFor(quota, resource).map((entry) => [entry, '0'])));
     if (!needsValues(resource)) {
       const { size } = await readKeys(cluster, resource, { namespace });
@@ -52,7 +56,7 @@ export async function countUsage(cluster: Cluster, rows: readonly Resource[], qu
     }
     const shares = await readView(cluster, {
       name: `quota ${name}`,
-      version: `${releaseOf(config)} ${stringifyJson(mapOf(quota.spec))}`,
+      version,
       resource,
       filter: { namespace },
       summarize: (object) => shareOf(quota, resource, object, config),
@@ -64,7 +68,10 @@ export async function countUsage(cluster: Cluster, rows: readonly Resource[], qu
       counts.set(current, (counts.get(current) ?? 0) + 1);
       if (later !== undefined && later.from > now) usage.changesAt = Math.min(usage.changesAt, later.from);
     }
-    for (const [used, count] of counts) addTimes(usage.used, JSON.parse(used), count);
+    for (const [used, count] of counts) {
+      await cluster.meter.spend(stepsOfBytes(used.length) * count.toString(2).length);
+      addTimes(usage.used, JSON.parse(used), count);
+    }
   }
   addInto(usage.used, await countDevices(cluster, quota, names));
   return usage;

@@ -55,13 +55,15 @@ async function enqueuePods(cluster: Cluster, namespace: string): Promise<void> {
 async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
   if (isDeleting(pod) || isPodDone(pod)) return 'done';
   const before = objects(at(pod, 'status', 'resourceClaimStatuses'));
+  const generated = await generatedClaims(cluster, pod);
   const statuses = new Map(before.map((status) => [status.name, status]));
   await writeEach(podClaimsOf(pod), async ({ name, resourceClaimTemplateName: template }) => {
     const known = statuses.get(name);
     // A status without a claim says that none is needed.
     if (template === undefined || (known !== undefined && known.resourceClaimName === undefined)) return;
     try {
-      const resourceClaimName = await claimFor(cluster, pod, text(name), text(template));
+      const resourceClaimName =
+        generated.get(text(name)) ?? (await createClaim(cluster, pod, text(name), text(template)));
       if (known?.resourceClaimName !== resourceClaimName) statuses.set(name, { name, resourceClaimName });
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
@@ -81,7 +83,7 @@ async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
       .filter((one) => one !== undefined)
       .sort((a, b) => (text(a.name) < text(b.name) ? -1 : 1)),
   };
-  if (status.resourceClaimStatuses.some((one) => !before.includes(one))) {
+  if (!new Set(status.resourceClaimStatuses).isSubsetOf(new Set(before))) {
     const { name, uid } = pod.metadata;
     const path = `${pathTo(pods, pod, 'status')}?fieldManager=ResourceClaimController&force=true`;
     await unlessMissing(cluster.api.apply(path, { apiVersion: 'v1', kind: 'Pod', metadata: { name, uid }, status }));
@@ -96,14 +98,19 @@ function namePrefix(pod: string, claim: string): string {
   return whole.length <= MAX_NAME_PREFIX ? whole : `${share(pod)}-${share(claim)}`;
 }
 
-/** Finds the claim by its owner first, since a run can end between creating it and recording its name. */
-async function claimFor(cluster: Cluster, pod: KubeObject, podClaim: string, templateName: string): Promise<string> {
-  const { namespace = '', name = '', uid } = pod.metadata;
-  let found: string | undefined;
+/** By the pod's name for each. Found by their owner, since a run can end between creating one and recording its name. */
+async function generatedClaims(cluster: Cluster, pod: KubeObject): Promise<Map<string | undefined, string>> {
+  const { namespace = '', uid } = pod.metadata;
+  const found = new Map<string | undefined, string>();
   await cluster.each(claims, { namespace, term: `owner:${uid}` }, ({ metadata }) => {
-    if (metadata.annotations?.[POD_CLAIM_NAME] === podClaim) found ??= metadata.name;
+    const [podClaim, name] = structuredClone([metadata.annotations?.[POD_CLAIM_NAME], metadata.name]);
+    if (!found.has(podClaim)) found.set(podClaim, name!);
   });
-  if (found !== undefined) return found;
+  return found;
+}
+
+async function createClaim(cluster: Cluster, pod: KubeObject, podClaim: string, templateName: string): Promise<string> {
+  const { namespace = '', name = '', uid } = pod.metadata;
   const template = await cluster.get(templates, namespace, templateName);
   if (template === undefined) {
     const missing = `resourceclaimtemplate.resource.k8s.io "${templateName}" not found`;

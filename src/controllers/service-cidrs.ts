@@ -55,7 +55,8 @@ function isInUse(cluster: Cluster, own: readonly Range[], others: readonly Range
   return cluster.some(
     ipAddresses,
     { selector: { labels: [{ op: 'in', key, values: [value] }], fields: [] } },
-    ({ metadata }) => {
+    async ({ metadata }) => {
+      await cluster.meter.spend(200 * (own.length + others.length));
       const holds = (range: Range): boolean => isUsable(range, metadata.name!);
       return own.some(holds) && !others.some(holds);
     },

@@ -70,7 +70,7 @@ async function relatedPods(
     summarize: (one) =>
       int(at(one, 'spec', 'replicas')) + int(at(one, 'status', 'replicas')) > 0 ? one.metadata.uid : undefined,
   });
-  let related = own;
+  const related = [...own];
   for (const sibling of siblings.values()) {
     if (sibling === uid) continue;
     const placed = await readView(cluster, {
@@ -79,7 +79,7 @@ async function relatedPods(
       filter: { namespace, term: `owner:${sibling}` },
       summarize: (pod) => (isActive(pod) ? { metadata: {}, spec: { nodeName: nodeNameOf(pod) } } : undefined),
     });
-    related = related.concat([...placed.values()]);
+    for (const pod of placed.values()) related.push(pod);
   }
   return related;
 }

@@ -1,5 +1,6 @@
 import type { Requirement } from '../../protocol/keyspace.ts';
-import { objectAt, objects, objectsAt, texts } from './fields.ts';
+import { spend } from '../../util/work-meter.ts';
+import { objectAt, objects, objectsAt, size, texts } from './fields.ts';
 import { isObject, type JsonObject, type JsonValue } from './object.ts';
 
 /** Whether labels meet a metav1.LabelSelector: none selects nothing, an empty one everything. */
@@ -8,10 +9,14 @@ export function matchesLabelSelector(
   labels: Readonly<Record<string, string>>,
 ): boolean {
   if (!isObject(selector)) return false;
-  for (const [key, value] of Object.entries(objectAt(selector, 'matchLabels'))) {
-    if (!Object.hasOwn(labels, key) || labels[key] !== value) return false;
+  const [pairs, expressions] = [objectAt(selector, 'matchLabels'), objectsAt(selector, 'matchExpressions')];
+  const keys = Object.keys(pairs);
+  spend(10 + 20 * keys.length + 5 * expressions.length);
+  for (const key of keys) {
+    if (!Object.hasOwn(labels, key) || labels[key] !== pairs[key]) return false;
   }
-  return objectsAt(selector, 'matchExpressions').every(({ key, operator, values }) => {
+  return expressions.every(({ key, operator, values }) => {
+    spend(size(values));
     const value = typeof key === 'string' && Object.hasOwn(labels, key) ? labels[key] : undefined;
     const listed = value !== undefined && Array.isArray(values) && values.includes(value);
     if (operator === 'In') return listed;

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { keyOf } from '../../../src/apiserver/resources/keys.ts';
 import { Cluster, core, type Filter } from '../../../src/controllers/cluster.ts';
 import type { RunConnection } from '../../../src/controllers/run.ts';
+import { StepMeter } from '../../../src/controllers/step-meter.ts';
 import { ViewCache } from '../../../src/controllers/view-cache.ts';
 import { readKeys, readView, type View } from '../../../src/controllers/views.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
@@ -44,7 +45,11 @@ class Rig {
       return page;
     };
     return new Cluster(
-      { now: () => new Date(), keyspace: { list }, run: { views: this.#views } } as unknown as RunConnection,
+      {
+        now: () => new Date(),
+        keyspace: { list },
+        run: { views: this.#views, meter: new StepMeter(() => undefined) },
+      } as unknown as RunConnection,
       pause,
     );
   }

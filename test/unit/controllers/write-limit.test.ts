@@ -3,6 +3,7 @@ import { Cluster } from '../../../src/controllers/cluster.ts';
 import { burstOf, tooManyPods } from '../../../src/controllers/workloads/pods.ts';
 import { planStatefulSet } from '../../../src/controllers/workloads/sets/stateful-plan.ts';
 import type { JsonObject } from '../../../src/machinery/api/object.ts';
+import { finished } from '../../support/sliced.ts';
 import { Host, type HostedLoops } from './hosted.ts';
 import { PODS } from './objects.ts';
 import { APPS, template } from './workloads/support.ts';
@@ -187,7 +188,7 @@ test('one run plans a bounded amount, whatever the workload asks for', () => {
   const volumeClaimTemplates = Array.from({ length: 500 }, (_, i) => ({ metadata: { name: `v${i}` } }));
   const set = workload('db', HUGE, { podManagementPolicy: 'Parallel', volumeClaimTemplates }) as never;
   const observed = { set, members: [], claims: new Map(), current: 'r', update: 'r', now: 0, features: {} };
-  expect(planStatefulSet(observed).flatMap(({ required, pod }) => [...required, pod])).toHaveLength(2 * 501);
+  expect(finished(planStatefulSet(observed)).flatMap(({ required, pod }) => [...required, pod])).toHaveLength(2 * 501);
   expect(burstOf(workload('big', HUGE, { padding: 'x'.repeat(1 << 20) }) as never)).toBe(8);
   const refusal = (limits: object | undefined, pods: number): string | undefined =>
     tooManyPods(new Cluster({ config: { limits }, now: () => new Date() } as never, async () => undefined), 'c', pods)

@@ -9,7 +9,7 @@ import { LIBRARY_TYPES } from '../../../machinery/cel/functions.ts';
 import { kubernetesEnvironment } from '../../../machinery/cel/kubernetes.ts';
 import { type CelType, DYN, struct } from '../../../machinery/cel/types.ts';
 import type { Structural } from '../../../machinery/meta/structural.ts';
-import { bounded, spend, temporary } from '../../../util/work-meter.ts';
+import { contained, spend, temporary } from '../../../util/work-meter.ts';
 
 /**
  * Checks the expressions of ValidatingAdmissionPolicies against the schemas of what they match (k8s.io/apiserver,
@@ -111,7 +111,7 @@ export type ExpressionWarning = { fieldRef: string; warning: string };
  * these types unlike any other.
  */
 export function typeWarnings(policy: KubeObject, served: Served, suffix: string): ExpressionWarning[] {
-  return bounded(
+  return contained(
     () => warningsOf(mapOf(policy.spec), served, suffix),
     ({ message }) => [{ fieldRef: 'spec', warning: `types were not checked: ${message}` }],
   );

@@ -3,6 +3,7 @@ import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, SIMULATE, SIMULATE_DURATION, simulatedIndex } from '../../../machinery/meta/simulation.ts';
 import { controllerWork as work } from '../../../protocol/controller-work.ts';
+import { firstByKey } from '../../../util/lists.ts';
 import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf, noExecuteTaints, noExecuteTerm, readinessOf } from '../controlled.ts';
 import { betaLabelsDue, withConditionTaints } from '../node-conditions.ts';
@@ -76,8 +77,9 @@ function simulation(change: WorkloadChange): Triggered {
 /** What a simulated kubelet reacts to, apart from the spec. */
 function kubeletInputs(pod: KubeObject): JsonValue {
   const { annotations = {} } = pod.metadata;
+  const conditions = firstByKey(objects(at(pod, 'status', 'conditions')), ({ type }) => type);
   const gates = objects(at(pod, 'spec', 'readinessGates')).map(({ conditionType }) =>
-    text(condition(at(pod, 'status', 'conditions'), text(conditionType))?.status),
+    text(conditions.get(conditionType)?.status),
   );
   return [annotations[SIMULATE] ?? null, annotations[SIMULATE_DURATION] ?? null, isDeleting(pod), gates];
 }

@@ -19,6 +19,9 @@ const MAX_QUANTITY_LENGTH = 64;
 /** After so many, a run asks that API no more. */
 const MAX_TIMEOUTS = 2;
 
+/** To sum one container's usage or request. */
+export const CONTAINER_STEPS = 200;
+
 const APIS = {
   resource: { group: 'metrics.k8s.io', versions: ['v1beta1'] },
   custom: { group: 'custom.metrics.k8s.io', versions: ['v1beta2', 'v1beta1'] },
@@ -103,6 +106,7 @@ export class MetricsClient {
     this.#podMetrics ??= this.#list('resource', ['pods'], { labelSelector }, 'pods.metrics.k8s.io');
     const samples = new Map<string, Sample>();
     for (const pod of await this.#podMetrics) {
+      await this.#cluster.meter.spend(CONTAINER_STEPS * (1 + objects(pod.containers).length));
       const sample = sampleOf(pod, resource, container);
       if (sample !== undefined) samples.set(text(at(pod, 'metadata', 'name')), sample);
     }

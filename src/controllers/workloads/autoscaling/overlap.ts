@@ -10,6 +10,7 @@ import type { Requirement } from '../../../protocol/keyspace.ts';
 import { holds } from '../../../protocol/selector-match.ts';
 import { ownValue } from '../../../util/own.ts';
 import { type Cluster, core } from '../../cluster.ts';
+import { findSliced, stepsOfBytes } from '../../step-meter.ts';
 import { readView } from '../../views.ts';
 
 export const autoscalers: Resource = builtinRow('autoscaling/v2', 'horizontalpodautoscalers');
@@ -58,10 +59,13 @@ export async function rivalsOf(cluster: Cluster, autoscaler: KubeObject, selecto
   let pods: Record<string, string>[] | undefined;
   for (const peer of await peersIn(cluster, namespace)) {
     const note = peer.uid === uid ? undefined : await cluster.notes.get<SelectorNote>(selectorKey(peer.subject));
-    const other = note && note.uid === peer.uid ? parseLabelSelector(note.selector) : undefined;
-    if (other === undefined || excludes(required, other)) continue;
+    if (note === undefined || note.uid !== peer.uid) continue;
+    await cluster.meter.spend(stepsOfBytes(note.selector.length));
+    const other = parseLabelSelector(note.selector);
+    if (excludes(required, other)) continue;
     pods ??= await labelsOfPods(cluster, namespace, labels);
-    if (pods.some((pod) => other.every((one) => holds(one, ownValue(pod, one.key))))) rivals.push(peer.subject);
+    const isShared = (pod: Record<string, string>): boolean => other.every((one) => holds(one, ownValue(pod, one.key)));
+    if (await cluster.meter.run(findSliced(pods, isShared, note.selector.length))) rivals.push(peer.subject);
   }
   return rivals;
 }

@@ -11,7 +11,7 @@ import { type Cluster, core } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import { limitedBy } from './behavior.ts';
 import { evaluate, type Failure, type Reading } from './metrics.ts';
-import { MetricsClient } from './metrics-client.ts';
+import { CONTAINER_STEPS, MetricsClient } from './metrics-client.ts';
 import { rivalsOf } from './overlap.ts';
 import { summarizePod } from './pod-summary.ts';
 import type { Workload } from './replicas.ts';
@@ -19,6 +19,7 @@ import type { Report } from './report.ts';
 import type { Scale } from './scale.ts';
 import { conditionOf, type Rules, type Spec } from './types.ts';
 
+const METRIC_STEPS = 3_000;
 const DEFAULT_TOLERANCE = 0.1;
 /** A selector is kept in a note, and sent in URLs. */
 const MAX_SELECTOR_LENGTH = 16 << 10;
@@ -117,7 +118,10 @@ export async function recommend(
   const pods = polls ? [...(await readView(cluster, view)).values()] : [];
   const workload = { replicas, existing, pods, tolerance: toleranceOf(cluster, spec), now: cluster.now };
   const results: (Reading | Failure)[] = [];
-  for (const metric of spec.metrics ?? [])
+  const containers = pods.reduce((sum, pod) => sum + pod.containers.length, 0);
+  for (const metric of spec.metrics ?? []) {
+    await cluster.meter.spend(METRIC_STEPS + CONTAINER_STEPS * containers);
     results.push(await evaluate(metric, { client, workload, namespace, selector, features }));
+  }
   return { best: choose(results, replicas, report), polls };
 }

@@ -24,7 +24,7 @@ export async function awaitNewSchedule(cluster: Cluster, namespace: string, name
     const { now } = cluster;
     const { uid } = cronJob.metadata;
     const timer = await cluster.notes.get<Timer>(key);
-    const { next } = planRun(cronJob, reviewRuns(cronJob, [], now).history, now);
+    const { next } = await cluster.meter.measure(() => planRun(cronJob, reviewRuns(cronJob, [], now).history, now));
     const due = Math.min(next, timer !== undefined && timer.uid === uid ? timer.due : Infinity);
     if (due > now && next < Infinity) {
       await cluster.notes.set(key, { uid, due });

@@ -109,7 +109,7 @@ export async function syncCronJob(cluster: Cluster, item: string): Promise<Outco
   const runs = await runsOf(cluster, cronJob);
   const { now } = cluster;
   const review = reviewRuns(cronJob, runs, now);
-  const plan = planRun(cronJob, review.history, now);
+  const plan = await cluster.meter.measure(() => planRun(cronJob, review.history, now));
   await recordAll(cluster, cronJob, component, [...review.events, ...plan.events]);
   const history = plan.start ? await start(cluster, cronJob, runs, review.history, plan.start) : review.history;
   const isStored = await storeStatus(cluster, cronJobs, cronJob, component, statusOf(history));

@@ -6,6 +6,7 @@
  */
 
 import type { Calendar, Schedule } from '../../../machinery/validation/cron.ts';
+import { spend } from '../../../util/work-meter.ts';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -21,8 +22,10 @@ export type Zone = (time: number) => number;
 
 export function zoneNamed(timeZone: string): Zone {
   if (timeZone === 'UTC') return () => 0;
+  spend(10_000);
   const format = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
   return (time) => {
+    spend(300);
     const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(format.format(time)) ?? [];
     return (sign === '-' ? -1 : 1) * (Number(hours) * HOUR + Number(minutes) * MINUTE);
   };
@@ -53,6 +56,7 @@ function matchesDate({ day, month, weekday }: Calendar, date: Date): boolean {
 function firstMatch(calendar: Calendar, offset: number, from: number, until: number): number {
   let local = from + offset;
   while (local < until + offset) {
+    spend(20);
     const date = new Date(local);
     if (!matchesDate(calendar, date)) local = floor(local, DAY) + DAY;
     else if (!calendar.hour.values.has(date.getUTCHours())) local = floor(local, HOUR) + HOUR;

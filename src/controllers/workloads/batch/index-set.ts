@@ -28,7 +28,14 @@ export class IndexSet {
   }
 
   has(index: number): boolean {
-    return this.#intervals.some(([first, last]) => first <= index && index <= last);
+    for (let [low, high] = [0, this.#intervals.length]; low < high; ) {
+      const middle = (low + high) >> 1;
+      const [first, last] = this.#intervals[middle]!;
+      if (index < first) high = middle;
+      else if (index > last) low = middle + 1;
+      else return true;
+    }
+    return false;
   }
 
   with(indexes: readonly number[]): IndexSet {

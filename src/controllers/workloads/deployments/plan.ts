@@ -61,15 +61,24 @@ export function awaitsOldPods(deployment: KubeObject, { current }: Sets): boolea
 class Draft {
   readonly updates: Plan['updates'] = [];
   readonly #limits: Limits;
-  sets: Sets;
+  readonly #before: Sets;
+  readonly #byName: Map<string, SetSummary>;
+  created: SetSummary | undefined;
 
   constructor(sets: Sets, limits: Limits) {
-    this.sets = sets;
+    this.#before = sets;
+    this.#byName = new Map(allOf(sets).map((set) => [set.name, set]));
     this.#limits = limits;
   }
 
+  get sets(): Sets {
+    const { current, old } = this.#before;
+    const latest = ({ name }: SetSummary): SetSummary => this.#byName.get(name)!;
+    return { current: current ? latest(current) : this.created, old: old.map(latest) };
+  }
+
   update(name: string, change: (set: SetSummary) => Partial<SetSummary>): void {
-    const from = allOf(this.sets).find((set) => set.name === name)!;
+    const from = this.#byName.get(name)!;
     const to = { ...from, ...change(from) };
     const written = ({ annotations, replicas, minReadySeconds }: SetSummary): JsonObject => ({
       annotations,
@@ -78,8 +87,7 @@ class Draft {
     });
     if (deepEqual(written(from), written(to))) return;
     this.updates.push({ from, to });
-    const { current, old } = this.sets;
-    this.sets = { current: current === from ? to : current, old: old.map((set) => (set === from ? to : set)) };
+    this.#byName.set(name, to);
   }
 
   /** Returns whether that changed anything. */
@@ -105,8 +113,8 @@ function rollOut({ deployment, hasOldPods }: Observed, limits: Limits, draft: Dr
   if (current === undefined) {
     const annotations = currentAnnotations(deployment, sizeAnnotations(limits), old);
     const create = newReplicaSet(deployment, replicas, annotations);
-    draft.sets = { current: summarize(deployment, create), old };
-    draft.resize(scaleDown(limits, draft.sets.current!, old));
+    draft.created = summarize(deployment, create);
+    draft.resize(scaleDown(limits, draft.created, old));
     return create;
   }
   draft.resize(replicas === current.replicas ? scaleDown(limits, current, old) : [{ set: current, replicas }]);

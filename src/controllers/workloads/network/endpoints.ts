@@ -72,7 +72,7 @@ export async function syncEndpoints(cluster: Cluster, item: string): Promise<Out
   const service = await cluster.get(services, namespace, name);
   if (service === undefined && current !== undefined) await cluster.delete(endpoints, current);
   if (service === undefined || !selectsPods(service)) return 'done';
-  const next = nextEndpoints(service, await readMembers(cluster, service), current);
+  const next = await cluster.meter.run(nextEndpoints(service, await readMembers(cluster, service), current));
   if (next === undefined) return 'done';
   const describe = (cause: string): EventText => ({
     component: ENDPOINTS_ACCOUNT,
@@ -95,7 +95,7 @@ async function syncServiceSlices(cluster: Cluster, item: string): Promise<Outcom
   const zones = await readZones(cluster, members);
   const capacity = hasAutoTopology(service) ? await readCapacity(cluster) : new Map();
   const slices = await readSlices(cluster, namespace, name, SLICE_ACCOUNT);
-  const plan = planServiceSlices({ service, members, slices, zones, capacity });
+  const plan = await cluster.meter.run(planServiceSlices({ service, members, slices, zones, capacity }));
   return applyPlan(cluster, service, 'endpoint-slice-controller', plan);
 }
 
@@ -104,7 +104,12 @@ export async function mirrorEndpoints(cluster: Cluster, item: string): Promise<O
   const [service, source] = await Promise.all([services, endpoints].map((row) => cluster.get(row, namespace, name)));
   const slices = await readSlices(cluster, namespace, name, MIRRORING_ACCOUNT);
   if (service !== undefined && !hasSelector(service) && source !== undefined && isMirrorable(source))
-    return applyPlan(cluster, source, 'endpoint-slice-mirroring-controller', planMirroredSlices(source, slices));
+    return applyPlan(
+      cluster,
+      source,
+      'endpoint-slice-mirroring-controller',
+      await cluster.meter.run(planMirroredSlices(source, slices)),
+    );
   const errors = await writeEach(slices, (slice) => deleteSlice(cluster, slice));
   if (errors.length > 0) throw errors[0];
   return 'done';

@@ -7,6 +7,7 @@
 
 import { at } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { Sliced } from '../../step-meter.ts';
 
 /** How much more than its share of traffic an endpoint may get. */
 const OVERLOAD = 1.2;
@@ -37,16 +38,17 @@ export function hintNearby(service: KubeObject, ready: readonly Hintable[]): voi
 const sum = (values: Iterable<number>): number => [...values].reduce((a, b) => a + b, 0);
 
 /** Sets the hints of ready endpoints, so that each zone gets its share. Returns the reason if that is not possible. */
-export function hintByCapacity(ready: readonly Hintable[], capacity: ZoneCapacity): string | undefined {
+export function* hintByCapacity(ready: readonly Hintable[], capacity: ZoneCapacity): Sliced<string | undefined> {
   if (capacity.has('') || capacity.size < 2)
     return 'Insufficient Node information: allocatable CPU or zone not specified on one or more nodes';
   const counts = `(${ready.length} endpoints, ${capacity.size} zones)`;
   if (ready.length < capacity.size) return `Insufficient number of endpoints ${counts}`;
   const total = sum(capacity.values());
+  const byZone = Map.groupBy(ready, ({ zone }) => zone);
   const zones = [...capacity].map(([name, cpu]) => {
     const share = (cpu / total) * ready.length;
     const minimum = Math.ceil(share * (1 / OVERLOAD));
-    const own = ready.filter(({ zone }) => zone === name);
+    const own = byZone.get(name) ?? [];
     return { name, minimum, own, surplus: own.length - Math.max(share, minimum) };
   });
   if (sum(zones.map(({ minimum }) => minimum)) > ready.length)
@@ -54,6 +56,7 @@ export function hintByCapacity(ready: readonly Hintable[], capacity: ZoneCapacit
   if (ready.some(({ zone }) => zone === undefined)) return 'One or more endpoints do not have a zone specified';
   for (const endpoint of ready) endpoint.hints = { forZones: [{ name: endpoint.zone! }] };
   for (;;) {
+    yield 5 * zones.length;
     zones.sort((a, b) => b.surplus - a.surplus);
     const [giver, taker] = [zones[0]!, zones.at(-1)!];
     const gaps = [giver.surplus, -taker.surplus];

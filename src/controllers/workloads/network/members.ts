@@ -3,10 +3,16 @@
 import { normalizeAddress } from '../../../apiserver/config/fields/network.ts';
 import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.ts';
 import { at, condition, int, objects, text, texts } from '../../../machinery/api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import { firstByKey } from '../../../util/lists.ts';
+import type { Sliced } from '../../step-meter.ts';
 
 const HEADLESS = 'service.kubernetes.io/headless';
 const TRIGGER_TIME = 'endpoints.kubernetes.io/last-change-trigger-time';
+
+/** To build, compare or sort one. */
+export const PORT_STEPS = 100;
+export const ADDRESS_STEPS = 150;
 
 export type Port = { name: string; port: number; protocol: string; appProtocol?: string | undefined };
 
@@ -32,41 +38,76 @@ export const portOf = ({ name, port, protocol, appProtocol }: JsonObject): Port 
 export const portKey = ({ name, port, protocol, appProtocol = '' }: Port): string =>
   `${name} ${port} ${protocol} ${appProtocol}`;
 
-const isSamePort = (a: Port, b: Port): boolean =>
-  a.port === b.port && a.name === b.name && a.protocol === b.protocol && a.appProtocol === b.appProtocol;
-
-/** Members with the same ports. Neighbours are usually replicas, so few keys have to be built. */
-export function groupByPorts(members: readonly Member[]): Member[][] {
-  let last: { ports: Port[]; key: string } | undefined;
-  const keyOf = ({ ports }: Member): string => {
-    if (last?.ports.length !== ports.length || !last.ports.every((port, i) => isSamePort(port, ports[i]!)))
-      last = { ports: [...ports], key: ports.map(portKey).sort().join() };
-    return last.key;
-  };
-  return [...Map.groupBy(members, keyOf).values()];
+/** Members with the same ports. Replicas share one list, so few keys have to be built. */
+export function* groupByPorts(members: readonly Member[]): Sliced<Member[][]> {
+  const [byKey, byList] = [new Map<string, Member[]>(), new Map<Port[], Member[]>()];
+  for (const member of members) {
+    const { ports } = member;
+    if (!byList.has(ports)) {
+      yield PORT_STEPS * ports.length;
+      const key = ports.map(portKey).sort().join();
+      if (!byKey.has(key)) byKey.set(key, []);
+      byList.set(ports, byKey.get(key)!);
+    }
+    byList.get(ports)!.push(member);
+  }
+  return [...byKey.values()];
 }
 
-/** A named target is looked up in the containers, then in the sidecars. A pod without it does not serve that port. */
-function targetPorts(service: KubeObject, pod: KubeObject): Port[] {
+/** A member as a view holds it. `targets` is JSON: the numbers of its ports that the Service names. */
+export type StoredMember = Omit<Member, 'ports'> & { targets: string };
+
+const targetKey = (name: JsonValue | undefined, protocol: JsonValue | undefined): string =>
+  `${text(name)} ${text(protocol)}`;
+
+export const namedTargets = (service: KubeObject): Set<string> =>
+  new Set(
+    objects(at(service, 'spec', 'ports')).flatMap(({ targetPort, protocol }) =>
+      typeof targetPort === 'string' ? [targetKey(targetPort, protocol)] : [],
+    ),
+  );
+
+/** A named target is looked up in the containers, then in the sidecars. */
+function targetsOf(pod: KubeObject, named: ReadonlySet<string>): [key: string, port: number][] {
   const sidecars = objects(at(pod, 'spec', 'initContainers')).filter(({ restartPolicy }) => restartPolicy === 'Always');
   const declared = [...objects(at(pod, 'spec', 'containers')), ...sidecars].flatMap(({ ports }) => objects(ports));
-  return objects(at(service, 'spec', 'ports')).flatMap(({ targetPort, ...own }) => {
-    const port =
-      typeof targetPort === 'string'
-        ? declared.find(({ name, protocol }) => name === targetPort && protocol === own.protocol)?.containerPort
-        : targetPort;
-    return port === undefined ? [] : [portOf({ ...own, port })];
-  });
+  return [...firstByKey(declared, ({ name, protocol }) => targetKey(name, protocol))]
+    .filter(([key]) => named.has(key))
+    .map(([key, { containerPort }]) => [key, int(containerPort)]);
 }
 
-export function memberOf(service: KubeObject, pod: KubeObject): Member {
+/** A pod without a named target does not serve that port. */
+export function* withPorts(service: KubeObject, stored: Iterable<StoredMember>): Sliced<Member[]> {
+  const own = objects(at(service, 'spec', 'ports')).map((one) => ({
+    target: one.targetPort,
+    port: portOf({ ...one, port: one.targetPort }),
+  }));
+  const byTargets = new Map<string, Port[]>();
+  const members: Member[] = [];
+  for (const member of stored) {
+    if (!byTargets.has(member.targets)) {
+      yield PORT_STEPS * own.length;
+      const numbers = new Map<string, number>(JSON.parse(member.targets));
+      const ports = own.flatMap(({ target, port }) => {
+        if (typeof target !== 'string') return target === undefined ? [] : [port];
+        const number = numbers.get(targetKey(target, port.protocol));
+        return number === undefined ? [] : [{ ...port, port: number }];
+      });
+      byTargets.set(member.targets, ports);
+    }
+    members.push({ ...member, ports: byTargets.get(member.targets)! });
+  }
+  return members;
+}
+
+export function memberOf(service: KubeObject, named: ReadonlySet<string>, pod: KubeObject): StoredMember {
   const { namespace = '', name = '', uid = '' } = pod.metadata;
   const ready = condition(at(pod, 'status', 'conditions'), 'Ready');
   const isInDomain = at(pod, 'spec', 'subdomain') === service.metadata.name;
   return {
     targetRef: { kind: 'Pod', namespace, name, uid },
     addresses: objects(at(pod, 'status', 'podIPs')).map(({ ip }) => normalizeAddress(text(ip))),
-    ports: targetPorts(service, pod),
+    targets: JSON.stringify(targetsOf(pod, named)),
     nodeName: nodeNameOf(pod) || undefined,
     hostname: (isInDomain && text(at(pod, 'spec', 'hostname'))) || undefined,
     serving: ready?.status === 'True',

@@ -5,9 +5,10 @@ import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
 import { MIRRORING_ACCOUNT } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Sliced } from '../../step-meter.ts';
 import { withTriggerTime } from './members.ts';
 import { type Group, planSlices, type SlicePlan, sliceLabels } from './packing.ts';
-import { repack, type Subset } from './subsets.ts';
+import { MAX_REPACKED_BYTES, repack, type Subset } from './subsets.ts';
 
 const MAX_PER_SUBSET = 1_000;
 const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
@@ -26,10 +27,14 @@ function groupsOf({ addresses, notReadyAddresses, ports }: Subset): Group[] {
   return [...byFamily].map(([addressType, endpoints]) => ({ addressType, ports, endpoints }));
 }
 
-export function planMirroredSlices(endpoints: KubeObject, slices: readonly KubeObject[]): SlicePlan {
-  const subsets = repack(objects(endpoints.subsets));
+export function* planMirroredSlices(endpoints: KubeObject, slices: readonly KubeObject[]): Sliced<SlicePlan> {
+  const subsets = yield* repack(objects(endpoints.subsets), MAX_REPACKED_BYTES);
+  if (subsets === undefined) {
+    const message = `The subsets were not mirrored to EndpointSlices: grouped by port, their addresses take more than ${MAX_REPACKED_BYTES >> 20} MiB`;
+    return { put: [], remove: [], notices: [{ type: 'Warning', reason: 'TooManyAddressesToMirror', message }] };
+  }
   const { [LAST_APPLIED]: _, ...annotations } = withTriggerTime(endpoints, undefined);
-  const writes = planSlices(slices, {
+  const writes = yield* planSlices(slices, {
     owner: endpoints,
     groups: subsets.flatMap(groupsOf),
     maxPerSlice: MAX_PER_SUBSET,

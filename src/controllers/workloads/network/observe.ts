@@ -16,7 +16,7 @@ import { stringifyJson } from '../../../machinery/codec/json.ts';
 import { type Cluster, core, type Filter } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import type { ZoneCapacity } from './hints.ts';
-import { type Member, memberOf } from './members.ts';
+import { type Member, memberOf, namedTargets, withPorts } from './members.ts';
 import { sliceLabels } from './packing.ts';
 
 export const endpointSlices: Resource = builtinRow('discovery.k8s.io/v1', 'endpointslices');
@@ -51,14 +51,15 @@ export async function readSelecting(cluster: Cluster, namespace: string): Promis
 }
 
 export async function readMembers(cluster: Cluster, service: KubeObject): Promise<Member[]> {
+  const named = namedTargets(service);
   const view = await readView(cluster, {
     name: `members of ${service.metadata.name}`,
-    version: stringifyJson(at(service, 'spec', 'ports') ?? []),
+    version: stringifyJson([...named]),
     resource: pods,
     filter: labelled(service.metadata.namespace!, selectorOf(service)),
-    summarize: (pod) => (canBeEndpoint(pod) ? memberOf(service, pod) : undefined),
+    summarize: (pod) => (canBeEndpoint(pod) ? memberOf(service, named, pod) : undefined),
   });
-  return [...view.values()];
+  return cluster.meter.run(withPorts(service, view.values()));
 }
 
 /** An update without managed fields keeps the stored ones. */

@@ -6,11 +6,12 @@ import {
   SLICE_MANAGED_BY,
   sliceManager,
 } from '../../../apiserver/resources/workload-triggers/network.ts';
-import { list, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import { list, mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import type { Sliced } from '../../step-meter.ts';
 import { controllerReference } from '../adoption.ts';
 import { isSameList } from './equality.ts';
-import { type Port, portKey, portOf } from './members.ts';
+import { ADDRESS_STEPS, PORT_STEPS, type Port, portKey, portOf } from './members.ts';
 
 /** Endpoints that can share a slice. A group without any gets one empty slice. */
 export interface Group {
@@ -70,7 +71,8 @@ const identityOf = ({ addresses, targetRef }: JsonObject): string =>
 const fullestFirst = (a: Draft, b: Draft): number => b.endpoints.length - a.endpoints.length;
 
 /** Endpoints stay where they are. New ones go to slices that change anyway, then to one that has room for all. */
-function pack(group: Group, slices: readonly KubeObject[], wanted: Wanted): Draft[] {
+function* pack(group: Group, slices: readonly KubeObject[], wanted: Wanted, metadataSteps: number): Sliced<Draft[]> {
+  yield ADDRESS_STEPS * group.endpoints.length + PORT_STEPS * group.ports.length;
   const { maxPerSlice, labels, annotations, enforcesAnnotations } = wanted;
   const unplaced = new Map<string, JsonObject>();
   for (const endpoint of group.endpoints) unplaced.set(identityOf(endpoint), endpoint);
@@ -80,7 +82,9 @@ function pack(group: Group, slices: readonly KubeObject[], wanted: Wanted): Draf
     unplaced.delete(identity);
     return next;
   };
-  const drafts = slices.map((slice): Draft => {
+  const drafts: Draft[] = [];
+  for (const slice of slices) {
+    yield metadataSteps + ADDRESS_STEPS * size(slice.endpoints);
     const endpoints = objects(slice.endpoints)
       .map(take)
       .filter((endpoint) => endpoint !== undefined);
@@ -88,8 +92,8 @@ function pack(group: Group, slices: readonly KubeObject[], wanted: Wanted): Draf
       isSameList(endpoints, objects(slice.endpoints)) &&
       deepEqual(slice.metadata.labels, labels) &&
       (!enforcesAnnotations || deepEqual(slice.metadata.annotations ?? {}, annotations(slice)));
-    return { ...group, slice, endpoints, changed: !isSame };
-  });
+    drafts.push({ ...group, slice, endpoints, changed: !isSame });
+  }
   if (group.endpoints.length === 0) return [drafts[0] ?? { ...group, slice: undefined, changed: true }];
   const rest = [...unplaced.values()];
   const fill = (draft: Draft): void => {
@@ -98,6 +102,7 @@ function pack(group: Group, slices: readonly KubeObject[], wanted: Wanted): Draf
   };
   for (const draft of drafts.sort(fullestFirst)) if (draft.changed) fill(draft);
   while (rest.length > 0) {
+    yield drafts.length;
     const roomy = drafts.find(({ endpoints }) => endpoints.length + rest.length <= maxPerSlice);
     const draft = roomy ?? { ...group, slice: undefined, endpoints: [], changed: true };
     if (roomy === undefined) drafts.push(draft);
@@ -118,15 +123,19 @@ function sliceOf({ slice, addressType, ports, endpoints }: Draft, { owner, label
 }
 
 /** A slice that is no longer needed is reused for a new one. Those of an earlier owner of this name are removed. */
-export function planSlices(existing: readonly KubeObject[], wanted: Wanted): SliceWrites {
+export function* planSlices(existing: readonly KubeObject[], wanted: Wanted): Sliced<SliceWrites> {
   const { owner, groups } = wanted;
   const live = existing.filter((slice) => !isDeleting(slice));
   const owned = live.filter(({ metadata }) => metadata.ownerReferences?.some(({ uid }) => uid === owner.metadata.uid));
   const byGroup = Map.groupBy(owned, groupKeyOf);
-  const drafts = groups.flatMap((group) => pack(group, byGroup.get(groupKey(group)) ?? [], wanted));
+  const metadataSteps = 50 * (size(wanted.labels) + size(wanted.annotations(undefined)));
+  const drafts: Draft[] = [];
+  for (const group of groups)
+    drafts.push(...(yield* pack(group, byGroup.get(groupKey(group)) ?? [], wanted, metadataSteps)));
   const used = new Set(drafts.map(({ slice }) => slice));
+  const spare = Map.groupBy(owned.filter((slice) => !used.has(slice)).reverse(), ({ addressType }) => addressType);
   for (const draft of drafts) {
-    draft.slice ??= owned.find((slice) => !used.has(slice) && slice.addressType === draft.addressType);
+    draft.slice ??= spare.get(draft.addressType)?.pop();
     used.add(draft.slice);
   }
   // The garbage collector is deleting or orphaning the slices of an owner that is being deleted.

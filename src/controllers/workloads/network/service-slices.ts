@@ -5,6 +5,7 @@ import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { SLICE_ACCOUNT } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { Sliced } from '../../step-meter.ts';
 import { type Hintable, hasAutoTopology, hintByCapacity, hintNearby, type ZoneCapacity } from './hints.ts';
 import {
   familiesOf,
@@ -43,11 +44,11 @@ function endpointOf(service: KubeObject, member: Member, addressType: string, zo
 }
 
 /** The groups of one address family, and what became of its automatic hints. */
-function familyGroups(
+function* familyGroups(
   { service, members, slices, zones, capacity }: Observed,
   addressType: string,
-): [Group[], Notice[]] {
-  const groups = groupByPorts(members)
+): Sliced<[Group[], Notice[]]> {
+  const groups = (yield* groupByPorts(members))
     .map((same) => ({
       addressType,
       ports: same[0]!.ports,
@@ -59,7 +60,7 @@ function familyGroups(
   const ready = ([] as Endpoint[]).concat(...groups.map(({ endpoints }) => endpoints)).filter(isReady);
   const notices: Notice[] = [];
   if (hasAutoTopology(service)) {
-    const obstacle = hintByCapacity(ready, capacity);
+    const obstacle = yield* hintByCapacity(ready, capacity);
     const wasHinted = slices.some(
       (slice) => slice.addressType === addressType && objects(slice.endpoints).some(({ hints }) => hints),
     );
@@ -70,17 +71,18 @@ function familyGroups(
   return [groups.length > 0 ? groups : [{ addressType, ports: [], endpoints: [] }], notices];
 }
 
-export function planServiceSlices(observed: Observed): SlicePlan {
+export function* planServiceSlices(observed: Observed): Sliced<SlicePlan> {
   const { service, slices, zones } = observed;
   const isListed = ({ nodeName = '' }: Member): boolean => zones.has(nodeName) || publishesUnready(service);
   const members = observed.members.filter(isListed);
-  const families = familiesOf(service).map((family) => familyGroups({ ...observed, members }, family));
+  const families: [Group[], Notice[]][] = [];
+  for (const family of familiesOf(service)) families.push(yield* familyGroups({ ...observed, members }, family));
   const shown = new Map<string, boolean>();
   for (const { endpoints } of slices)
     for (const { targetRef, conditions } of objects(endpoints))
       shown.set(text(mapOf(targetRef).uid), mapOf(conditions).serving === true);
   const time = triggerTime(service, members, slices.length > 0 ? shown : undefined);
-  const writes = planSlices(slices, {
+  const writes = yield* planSlices(slices, {
     owner: service,
     groups: families.flatMap(([groups]) => groups),
     maxPerSlice: MAX_PER_SLICE,

@@ -8,12 +8,15 @@ import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
 import { ENDPOINTS_ACCOUNT, ENDPOINTS_MANAGED_BY } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { at, mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import type { Sliced } from '../../step-meter.ts';
 import { isSameList } from './equality.ts';
 import {
+  ADDRESS_STEPS,
   familiesOf,
   groupByPorts,
   inheritedLabels,
   type Member,
+  PORT_STEPS,
   type Port,
   portKey,
   portOf,
@@ -25,6 +28,10 @@ import {
 const MAX_ADDRESSES = 1_000;
 const OVER_CAPACITY = 'endpoints.kubernetes.io/over-capacity';
 
+/** Ports can split a user's subsets so that each repeats most addresses. No object is this large without that. */
+export const MAX_REPACKED_BYTES = 8 << 20;
+const ADDRESS_BYTES = 64;
+
 const FIELDS = ['addresses', 'notReadyAddresses', 'ports'] as const;
 
 export type Subset = { addresses: JsonObject[]; notReadyAddresses: JsonObject[]; ports: Port[] };
@@ -34,32 +41,55 @@ const uidOf = ({ targetRef }: JsonObject): string => text(mapOf(targetRef).uid);
 const sorted = <T>(map: ReadonlyMap<string, T>): [string, T][] =>
   [...map.keys()].sort().map((key) => [key, map.get(key)!]);
 
-/** The canonical form: ports with the same addresses share a subset. An address listed both ways is not ready. */
-export function repack(subsets: readonly JsonObject[]): Subset[] {
-  const byPort = new Map<string, { ports: Port[]; entries: Map<string, { address: JsonObject; ready: boolean }> }>();
-  for (const subset of subsets) {
+/** Ports that are in the same subsets, with the indexes of those. */
+function* portGroups(subsets: readonly JsonObject[]): Sliced<{ ports: Port[]; indexes: Set<number> }[]> {
+  const byPort = new Map<string, { ports: Port[]; indexes: Set<number> }>();
+  for (const [index, subset] of subsets.entries()) {
+    yield PORT_STEPS * (1 + size(subset.ports));
     const ports = objects(subset.ports).map(portOf);
     for (const port of ports.length > 0 ? ports : [undefined]) {
       const key = port ? portKey(port) : '';
-      const group = byPort.get(key) ?? { ports: port ? [port] : [], entries: new Map() };
-      byPort.set(key, group);
-      for (const ready of [true, false])
-        for (const address of objects(ready ? subset.addresses : subset.notReadyAddresses)) {
-          const id = `${text(address.ip)} ${uidOf(address)}`;
-          if (group.entries.get(id)?.ready !== false) group.entries.set(id, { address, ready });
-        }
+      if (!byPort.has(key)) byPort.set(key, { ports: port ? [port] : [], indexes: new Set() });
+      byPort.get(key)!.indexes.add(index);
     }
   }
+  const alike = Map.groupBy(sorted(byPort), ([, { indexes }]) => [...indexes].join());
+  return [...alike.values()].map((all) => ({
+    ports: all.flatMap(([, { ports }]) => ports),
+    indexes: all[0]![1].indexes,
+  }));
+}
+
+/**
+ * The canonical form: ports with the same addresses share a subset. An address listed both ways is not ready. Undefined
+ * if its addresses take more than `maxBytes`.
+ */
+export function* repack(subsets: readonly JsonObject[], maxBytes: number): Sliced<Subset[] | undefined> {
+  const groups = yield* portGroups(subsets);
   const packed = new Map<string, Subset>();
-  for (const [, group] of sorted(byPort)) {
-    const entries = sorted(group.entries);
-    const key = byPort.size > 1 ? entries.map(([id, { ready }]) => `${id} ${ready}`).join() : '';
+  let bytes = 0;
+  for (const { ports, indexes } of groups) {
+    const byId = new Map<string, { address: JsonObject; ready: boolean }>();
+    for (const index of indexes) {
+      const { addresses, notReadyAddresses } = subsets[index]!;
+      yield ADDRESS_STEPS * (size(addresses) + size(notReadyAddresses));
+      for (const ready of [true, false])
+        for (const address of objects(ready ? addresses : notReadyAddresses)) {
+          const id = `${text(address.ip)} ${uidOf(address)}`;
+          bytes += ADDRESS_BYTES + id.length;
+          if (byId.get(id)?.ready !== false) byId.set(id, { address, ready });
+        }
+    }
+    if (bytes > maxBytes) return undefined;
+    const entries = sorted(byId);
+    const key = groups.length > 1 ? entries.map(([id, { ready }]) => `${id} ${ready}`).join() : '';
     const those = (ready: boolean): JsonObject[] =>
       entries.filter(([, entry]) => entry.ready === ready).map(([, { address }]) => address);
     const subset = packed.get(key) ?? { addresses: those(true), notReadyAddresses: those(false), ports: [] };
-    subset.ports.push(...group.ports);
+    for (const port of ports) subset.ports.push(port);
     packed.set(key, subset);
   }
+  for (const { ports } of packed.values()) ports.sort((a, b) => (portKey(a) < portKey(b) ? -1 : 1));
   return [...packed.values()];
 }
 
@@ -89,7 +119,7 @@ function truncate(subsets: readonly Subset[], shown: ReadonlyMap<string, boolean
     .filter(({ addresses, notReadyAddresses }) => addresses.length + notReadyAddresses.length > 0);
 }
 
-function subsetsOf(service: KubeObject, members: readonly Member[]): Subset[] {
+function* subsetsOf(service: KubeObject, members: readonly Member[]): Sliced<Subset[]> {
   const [family] = familiesOf(service);
   const publishesAll = publishesUnready(service);
   const hasPorts = size(at(service, 'spec', 'ports')) > 0;
@@ -109,31 +139,37 @@ function subsetsOf(service: KubeObject, members: readonly Member[]): Subset[] {
   };
   const isListed = ({ addresses, notReadyAddresses, ports }: Subset): boolean =>
     addresses.length + notReadyAddresses.length > 0 && (!hasPorts || ports.length > 0);
-  return repack(groupByPorts(members).map(subsetOf).filter(isListed));
+  const groups = yield* groupByPorts(members);
+  return (yield* repack(groups.map(subsetOf).filter(isListed), Infinity))!;
 }
 
 const isSame = (a: readonly Subset[], b: readonly Subset[]): boolean =>
   a.length === b.length && a.every((subset, i) => FIELDS.every((field) => isSameList(subset[field], b[i]![field])));
 
 /** Undefined if the current object is right. */
-export function nextEndpoints(
+export function* nextEndpoints(
   service: KubeObject,
   members: readonly Member[],
   current: KubeObject | undefined,
-): KubeObject | undefined {
-  const all = subsetsOf(service, members);
+): Sliced<KubeObject | undefined> {
+  const all = yield* subsetsOf(service, members);
   const isOver = total(all, 'addresses') + total(all, 'notReadyAddresses') > MAX_ADDRESSES;
   const labels = { ...inheritedLabels(service), [ENDPOINTS_MANAGED_BY]: ENDPOINTS_ACCOUNT };
-  const before = repack(objects(current?.subsets));
+  const before = yield* repack(objects(current?.subsets), MAX_REPACKED_BYTES);
   const shown = new Map<string, boolean>();
-  for (const { addresses, notReadyAddresses } of before) {
+  for (const { addresses, notReadyAddresses } of before ?? []) {
     for (const address of addresses) shown.set(uidOf(address), true);
     for (const address of notReadyAddresses) shown.set(uidOf(address), false);
   }
   const subsets = isOver ? truncate(all, shown) : all;
   const live = members.filter(({ terminating }) => !terminating);
   const { [OVER_CAPACITY]: mark, ...others } = withTriggerTime(current, triggerTime(service, live, current && shown));
-  if (deepEqual(current?.metadata.labels, labels) && (mark !== undefined) === isOver && isSame(before, subsets))
+  if (
+    deepEqual(current?.metadata.labels, labels) &&
+    (mark !== undefined) === isOver &&
+    before !== undefined &&
+    isSame(before, subsets)
+  )
     return undefined;
   const { namespace = '', name = '' } = service.metadata;
   const annotations = isOver ? { ...others, [OVER_CAPACITY]: 'truncated' } : others;

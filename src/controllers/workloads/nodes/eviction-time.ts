@@ -4,7 +4,7 @@ import { isReady, noExecuteTaints } from '../../../apiserver/resources/controlle
 import type { Features } from '../../../machinery/api/features.ts';
 import { at, int, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { tolerates } from '../placement.ts';
+import { tolerationFinder } from '../placement.ts';
 import type { Uptime } from '../uptime.ts';
 import { isHealthTaint } from './health.ts';
 
@@ -49,8 +49,9 @@ export function toleratedFor(
   taints: readonly JsonObject[],
   features: Features | undefined,
 ): number {
+  const tolerationOf = tolerationFinder(tolerations, features);
   const shortest = taints.reduce((least, taint) => {
-    const toleration = tolerations.find((one) => tolerates(one, taint, features));
+    const toleration = tolerationOf(taint);
     if (toleration === undefined) return 0;
     const { tolerationSeconds } = toleration;
     return tolerationSeconds === undefined ? least : Math.min(least, Math.max(0, int(tolerationSeconds) * 1000));

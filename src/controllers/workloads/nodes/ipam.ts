@@ -12,6 +12,7 @@ import { type Cluster, pathTo } from '../../cluster.ts';
 import { unlessMissing } from '../../connection.ts';
 import { inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
+import { filterSliced } from '../../step-meter.ts';
 import { readView } from '../../views.ts';
 import { attempt, enqueueNew, nodes } from './objects.ts';
 import { freeSubnets, overlap } from './subnets.ts';
@@ -42,7 +43,10 @@ async function reserve(cluster: Cluster): Promise<void> {
     ranges.some((range) => range.maskSize === cidr.length && overlap(range, cidr)) &&
     !taken.some((other) => overlap(cidr, other));
   const previous = (await cluster.notes.get<Reservations>(RESERVED)) ?? [];
-  const reserved = new Map(previous.filter(([uid, own]) => waiting.has(uid) && parseAll(own).every(isFree)));
+  const pending = previous.filter(([uid]) => waiting.has(uid));
+  const reserved = new Map(
+    await cluster.meter.run(filterSliced(pending, ([, own]) => parseAll(own).every(isFree), 50 * taken.length)),
+  );
   const used = [...taken, ...parseAll([...reserved.values()].flat())];
   const pools = ranges.map((range) => freeSubnets(range, used));
   // Settings that are valid one by one may still not fit together.

@@ -2,9 +2,10 @@
 import { createHash } from 'node:crypto';
 import { parseDuration } from '../../../apiserver/request/numbers.ts';
 import { isDeleting } from '../../../apiserver/resources/controlled.ts';
-import { at, condition, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { SIMULATE, SIMULATE_DURATION } from '../../../machinery/meta/simulation.ts';
+import { firstByKey } from '../../../util/lists.ts';
 import { conditionsOf, stamp, timeOf, withCondition } from './objects.ts';
 
 /** A crash loop is reported at its longest back-off, which is also where a Job's default limit is reached. */
@@ -113,11 +114,12 @@ const COMPLETED: Activity = { state: 'exited', code: 0 };
 const isSidecar = ({ restartPolicy }: JsonObject): boolean => restartPolicy === 'Always';
 
 function containerStatuses(pod: KubeObject, activity: Activity, now: number): JsonObject {
-  const statuses = (list: string, field: string, activityOf: (container: JsonObject) => Activity): JsonObject[] =>
-    objects(at(pod, 'spec', list)).map((container) => {
-      const before = objects(at(pod, 'status', field)).find(({ name }) => name === container.name);
-      return containerStatus(pod, container, before, activityOf(container), now);
-    });
+  const statuses = (list: string, field: string, activityOf: (container: JsonObject) => Activity): JsonObject[] => {
+    const before = firstByKey(objects(at(pod, 'status', field)), ({ name }) => name);
+    return objects(at(pod, 'spec', list)).map((container) =>
+      containerStatus(pod, container, before.get(container.name), activityOf(container), now),
+    );
+  };
   const helper = (ready: boolean): Activity => (activity.state === 'exited' ? COMPLETED : { state: 'running', ready });
   const specs = objects(at(pod, 'spec', 'initContainers'));
   const init = statuses('initContainers', 'initContainerStatuses', (one) =>
@@ -148,8 +150,9 @@ function containersReady(pod: KubeObject, activity: Activity): JsonObject {
 }
 
 function gatesReady(pod: KubeObject): JsonObject {
+  const conditions = firstByKey(conditionsOf(pod), ({ type }) => type);
   const faults = objects(at(pod, 'spec', 'readinessGates')).flatMap(({ conditionType }) => {
-    const found = condition(conditionsOf(pod), text(conditionType));
+    const found = conditions.get(conditionType);
     if (found === undefined) return `corresponding condition of pod readiness gate "${conditionType}" does not exist.`;
     if (found.status === 'True') return [];
     return `the status of pod readiness gate "${conditionType}" is not "True", but ${found.status}`;

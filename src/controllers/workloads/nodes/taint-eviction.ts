@@ -27,6 +27,9 @@ import { resumedAt } from './monitor.ts';
 import { enqueueNew, nodes } from './objects.ts';
 import { announceEviction } from './pod-eviction.ts';
 
+/** For each taint and toleration of a pod. */
+const TAINT_STEPS = 100;
+
 interface Resident {
   metadata: { namespace: string; name: string; uid: string };
   tolerations: JsonObject[];
@@ -77,6 +80,7 @@ async function checkTimers(cluster: Cluster, node: KubeObject, taints: readonly 
   const work = new Map<string, WorkItem>();
   let [nextCheck, nextWatch] = [Infinity, Infinity];
   for (const { metadata: pod, tolerations } of residents) {
+    await cluster.meter.spend(TAINT_STEPS * (taints.length + tolerations.length));
     const duration = toleratedFor(tolerations, taints, config);
     if (duration === Infinity) continue;
     // As upstream, a running timer is only cancelled, or replaced by an immediate eviction.
@@ -109,9 +113,11 @@ async function checkTimers(cluster: Cluster, node: KubeObject, taints: readonly 
 async function cancel(cluster: Cluster, name: string, lifted: readonly JsonObject[]): Promise<void> {
   await dropTimers(cluster, name);
   await cluster.enqueue([controllerWork('taint-eviction', name)]);
-  for (const { metadata, tolerations } of await residentsOf(cluster, name))
+  for (const { metadata, tolerations } of await residentsOf(cluster, name)) {
+    await cluster.meter.spend(TAINT_STEPS * (lifted.length + tolerations.length));
     if (toleratedFor(tolerations, lifted, cluster.connection.config) < Infinity)
       await announceEviction(cluster, { apiVersion: 'v1', kind: 'Pod', metadata }, 'Cancelling deletion of');
+  }
 }
 
 /** Items are `NODE`, or `NODE/TAINTS` with the JSON of its last NoExecute taints once they are removed. */

@@ -41,7 +41,7 @@ function confirmation(cluster: Cluster, { pod, node }: Preemption, progress: Pro
     next = undefined;
     const { snapshot, pending } = await observe(cluster, progress.holds(cluster.now), progress.shapes);
     const preemptor = pending.find(({ uid }) => uid === pod.uid);
-    return preemptor === undefined ? [] : neededVictims(snapshot, preemptor, node);
+    return preemptor === undefined ? [] : cluster.meter.run(neededVictims(snapshot, preemptor, node));
   };
   return async (victim) => {
     next ??= progress.inTurn(readNeeded);

@@ -1,15 +1,18 @@
 /** Whether a pod fits a node, and why not. The order of the filters decides which reason is reported. */
 import { at, objects, text, textOr, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
-import { selectsNode, tolerates, untoleratedTaints } from '../placement.ts';
+import { spend } from '../../../util/work-meter.ts';
+import { findSliced } from '../../step-meter.ts';
+import { selectsNode, tolerationFinder, untoleratedTaints } from '../placement.ts';
 import { podAffinityFilter } from './pod-affinity.ts';
-import { type Filter, type Rejection, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
+import { type Filter, increase, type Rejection, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import { spreadFilter } from './spreading.ts';
 import { type Node, type PendingPod, REQUIRED, type Shape } from './summaries.ts';
 import { volumeFilter } from './volume-filters.ts';
 
 const CORDON = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' };
 const ANY_ADDRESS = '0.0.0.0';
+const CLUSTER_FILTERS = [volumeFilter, spreadFilter, podAffinityFilter];
 
 /** The only nodes that the required affinity allows by name; undefined if it allows any. */
 export function namedNodes({ spec }: Shape): Set<string> | undefined {
@@ -23,7 +26,7 @@ export function namedNodes({ spec }: Shape): Set<string> | undefined {
 }
 
 function checkNode({ features }: Snapshot, { spec }: Shape, node: Node): Rejection | undefined {
-  if (node.unschedulable && !objects(spec.tolerations).some((one) => tolerates(one, CORDON, features)))
+  if (node.unschedulable && !tolerationFinder(objects(spec.tolerations), features)(CORDON))
     return unresolvable('node(s) were unschedulable');
   if (untoleratedTaints(spec, node.object, ['NoSchedule', 'NoExecute'], features).length > 0)
     return unresolvable('node(s) had untolerated taint(s)');
@@ -31,16 +34,20 @@ function checkNode({ features }: Snapshot, { spec }: Shape, node: Node): Rejecti
   return undefined;
 }
 
-function portsCollide(a: JsonObject, b: JsonObject): boolean {
-  if (a.hostPort !== b.hostPort || text(a.protocol) !== text(b.protocol)) return false;
-  const addresses = [textOr(a.hostIP, ANY_ADDRESS), textOr(b.hostIP, ANY_ADDRESS)];
-  return addresses[0] === addresses[1] || addresses.includes(ANY_ADDRESS);
-}
+const portOf = ({ hostPort, protocol }: JsonObject): string => `${hostPort} ${text(protocol)}`;
+const addressOf = ({ hostIP }: JsonObject): string => textOr(hostIP, ANY_ADDRESS);
 
-function checkPorts({ hostPorts }: Shape, node: Node): Rejection | undefined {
-  const isTaken = (port: JsonObject): boolean =>
-    [...node.pods].some(({ shape }) => shape.hostPorts.some((other) => portsCollide(port, other)));
-  return hostPorts.some(isTaken) ? resolvable("node(s) didn't have free ports for the requested pod ports") : undefined;
+function portFilter({ hostPorts }: Shape): Filter {
+  const wanted = new Map([...Map.groupBy(hostPorts, portOf)].map(([port, all]) => [port, new Set(all.map(addressOf))]));
+  const collides = (other: JsonObject): boolean => {
+    spend(20);
+    const [own, address] = [wanted.get(portOf(other)), addressOf(other)];
+    return own !== undefined && (address === ANY_ADDRESS || own.has(ANY_ADDRESS) || own.has(address));
+  };
+  return function* ({ pods }) {
+    const holder = wanted.size > 0 && (yield* findSliced(pods, ({ shape }) => shape.hostPorts.some(collides)));
+    return holder ? resolvable("node(s) didn't have free ports for the requested pod ports") : undefined;
+  };
 }
 
 function checkResources({ requests }: Shape, node: Node): Rejection | undefined {
@@ -60,44 +67,58 @@ const checkFeatures = ({ features }: Shape, node: Node): Rejection | undefined =
     ? undefined
     : unresolvable("node(s) didn't match Pod's required features");
 
+/** The filters that look at the whole cluster are built only once a node gets that far. */
 function plainFilter(snapshot: Snapshot, { shape }: PendingPod): Filter {
-  const named = namedNodes(shape);
-  const volumes = volumeFilter(snapshot, shape);
-  const spread = spreadFilter(snapshot, shape);
-  const affinity = podAffinityFilter(snapshot, shape);
-  return (node) => {
+  spend(shape.bytes);
+  const [named, ports] = [namedNodes(shape), portFilter(shape)];
+  const built: Filter[] = [];
+  return function* (node) {
+    yield 60 + 20 * shape.requests.size + node.features.length;
     if (named?.has(node.name) === false) return unresolvable("node(s) didn't satisfy plugin(s) [NodeAffinity]");
-    return (
-      checkNode(snapshot, shape, node) ??
-      checkPorts(shape, node) ??
-      checkResources(shape, node) ??
-      volumes(node) ??
-      spread(node) ??
-      affinity(node) ??
-      checkFeatures(shape, node)
-    );
+    let rejection = checkNode(snapshot, shape, node) ?? (yield* ports(node)) ?? checkResources(shape, node);
+    for (let i = 0; i < CLUSTER_FILTERS.length && rejection === undefined; i++) {
+      built[i] ??= yield* CLUSTER_FILTERS[i]!(snapshot, shape);
+      rejection = yield* built[i]!(node);
+    }
+    return rejection ?? checkFeatures(shape, node);
   };
 }
 
 /** A pod must fit both with and without the pods of at least its priority that are nominated for the node. */
 export function filterFor(snapshot: Snapshot, pod: PendingPod): Filter {
   const plain = plainFilter(snapshot, pod);
+  function* beside(ahead: readonly PendingPod[], node: Node): ReturnType<Filter> {
+    for (const other of ahead) {
+      yield 0;
+      snapshot.add(other, node);
+    }
+    return yield* plainFilter(snapshot, pod)(node);
+  }
+  function* bothWays(ahead: readonly PendingPod[], node: Node): ReturnType<Filter> {
+    return (yield* snapshot.trial(node, beside(ahead, node))) ?? (yield* plain(node));
+  }
   return (node) => {
+    spend(3 * node.nominees.size);
     const ahead = [...node.nominees].filter((other) => other !== pod && other.shape.priority >= pod.shape.priority);
-    if (ahead.length === 0) return plain(node);
-    for (const other of ahead) snapshot.add(other, node);
-    const rejection = plainFilter(snapshot, pod)(node);
-    for (const other of ahead) snapshot.remove(other, node);
-    return rejection ?? plain(node);
+    return ahead.length === 0 ? plain(node) : bothWays(ahead, node);
   };
 }
 
-/** The text of `FailedScheduling`. */
-export function describeRejections(rejections: readonly Rejection[]): string {
-  const byReason = Map.groupBy(
-    rejections.flatMap(({ reasons }) => reasons),
-    (reason) => reason,
-  );
-  const counted = [...byReason].map(([reason, { length }]) => `${length} ${reason}`);
-  return `0/${rejections.length} nodes are available: ${counted.sort().join(', ')}.`;
+/** Why nodes were rejected. */
+export class Rejections {
+  /** Whether removing pods could help. */
+  readonly nodes = new Map<Node, boolean>();
+  readonly #reasons = new Map<string, number>();
+
+  add(node: Node, { reasons, resolvable }: Rejection): void {
+    spend(20 * reasons.length);
+    this.nodes.set(node, resolvable);
+    for (const reason of reasons) increase(this.#reasons, reason, 1);
+  }
+
+  /** The text of `FailedScheduling`. */
+  get message(): string {
+    const counted = [...this.#reasons].map(([reason, count]) => `${count} ${reason}`);
+    return `0/${this.nodes.size} nodes are available: ${counted.sort().join(', ')}.`;
+  }
 }

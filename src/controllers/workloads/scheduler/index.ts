@@ -35,7 +35,7 @@ async function placePods(cluster: Cluster, progress: Progress): Promise<boolean>
   const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
   const batch = new WriteBatch(new Cluster(cluster.connection, async () => undefined, CALLER), progress);
   let batches = 0;
-  for (const decision of plan(snapshot, active)) {
+  for await (const decision of plan(snapshot, active, cluster.meter)) {
     if (holds.has(decision.pod.uid) && (decision.type === 'wait' || decision.type === 'preempt')) continue;
     if (!needsWrite(decision)) {
       progress.record(decision, 'written', cluster.now);

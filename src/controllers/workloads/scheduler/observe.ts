@@ -8,6 +8,7 @@ import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { type Cluster, core, type Filter, fieldIs } from '../../cluster.ts';
+import type { Sliced } from '../../step-meter.ts';
 import { readView } from '../../views.ts';
 import { pods } from '../pods.ts';
 import type { Hold } from './progress.ts';
@@ -58,11 +59,31 @@ async function readPending(cluster: Cluster): Promise<Map<string, PendingPod>> {
   const stored = await read(cluster, pods, { selector: fieldIs('spec.nodeName', '') }, (pod, release) =>
     awaitsScheduling(pod) ? summarizePending(pod, release) : undefined,
   );
-  const shapes = new Map<string, Shape>();
-  return new Map([...stored].map(([key, pod]) => [key, withShape(pod, shapes)]));
+  return cluster.meter.run(withShapes(stored));
 }
 
-const summarizeBound = (pod: KubeObject, release: Release): { node: string; pod: Stored<Pod> } | undefined =>
+function* withShapes(stored: ReadonlyMap<string, Stored<PendingPod>>): Sliced<Map<string, PendingPod>> {
+  const [shapes, pending] = [new Map<string, Shape>(), new Map<string, PendingPod>()];
+  for (const [key, pod] of stored) {
+    yield pod.shape.length >> 2;
+    pending.set(key, withShape(pod, shapes));
+  }
+  return pending;
+}
+
+function* addNodes(snapshot: Snapshot, nodes: Iterable<KubeObject>): Sliced<void> {
+  for (const node of nodes) {
+    yield 100 * (1 + size(at(node, 'status', 'allocatable')));
+    snapshot.nodes.set(node.metadata.name!, summarizeNode(node));
+  }
+}
+
+interface Bound {
+  node: string;
+  pod: Stored<Pod>;
+}
+
+const summarizeBound = (pod: KubeObject, release: Release): Bound | undefined =>
   nodeNameOf(pod) === '' || isTerminal(pod) ? undefined : { node: nodeNameOf(pod), pod: summarizePod(pod, release) };
 
 async function ownerSelector(cluster: Cluster, { namespace, owner }: Shape): Promise<JsonObject> {
@@ -78,28 +99,41 @@ async function readSiblings(cluster: Cluster, snapshot: Snapshot, shapes: readon
     const services = [...selectors.values()];
     for (const owned of Map.groupBy(members, ({ owner }) => JSON.stringify(owner)).values()) {
       const owner = await ownerSelector(cluster, owned[0]!);
-      for (const shape of owned) {
-        const selecting = services.filter((matchLabels) => matchesLabelSelector({ matchLabels }, shape.labels));
-        const matchLabels: JsonObject = Object.assign({}, ...selecting, owner.matchLabels);
-        const matchExpressions = objects(owner.matchExpressions);
-        if (size(matchLabels) + matchExpressions.length > 0)
-          snapshot.siblings.set(shape, { matchLabels, matchExpressions });
-      }
+      await cluster.meter.run(addSiblings(snapshot, owned, services, owner));
     }
   }
 }
 
-/** Adds the bound pods, and removes from `pending` those that were bound after it was read. Returns their shapes. */
-async function readBound(
-  cluster: Cluster,
+function* addSiblings(
   snapshot: Snapshot,
+  shapes: readonly Shape[],
+  services: readonly JsonObject[],
+  owner: JsonObject,
+): Sliced<void> {
+  const matchExpressions = objects(owner.matchExpressions);
+  for (const shape of shapes) {
+    const matchLabels: JsonObject = {};
+    for (const selector of services) {
+      yield 0;
+      if (matchesLabelSelector({ matchLabels: selector }, shape.labels)) Object.assign(matchLabels, selector);
+    }
+    const count = size(Object.assign(matchLabels, owner.matchLabels));
+    if (count + matchExpressions.length > 0) snapshot.siblings.set(shape, { matchLabels, matchExpressions });
+    yield 50 * count;
+  }
+}
+
+/** Adds the bound pods, and removes from `pending` those that were bound after it was read. Returns their shapes. */
+function* addBound(
+  snapshot: Snapshot,
+  bound: ReadonlyMap<string, Bound>,
   pending: Map<string, PendingPod>,
   known: Map<string, Shape>,
-): Promise<Set<Shape>> {
-  const bound = await read(cluster, pods, {}, summarizeBound);
+): Sliced<Set<Shape>> {
   for (const key of pending.keys()) if (bound.has(key)) pending.delete(key);
   const shapes = new Set<Shape>();
   for (const { node: name, pod: stored } of bound.values()) {
+    yield 0;
     const node = snapshot.nodes.get(name);
     if (node === undefined) continue;
     if (known.size > MAX_SHAPES) known.clear();
@@ -153,10 +187,10 @@ export async function observe(
   const snapshot = new Snapshot(cluster.connection.config);
   const unbound = await readPending(cluster);
   if (unbound.size === 0) return { snapshot, pending: [] };
-  for (const node of (await read(cluster, core('nodes'), {}, slimNode)).values())
-    snapshot.nodes.set(node.metadata.name!, summarizeNode(node));
+  await cluster.meter.run(addNodes(snapshot, (await read(cluster, core('nodes'), {}, slimNode)).values()));
   if (snapshot.nodes.size === 0) return { snapshot, pending: [...unbound.values()] };
-  const placed = await readBound(cluster, snapshot, unbound, knownShapes);
+  const bound = await read(cluster, pods, {}, summarizeBound);
+  const placed = await cluster.meter.run(addBound(snapshot, bound, unbound, knownShapes));
   const pending: PendingPod[] = [];
   for (const pod of unbound.values()) {
     const { node = pod.nominated, isBinding = false } = holds.get(pod.uid) ?? {};

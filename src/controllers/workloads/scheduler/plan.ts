@@ -1,12 +1,18 @@
 /** Decides what becomes of each pending pod, without I/O. */
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { size } from '../../../machinery/api/fields.ts';
-import { describeRejections, filterFor, namedNodes } from './filters.ts';
-import { type Candidate, preempt } from './preemption.ts';
+import { WorkExceeded } from '../../../util/work-meter.ts';
+import type { Sliced, StepMeter } from '../../step-meter.ts';
+import { filterFor, namedNodes, Rejections } from './filters.ts';
+import { type Candidate, type NoPreemption, preempt } from './preemption.ts';
 import { bestNode } from './scores.ts';
-import type { Rejection, Snapshot } from './snapshot.ts';
+import type { Snapshot } from './snapshot.ts';
 import type { Node, PendingPod, Pod, Shape } from './summaries.ts';
 import { type Assignment, claimObstacle, type Reservation, reserve, volumeAssigner } from './volume-binding.ts';
+
+/** About 5 s, for which one pod can hold up the others. */
+const MAX_STEPS_PER_POD = 500_000_000;
+const TOO_COSTLY = `evaluating this pod's constraints takes more than ${MAX_STEPS_PER_POD} steps; simplify them, or run kube-scheduler to place it.`;
 
 export type Decision = { pod: PendingPod } & (
   | { type: 'bind'; node: string }
@@ -36,19 +42,26 @@ function obstacleOf(snapshot: Snapshot, pod: PendingPod): string | undefined {
   return reason && `0/${total} nodes are available: ${reason}. not found`;
 }
 
-function place(snapshot: Snapshot, pod: PendingPod, node: Node): Decision {
+function* place(snapshot: Snapshot, pod: PendingPod, node: Node): Sliced<Decision> {
   snapshot.nominate(pod, '');
   snapshot.add(pod, node);
-  const assignments = volumeAssigner(snapshot.storage, pod.shape)(node) as Assignment[];
+  const assign = yield* volumeAssigner(snapshot.storage, pod.shape);
+  const assignments = (yield* assign(node)) as Assignment[];
   if (assignments.length === 0) return { type: 'bind', pod, node: node.name };
   const reservations = assignments.flatMap((one) => reserve(snapshot.storage, one, node));
   return { type: 'await-volumes', pod: { ...pod, nominated: node.name }, reservations };
 }
 
 /** The victims hold their room until they are gone. Pods of lower priority lose their nomination. */
-function displace(snapshot: Snapshot, pod: PendingPod, { node, victims }: Candidate, message: string): Decision {
+function* displace(
+  snapshot: Snapshot,
+  pod: PendingPod,
+  { node, victims }: Candidate,
+  message: string,
+): Sliced<Decision> {
   const running = victims.filter(({ terminating }) => !terminating);
   for (const victim of running) {
+    yield 0;
     snapshot.remove(victim, node);
     snapshot.add({ ...victim, terminating: true, preempted: true }, node);
   }
@@ -57,46 +70,70 @@ function displace(snapshot: Snapshot, pod: PendingPod, { node, victims }: Candid
   return { type: 'preempt', pod, node: node.name, message, victims: running };
 }
 
-function decide(snapshot: Snapshot, pod: PendingPod): Decision {
+type Choice = { fitting: Node } | { candidate: Candidate; message: string } | NoPreemption;
+
+/** Leaves the snapshot as it was, so that it can be stopped anywhere. */
+function* choose(snapshot: Snapshot, pod: PendingPod): Sliced<Choice> {
+  yield pod.shape.bytes;
   const obstacle = obstacleOf(snapshot, pod);
-  if (obstacle !== undefined) {
-    snapshot.nominate(pod, '');
-    return { type: 'wait', pod, message: obstacle };
-  }
+  if (obstacle !== undefined) return { message: obstacle, keepsNomination: false };
   const filter = filterFor(snapshot, pod);
   const nominated = snapshot.nodes.get(pod.nominated);
-  if (nominated !== undefined && filter(nominated) === undefined) return place(snapshot, pod, nominated);
+  if (nominated !== undefined && (yield* filter(nominated)) === undefined) return { fitting: nominated };
   const fitting: Node[] = [];
-  const rejections = new Map<Node, Rejection>();
+  const rejections = new Rejections();
   for (const node of snapshot.nodes.values()) {
-    const rejection = filter(node);
+    const rejection = yield* filter(node);
     if (rejection === undefined) fitting.push(node);
-    else rejections.set(node, rejection);
+    else rejections.add(node, rejection);
   }
-  if (fitting.length > 0) return place(snapshot, pod, bestNode(snapshot, pod.shape, fitting));
-  const message = describeRejections([...rejections.values()]);
-  const found = preempt(snapshot, pod, rejections);
+  if (fitting.length > 0) return { fitting: yield* bestNode(snapshot, pod.shape, fitting) };
+  const { message } = rejections;
+  const found = yield* preempt(snapshot, pod, rejections);
   const namesPlan = isEnabled(snapshot.features, 'SchedulerPreemptionMessages');
   if ('victims' in found) {
     const outcome = `found a potential placement for pod on node ${found.node.name}, preempting ${found.victims.length} victims`;
-    return displace(snapshot, pod, found, namesPlan ? `${message} preemption: ${outcome}` : message);
+    return { candidate: found, message: namesPlan ? `${message} preemption: ${outcome}` : message };
   }
-  if (!found.keepsNomination) snapshot.nominate(pod, '');
   const claims = namesPlan ? '' : 'no new claims to deallocate, ';
-  return { type: 'wait', pod, message: `${message} ${claims}preemption: ${found.message}` };
+  return { ...found, message: `${message} ${claims}preemption: ${found.message}` };
+}
+
+/** `tooCostly` has the shapes that have reached the work limit, which are not tried again. */
+async function decide(snapshot: Snapshot, pod: PendingPod, meter: StepMeter, tooCostly: Set<Shape>): Promise<Decision> {
+  let choice: Choice = {
+    message: `0/${snapshot.nodes.size} nodes are available: ${TOO_COSTLY}`,
+    keepsNomination: false,
+  };
+  try {
+    if (!tooCostly.has(pod.shape)) choice = await meter.run(choose(snapshot, pod), MAX_STEPS_PER_POD);
+  } catch (error) {
+    if (!(error instanceof WorkExceeded)) throw error;
+    tooCostly.add(pod.shape);
+  }
+  if ('fitting' in choice) return meter.run(place(snapshot, pod, choice.fitting));
+  if ('candidate' in choice) return meter.run(displace(snapshot, pod, choice.candidate, choice.message));
+  if (!choice.keepsNomination) snapshot.nominate(pod, '');
+  return { type: 'wait', pod, message: choice.message };
 }
 
 /** One decision for each pod. A pod waits only once no other can be placed, since that one may be what it needs. */
-export function* plan(snapshot: Snapshot, pending: readonly PendingPod[]): Generator<Decision> {
+export async function* plan(
+  snapshot: Snapshot,
+  pending: readonly PendingPod[],
+  meter: StepMeter,
+): AsyncGenerator<Decision> {
+  const tooCostly = new Set<Shape>();
   let queue = pending.toSorted(inQueueOrder);
   while (queue.length > 0) {
+    await meter.spend(100 * queue.length);
     const waiting: Decision[] = [];
     /** Replicas fail alike while the snapshot stays the same. */
     const failed = new Map<Shape, Decision>();
     let isStale = false;
     for (const pod of queue) {
       const before = pod.nominated;
-      const decision = (before === '' && failed.get(pod.shape)) || decide(snapshot, pod);
+      const decision = (before === '' && failed.get(pod.shape)) || (await decide(snapshot, pod, meter, tooCostly));
       if (decision.type !== 'wait' || pod.nominated !== before) {
         failed.clear();
         isStale ||= waiting.length > 0;

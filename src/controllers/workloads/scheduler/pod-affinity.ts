@@ -1,68 +1,95 @@
 /** Affinity and anti-affinity between pods, in both directions. */
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import { spend } from '../../../util/work-meter.ts';
+import { filterSliced, type Sliced } from '../../step-meter.ts';
 import { type Filter, increase, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import type { AffinityTerm, Node, Shape } from './summaries.ts';
 
-const matches = (snapshot: Snapshot, term: AffinityTerm, { namespace, labels }: Shape): boolean =>
-  (term.namespaces.includes(namespace) ||
-    matchesLabelSelector(term.namespaceSelector, snapshot.namespaceLabels.get(namespace) ?? {})) &&
-  matchesLabelSelector(term.selector, labels);
+function matches(snapshot: Snapshot, term: AffinityTerm, { namespace, labels }: Shape): boolean {
+  spend(5 + term.namespaces.length);
+  return (
+    (term.namespaces.includes(namespace) ||
+      matchesLabelSelector(term.namespaceSelector, snapshot.namespaceLabels.get(namespace) ?? {})) &&
+    matchesLabelSelector(term.selector, labels)
+  );
+}
 
-const matchingAll = (snapshot: Snapshot, terms: readonly AffinityTerm[]): PodCounts =>
+const matchingAll = (snapshot: Snapshot, terms: readonly AffinityTerm[]): Sliced<PodCounts> =>
   snapshot.count(terms.map(({ key }) => key).join(), ({ shape }) =>
     terms.every((term) => matches(snapshot, term, shape)),
   );
 
-/** A term, and the pods that it concerns in each of its topology domains. */
-interface Domains {
-  term: AffinityTerm;
-  pods: Map<string | undefined, number>;
+/** Weighted counts of pods, by topology key and its value. All terms with one key add up. */
+type Domains = Map<string, Map<string | undefined, number>>;
+
+function addPods(domains: Domains, key: string, counts: PodCounts, weight: number): void {
+  spend(15 * counts.size);
+  const pods = domains.get(key) ?? new Map();
+  for (const [{ labels }, count] of counts) if (Object.hasOwn(labels, key)) increase(pods, labels[key], weight * count);
+  if (pods.size > 0) domains.set(key, pods);
 }
 
-function domainsOf(term: AffinityTerm, counts: PodCounts): Domains {
-  const pods: Domains['pods'] = new Map();
-  for (const [{ labels }, count] of counts)
-    if (Object.hasOwn(labels, term.topologyKey)) increase(pods, labels[term.topologyKey], count);
-  return { term, pods };
+function podsNear(domains: Domains, { labels }: Node): number {
+  spend(10 * domains.size);
+  let sum = 0;
+  for (const [key, pods] of domains) sum += pods.get(labels[key]) ?? 0;
+  return sum;
 }
 
-const podsNear = ({ term, pods }: Domains, node: Node): number => pods.get(node.labels[term.topologyKey]) ?? 0;
+const weightOf = ({ anti, weight }: AffinityTerm): number => (weight || 1) * (anti ? -1 : 1);
 
-const ownDomains = (snapshot: Snapshot, terms: readonly AffinityTerm[]): Domains[] =>
-  terms.map((term) => domainsOf(term, matchingAll(snapshot, [term])));
+function* ownDomains(snapshot: Snapshot, terms: readonly AffinityTerm[]): Sliced<Domains> {
+  const domains: Domains = new Map();
+  for (const term of terms) addPods(domains, term.topologyKey, yield* matchingAll(snapshot, [term]), weightOf(term));
+  return domains;
+}
 
-/** The terms of placed pods that select this one. */
-const placedDomains = (snapshot: Snapshot, shape: Shape, test: (term: AffinityTerm) => boolean): Domains[] =>
-  [...snapshot.placedTerms.values()]
-    .filter(({ term }) => test(term) && matches(snapshot, term, shape))
-    .map(({ term, counts }) => domainsOf(term, counts));
+/** For the terms of placed pods that select this one. */
+function* placedDomains(snapshot: Snapshot, shape: Shape, test: (term: AffinityTerm) => boolean): Sliced<Domains> {
+  const domains: Domains = new Map();
+  for (const { term, counts } of snapshot.placedTerms.values()) {
+    yield 0;
+    if (test(term) && matches(snapshot, term, shape)) addPods(domains, term.topologyKey, counts, weightOf(term));
+  }
+  return domains;
+}
 
 const forbids = ({ anti, weight }: AffinityTerm): boolean => anti && weight === 0;
 
-export function podAffinityFilter(snapshot: Snapshot, shape: Shape): Filter {
-  const required = shape.terms.filter(({ anti, weight }) => !anti && weight === 0);
-  const wanted = required.map((term) => domainsOf(term, matchingAll(snapshot, required)));
+export function* podAffinityFilter(snapshot: Snapshot, shape: Shape): Sliced<Filter> {
+  const required = yield* filterSliced(shape.terms, ({ anti, weight }) => !anti && weight === 0);
+  const keys = [...new Set(required.map(({ topologyKey }) => topologyKey))];
+  const attracting: PodCounts = keys.length > 0 ? yield* matchingAll(snapshot, required) : new Map();
+  const wanted: Domains = new Map();
+  for (const key of keys) {
+    yield 0;
+    addPods(wanted, key, attracting, 1);
+  }
   // The first of a group of pods that attract each other may go anywhere.
-  const isFirst = wanted.every(({ term, pods }) => pods.size === 0 && matches(snapshot, term, shape));
-  const avoided = ownDomains(snapshot, shape.terms.filter(forbids));
-  const avoiding = placedDomains(snapshot, shape, forbids);
-  return (node) => {
-    const isNear = (domains: Domains): boolean => podsNear(domains, node) > 0;
-    if (!wanted.every((one) => isNear(one) || (isFirst && Object.hasOwn(node.labels, one.term.topologyKey))))
+  const isFirst = wanted.size === 0 && required.every((term) => matches(snapshot, term, shape));
+  const avoided = yield* ownDomains(snapshot, shape.terms.filter(forbids));
+  const avoiding = yield* placedDomains(snapshot, shape, forbids);
+  return function* (node) {
+    yield 10 * keys.length;
+    const { labels } = node;
+    if (!keys.every((key) => (isFirst ? Object.hasOwn(labels, key) : wanted.get(key)?.has(labels[key]))))
       return unresolvable("node(s) didn't match pod affinity rules");
-    if (avoided.some(isNear)) return resolvable("node(s) didn't match pod anti-affinity rules");
-    if (avoiding.some(isNear)) return resolvable("node(s) didn't satisfy existing pods anti-affinity rules");
+    if (podsNear(avoided, node) < 0) return resolvable("node(s) didn't match pod anti-affinity rules");
+    if (podsNear(avoiding, node) < 0) return resolvable("node(s) didn't satisfy existing pods anti-affinity rules");
     return undefined;
   };
 }
 
 /** From 0 to 100. A placed pod's required affinity counts with weight 1. */
-export function podAffinityScores(snapshot: Snapshot, shape: Shape, nodes: readonly Node[]): number[] {
+export function* podAffinityScores(snapshot: Snapshot, shape: Shape, nodes: readonly Node[]): Sliced<number[]> {
   const preferred = shape.terms.filter(({ weight }) => weight > 0);
-  const all = [...ownDomains(snapshot, preferred), ...placedDomains(snapshot, shape, (term) => !forbids(term))];
-  const sums = nodes.map((node) =>
-    all.reduce((sum, one) => sum + podsNear(one, node) * (one.term.weight || 1) * (one.term.anti ? -1 : 1), 0),
-  );
+  const own = yield* ownDomains(snapshot, preferred);
+  const placed = yield* placedDomains(snapshot, shape, (term) => !forbids(term));
+  const sums: number[] = [];
+  for (const node of nodes) {
+    yield 0;
+    sums.push(podsNear(own, node) + podsNear(placed, node));
+  }
   const [least, most] = [Math.min(...sums), Math.max(...sums)];
   return sums.map((sum) => (most > least ? Math.floor((100 * (sum - least)) / (most - least)) : 0));
 }

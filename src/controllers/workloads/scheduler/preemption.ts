@@ -2,7 +2,9 @@
 import { at, int, size } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { describeRejections, filterFor } from './filters.ts';
+import { WorkExceeded } from '../../../util/work-meter.ts';
+import { filterSliced, type Sliced } from '../../step-meter.ts';
+import { filterFor, Rejections } from './filters.ts';
 import { increase, type Rejection, type Snapshot, unresolvable } from './snapshot.ts';
 import type { Node, PendingPod, Pod } from './summaries.ts';
 
@@ -27,19 +29,21 @@ function covers(budget: KubeObject, { name, shape }: Pod): boolean {
   const selector = at(budget, 'spec', 'selector');
   return (
     budget.metadata.namespace === shape.namespace &&
-    size(shape.labels) > 0 &&
-    size(at(selector, 'matchLabels')) + size(at(selector, 'matchExpressions')) > 0 &&
     matchesLabelSelector(selector, shape.labels) &&
+    size(at(selector, 'matchLabels')) + size(at(selector, 'matchExpressions')) > 0 &&
     at(budget, 'status', 'disruptedPods', name) === undefined
   );
 }
 
 /** The pods whose removal, in this order, exceeds a disruption budget. */
-function overBudget(pods: readonly Pod[], budgets: readonly KubeObject[]): Set<Pod> {
+function* overBudget(pods: readonly Pod[], budgets: readonly KubeObject[]): Sliced<Set<Pod>> {
   const used = new Map<KubeObject, number>();
   const over = new Set<Pod>();
   for (const pod of pods) {
-    for (const budget of budgets.filter((one) => covers(one, pod))) {
+    const labels = size(pod.shape.labels);
+    yield 20 * labels;
+    if (labels === 0) continue;
+    for (const budget of yield* filterSliced(budgets, (one) => covers(one, pod))) {
       increase(used, budget, 1);
       if (used.get(budget)! > int(at(budget, 'status', 'disruptionsAllowed'))) over.add(pod);
     }
@@ -47,25 +51,35 @@ function overBudget(pods: readonly Pod[], budgets: readonly KubeObject[]): Set<P
   return over;
 }
 
-/** Removes every pod of lower priority, then spares as many as possible. Leaves the snapshot as it was. */
-function victimsOn(snapshot: Snapshot, pod: PendingPod, node: Node): Candidate | Rejection {
+/** Leaves the snapshot as it was. */
+function* victimsOn(snapshot: Snapshot, pod: PendingPod, node: Node): Sliced<Candidate | Rejection> {
+  yield 5 * node.pods.size;
   const lower = [...node.pods].filter(({ shape }) => shape.priority < pod.shape.priority).sort(byImportance);
   if (lower.length === 0) return unresolvable('No preemption victims found for incoming pod');
-  for (const other of lower) snapshot.remove(other, node);
-  const rejection = filterFor(snapshot, pod)(node);
-  if (rejection !== undefined) {
-    for (const other of lower) snapshot.add(other, node);
-    return rejection;
+  return yield* snapshot.trial(node, makeRoom(snapshot, pod, node, lower));
+}
+
+/** Removes every pod of lower priority, then spares as many as possible. */
+function* makeRoom(
+  snapshot: Snapshot,
+  pod: PendingPod,
+  node: Node,
+  lower: readonly Pod[],
+): Sliced<Candidate | Rejection> {
+  for (const other of lower) {
+    yield 0;
+    snapshot.remove(other, node);
   }
-  const over = overBudget(lower, snapshot.budgets);
+  const rejection = yield* filterFor(snapshot, pod)(node);
+  if (rejection !== undefined) return rejection;
+  const over = yield* overBudget(lower, snapshot.budgets);
   const victims: Pod[] = [];
   for (const other of [...over, ...lower.filter((one) => !over.has(one))]) {
     snapshot.add(other, node);
-    if (filterFor(snapshot, pod)(node) === undefined) continue;
+    if ((yield* filterFor(snapshot, pod)(node)) === undefined) continue;
     snapshot.remove(other, node);
     victims.push(other);
   }
-  for (const victim of victims) snapshot.add(victim, node);
   return { node, victims: victims.sort(byImportance), violations: victims.filter((one) => over.has(one)).length };
 }
 
@@ -85,35 +99,44 @@ function cheaper(a: Candidate, b: Candidate): Candidate {
 }
 
 /** The pods that a preemptor needs removed from a node. None if it fits anywhere, or if their removal would not help. */
-export function neededVictims(snapshot: Snapshot, pod: PendingPod, nodeName: string): Pod[] {
+export function* neededVictims(snapshot: Snapshot, pod: PendingPod, nodeName: string): Sliced<Pod[]> {
   const node = snapshot.nodes.get(nodeName);
   const filter = filterFor(snapshot, pod);
-  if (node === undefined || [...snapshot.nodes.values()].some((one) => filter(one) === undefined)) return [];
-  const found = victimsOn(snapshot, pod, node);
+  if (node === undefined) return [];
+  for (const one of snapshot.nodes.values()) if ((yield* filter(one)) === undefined) return [];
+  const found = yield* victimsOn(snapshot, pod, node);
   return 'victims' in found ? found.victims : [];
 }
 
-export function preempt(
+/** At the work limit, the best of the candidates so far. */
+export function* preempt(
   snapshot: Snapshot,
   pod: PendingPod,
-  rejections: ReadonlyMap<Node, Rejection>,
-): Candidate | NoPreemption {
+  rejections: Rejections,
+): Sliced<Candidate | NoPreemption> {
   if (pod.shape.spec.preemptionPolicy === 'Never')
     return { message: 'not eligible due to preemptionPolicy=Never.', keepsNomination: true };
   const nominated = snapshot.nodes.get(pod.nominated);
   const isLeaving = (other: Pod): boolean => other.preempted && other.shape.priority < pod.shape.priority;
-  if (nominated !== undefined && rejections.get(nominated)!.resolvable && [...nominated.pods].some(isLeaving))
+  if (nominated !== undefined && rejections.nodes.get(nominated) && [...nominated.pods].some(isLeaving))
     return { message: 'not eligible due to a terminating pod on the nominated node.', keepsNomination: true };
   const candidates: Candidate[] = [];
-  const refusals: Rejection[] = [];
-  for (const [node, { resolvable }] of rejections) {
-    const found = resolvable
-      ? victimsOn(snapshot, pod, node)
-      : unresolvable('Preemption is not helpful for scheduling');
-    if ('reasons' in found) refusals.push(found);
-    else if (candidates.push(found) >= ENOUGH_CANDIDATES && candidates.some(({ violations }) => violations === 0))
-      break;
+  const refusals = new Rejections();
+  let keepsBudgets = false;
+  try {
+    for (const [node, isResolvable] of rejections.nodes) {
+      const found = isResolvable
+        ? yield* victimsOn(snapshot, pod, node)
+        : unresolvable('Preemption is not helpful for scheduling');
+      if ('reasons' in found) refusals.add(node, found);
+      else {
+        keepsBudgets ||= found.violations === 0;
+        if (candidates.push(found) >= ENOUGH_CANDIDATES && keepsBudgets) break;
+      }
+    }
+  } catch (error) {
+    if (!(error instanceof WorkExceeded) || candidates.length === 0) throw error;
   }
   if (candidates.length > 0) return candidates.reduce(cheaper);
-  return { message: describeRejections(refusals), keepsNomination: false };
+  return { message: refusals.message, keepsNomination: false };
 }

@@ -1,5 +1,6 @@
 /** Chooses among the nodes that fit, with the weights of kube-scheduler's default profile. */
 import { at, int, mapOf, objects } from '../../../machinery/api/fields.ts';
+import type { Sliced } from '../../step-meter.ts';
 import { matchesNodeTerm, untoleratedTaints } from '../placement.ts';
 import { podAffinityScores } from './pod-affinity.ts';
 import type { Snapshot } from './snapshot.ts';
@@ -33,17 +34,20 @@ function percentOfMost(values: readonly number[]): number[] {
 }
 
 /** Of nodes with equal scores, the one with the fewest pods. */
-export function bestNode(snapshot: Snapshot, shape: Shape, nodes: readonly Node[]): Node {
+export function* bestNode(snapshot: Snapshot, shape: Shape, nodes: readonly Node[]): Sliced<Node> {
   if (nodes.length === 1) return nodes[0]!;
   const preferences = objects(at(shape.spec, 'affinity', 'nodeAffinity', PREFERRED));
   const preferenceFor = ({ object }: Node): number =>
     preferences.reduce((sum, one) => sum + (matchesNodeTerm(mapOf(one.preference), object) ? int(one.weight) : 0), 0);
-  const preferred = percentOfMost(nodes.map(preferenceFor));
-  const tainted = percentOfMost(
-    nodes.map(({ object }) => untoleratedTaints(shape.spec, object, ['PreferNoSchedule'], snapshot.features).length),
-  );
-  const spread = spreadScores(snapshot, shape, nodes);
-  const affinity = podAffinityScores(snapshot, shape, nodes);
+  const [weights, taints]: [number[], number[]] = [[], []];
+  for (const node of nodes) {
+    yield 150;
+    weights.push(preferenceFor(node));
+    taints.push(untoleratedTaints(shape.spec, node.object, ['PreferNoSchedule'], snapshot.features).length);
+  }
+  const [preferred, tainted] = [percentOfMost(weights), percentOfMost(taints)];
+  const spread = yield* spreadScores(snapshot, shape, nodes);
+  const affinity = yield* podAffinityScores(snapshot, shape, nodes);
   return nodes
     .map((node, i) => {
       const resources = leastAllocated(shape, node) + balance(shape, node);

@@ -1,6 +1,8 @@
 /** The cluster as one run sees it, with the placements that the run has made so far. */
 import type { Features } from '../../../machinery/api/features.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { spend } from '../../../util/work-meter.ts';
+import type { Sliced } from '../../step-meter.ts';
 import type { AffinityTerm, Amounts, Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
 
 /** Nodes without any are absent. */
@@ -13,7 +15,7 @@ export interface Rejection {
 }
 
 /** Valid until the snapshot changes. */
-export type Filter = (node: Node) => Rejection | undefined;
+export type Filter = (node: Node) => Sliced<Rejection | undefined>;
 
 export const resolvable = (...reasons: string[]): Rejection => ({ reasons, resolvable: true });
 export const unresolvable = (...reasons: string[]): Rejection => ({ reasons, resolvable: false });
@@ -43,6 +45,7 @@ export interface Storage {
 
 /** Bounds the memory of cached counts, and the cost of each placement. */
 const MAX_COUNTERS = 64;
+const MAX_COUNTER_BYTES = 256 << 10;
 
 export class Snapshot {
   readonly features: Features | undefined;
@@ -63,6 +66,8 @@ export class Snapshot {
   readonly placedTerms = new Map<string, { term: AffinityTerm; counts: PodCounts }>();
   readonly #counters = new Map<string, { test: (pod: Pod) => boolean; counts: PodCounts }>();
 
+  #counterBytes = 0;
+
   constructor(features?: Features) {
     this.features = features;
   }
@@ -77,6 +82,30 @@ export class Snapshot {
     this.#account(pod, node, -1);
   }
 
+  /** Runs a computation that adds pods to a node or removes some, and undoes that however it ends. */
+  *trial<T>(node: Node, computation: Sliced<T>): Sliced<T> {
+    yield 20 * node.pods.size;
+    const before = new Set(node.pods);
+    const undo = (): Sliced<void> => this.#restore(node, before);
+    try {
+      const result = yield* computation;
+      yield* undo();
+      return result;
+    } catch (error) {
+      // Not `finally`: the work limit may also interrupt the first attempt to undo.
+      yield* undo();
+      throw error;
+    }
+  }
+
+  *#restore(node: Node, pods: ReadonlySet<Pod>): Sliced<void> {
+    for (const pod of node.pods.symmetricDifference(pods)) {
+      yield 0;
+      if (pods.has(pod)) this.add(pod, node);
+      else this.remove(pod, node);
+    }
+  }
+
   /** An empty name clears the nomination. */
   nominate(pod: PendingPod, name: string): void {
     this.nodes.get(pod.nominated)?.nominees.delete(pod);
@@ -88,7 +117,8 @@ export class Snapshot {
    * The pods that pass a test, by node. Kept up to date under `key`, so that replicas do not each scan every pod. The test
    * may depend only on a pod's shape and on whether it is terminating.
    */
-  count(key: string, test: (pod: Pod) => boolean): PodCounts {
+  *count(key: string, test: (pod: Pod) => boolean): Sliced<PodCounts> {
+    yield key.length;
     const known = this.#counters.get(key);
     if (known !== undefined) return known.counts;
     const counts: PodCounts = new Map();
@@ -98,13 +128,24 @@ export class Snapshot {
       if (!results.has(pod.shape)) results.set(pod.shape, test(pod));
       return results.get(pod.shape)!;
     };
-    for (const node of this.nodes.values()) for (const pod of node.pods) if (passes(pod)) increase(counts, node, 1);
-    if (this.#counters.size >= MAX_COUNTERS) this.#counters.clear();
+    for (const node of this.nodes.values()) {
+      yield 0;
+      for (const pod of node.pods) {
+        yield 5;
+        if (passes(pod)) increase(counts, node, 1);
+      }
+    }
+    if (this.#counters.size >= MAX_COUNTERS || this.#counterBytes >= MAX_COUNTER_BYTES) {
+      this.#counters.clear();
+      this.#counterBytes = 0;
+    }
+    this.#counterBytes += key.length;
     this.#counters.set(key, { test, counts });
     return counts;
   }
 
   #account(pod: Pod, node: Node, sign: number): void {
+    spend(30 * (pod.shape.scoredRequests.size + pod.shape.terms.length) + 5 * this.#counters.size);
     addAmounts(node.requested, pod.shape.requests, sign);
     addAmounts(node.scoredRequested, pod.shape.scoredRequests, sign);
     for (const { test, counts } of this.#counters.values()) if (test(pod)) increase(counts, node, sign);

@@ -44,11 +44,10 @@ async function readLimits(cluster: Cluster, storage: Storage): Promise<void> {
 
 async function readClasses(cluster: Cluster, storage: Storage): Promise<void> {
   for (const one of await readAll(cluster, inStorageGroup('storageclasses'))) storage.classes.set(nameOf(one), one);
-  for (const driver of await readAll(cluster, inStorageGroup('csidrivers'))) {
-    if (at(driver, 'spec', 'storageCapacity') !== true) continue;
-    for (const [name, { provisioner }] of storage.classes)
-      if (provisioner === nameOf(driver)) storage.capacities.set(name, []);
-  }
+  const drivers = [...(await readAll(cluster, inStorageGroup('csidrivers')))];
+  const publishing = new Set(drivers.filter((one) => at(one, 'spec', 'storageCapacity') === true).map(nameOf));
+  for (const [name, { provisioner }] of storage.classes)
+    if (publishing.has(text(provisioner))) storage.capacities.set(name, []);
   if (storage.capacities.size === 0) return;
   for (const capacity of await readAll(cluster, inStorageGroup('csistoragecapacities')))
     storage.capacities.get(text(capacity.storageClassName))?.push(capacity);

@@ -8,6 +8,8 @@ import { podResources } from '../../../machinery/api/pod-resources.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
+import { spend } from '../../../util/work-meter.ts';
+import { stepsOfBytes } from '../../step-meter.ts';
 
 export type Labels = Readonly<Record<string, string>>;
 /** CPU in millicores, the rest in whole units. */
@@ -48,6 +50,8 @@ export interface Shape {
   /** Features that the node must declare. */
   features: string[];
   owner: { apiVersion: string; kind: string; name: string } | undefined;
+  /** The length of its JSON. */
+  bytes: number;
 }
 
 export interface Pod {
@@ -221,7 +225,13 @@ function decodeShape(json: string): Shape {
   ];
   const gates = { kubernetesVersion: release };
   const requestsOf = (of: JsonObject): Amounts => amountsOf(podResources(of, { whole: true, status, gates }).requests);
-  return { ...plain, requests: requestsOf(spec), scoredRequests: requestsOf(withAssumedRequests(spec)) };
+  spend(stepsOfBytes(json.length));
+  return {
+    ...plain,
+    bytes: json.length,
+    requests: requestsOf(spec),
+    scoredRequests: requestsOf(withAssumedRequests(spec)),
+  };
 }
 
 /** `known` holds the shapes so far. */

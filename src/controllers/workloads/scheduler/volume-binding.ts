@@ -8,6 +8,8 @@ import { at, mapOf, objects, quantity, text, texts } from '../../../machinery/ap
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
+import { spend } from '../../../util/work-meter.ts';
+import { filterSliced, findSliced, type Sliced } from '../../step-meter.ts';
 import { matchesNodeSelector } from '../placement.ts';
 import { BOUND_BY_CONTROLLER, claimReference, wasBound } from '../volumes/binding.ts';
 import { canHave, capacityOf, delaysBinding, isReservedFor, requestOf } from '../volumes/matching.ts';
@@ -22,9 +24,10 @@ export const volumeOf = (storage: Storage, claim: KubeObject): KubeObject | unde
   storage.volumes.get(volumeNameOf(claim));
 
 /** Those that exist. */
-export const claimsOf = (storage: Storage, { namespace, claims }: Shape): KubeObject[] => [
-  ...new Set(claims.flatMap(({ name }) => storage.claims.get(`${namespace}/${name}`) ?? [])),
-];
+export function claimsOf(storage: Storage, { namespace, claims }: Shape): KubeObject[] {
+  spend(50 * claims.length);
+  return [...new Set(claims.flatMap(({ name }) => storage.claims.get(`${namespace}/${name}`) ?? []))];
+}
 
 const isBound = (claim: KubeObject): boolean => volumeNameOf(claim) !== '' && wasBound(claim);
 
@@ -57,15 +60,17 @@ const reaches = (volume: KubeObject, node: Node): boolean =>
   matchesNodeSelector(at(volume, 'spec', 'nodeAffinity', 'required'), node.object);
 
 /** The volumes that could serve a claim, the smallest first. One that is reserved for it is the only choice. */
-function candidatesFor(storage: Storage, claim: KubeObject): KubeObject[] {
-  const suitable = [...storage.volumes.values()].filter((volume) => canHave(claim, volume, false));
+function* candidatesFor(storage: Storage, claim: KubeObject): Sliced<KubeObject[]> {
+  const suitable = yield* filterSliced(storage.volumes.values(), (volume) => canHave(claim, volume, false));
+  yield 300 * suitable.length;
   const reserved = suitable.find((volume) => isReservedFor(volume, claim));
   return reserved ? [reserved] : suitable.sort((a, b) => compareQuantities(capacityOf(a), capacityOf(b)));
 }
 
-function whyNotProvisioned(storage: Storage, claim: KubeObject, { labels }: Node): string | undefined {
+function* whyNotProvisioned(storage: Storage, claim: KubeObject, { labels }: Node): Sliced<string | undefined> {
   const { provisioner, allowedTopologies } = storage.classes.get(classOf(claim))!;
   const topologies = objects(allowedTopologies);
+  yield JSON.stringify(topologies).length;
   const isAllowed = ({ matchLabelExpressions }: JsonObject): boolean =>
     objects(matchLabelExpressions).every(({ key, values }) => texts(values).includes(labels[text(key)]!));
   if (provisioner === 'kubernetes.io/no-provisioner' || (topologies.length > 0 && !topologies.some(isAllowed)))
@@ -74,7 +79,8 @@ function whyNotProvisioned(storage: Storage, claim: KubeObject, { labels }: Node
     matchesLabelSelector(nodeTopology, labels) &&
     compareQuantities(quantity(maximumVolumeSize ?? capacity), requestOf(claim)) >= 0;
   const capacities = storage.capacities.get(classOf(claim));
-  return capacities?.some(hasRoom) === false ? 'node(s) did not have enough free storage' : undefined;
+  const isFull = capacities !== undefined && !(yield* findSliced(capacities, hasRoom, 50));
+  return isFull ? 'node(s) did not have enough free storage' : undefined;
 }
 
 /** An unbound claim and the existing volume that it gets. Without one, a volume is provisioned. */
@@ -84,28 +90,34 @@ export interface Assignment {
 }
 
 /** For a pod without a {@link claimObstacle}: what its unbound claims get on a node. */
-export function volumeAssigner(storage: Storage, shape: Shape): (node: Node) => Assignment[] | Rejection {
+export function* volumeAssigner(
+  storage: Storage,
+  shape: Shape,
+): Sliced<(node: Node) => Sliced<Assignment[] | Rejection>> {
   const claims = claimsOf(storage, shape);
   const bound = claims.filter(isBound).map((claim) => volumeOf(storage, claim)!);
-  const unbound = claims
+  const bySize = claims
     .filter((claim) => !isBound(claim))
-    .sort((a, b) => compareQuantities(requestOf(a), requestOf(b)))
-    .map((claim) => {
-      const selected = claim.metadata.annotations?.[SELECTED_NODE];
-      return { claim, selected, candidates: selected === undefined ? candidatesFor(storage, claim) : [] };
-    });
-  return (node) => {
+    .sort((a, b) => compareQuantities(requestOf(a), requestOf(b)));
+  const unbound: { claim: KubeObject; selected: string | undefined; candidates: KubeObject[] }[] = [];
+  for (const claim of bySize) {
+    yield 300;
+    const selected = claim.metadata.annotations?.[SELECTED_NODE];
+    unbound.push({ claim, selected, candidates: selected === undefined ? yield* candidatesFor(storage, claim) : [] });
+  }
+  return function* (node) {
+    const taken = new Set<KubeObject | undefined>();
     const assignments: Assignment[] = [];
     let fault: string | undefined;
     for (const { claim, selected, candidates } of unbound) {
-      const isFree = (one: KubeObject): boolean => !assignments.some(({ volume }) => volume === one);
-      const volume = candidates.find((one) => isFree(one) && reaches(one, node));
+      const volume = yield* findSliced(candidates, (one) => !taken.has(one) && reaches(one, node));
+      taken.add(volume);
       if (selected !== undefined && selected !== node.name) fault = NO_VOLUME;
-      else if (volume === undefined) fault ??= whyNotProvisioned(storage, claim, node);
+      else if (volume === undefined) fault ??= yield* whyNotProvisioned(storage, claim, node);
       assignments.push({ claim, volume });
     }
     const reasons = fault === undefined ? [] : [fault];
-    if (!bound.every((one) => reaches(one, node)))
+    if (yield* findSliced(bound, (one) => !reaches(one, node)))
       reasons.push("node(s) didn't match PersistentVolume's node affinity");
     return reasons.length > 0 ? unresolvable(...reasons) : assignments;
   };

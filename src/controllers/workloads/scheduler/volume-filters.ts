@@ -3,7 +3,9 @@
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { at, mapOf, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { type Filter, type Rejection, resolvable, type Snapshot, type Storage, unresolvable } from './snapshot.ts';
+import { spend } from '../../../util/work-meter.ts';
+import { findSliced, type Sliced } from '../../step-meter.ts';
+import { type Filter, resolvable, type Snapshot, type Storage, unresolvable } from './snapshot.ts';
 import type { Node, Shape } from './summaries.ts';
 import { claimsOf, classOf, volumeAssigner, volumeOf } from './volume-binding.ts';
 
@@ -13,26 +15,61 @@ const ZONE_LABELS = [BETA_TOPOLOGY, TOPOLOGY].flatMap((prefix) => [`${prefix}zon
 const IN_USE =
   'node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by another pod';
 
-function disksCollide(a: JsonObject, b: JsonObject): boolean {
-  const same = (source: string, ...fields: string[]): boolean =>
-    a[source] !== undefined && fields.every((field) => at(a, source, field) === at(b, source, field));
-  const written = (source: string): boolean => !(at(a, source, 'readOnly') && at(b, source, 'readOnly'));
-  const sharesMonitor = texts(at(a, 'rbd', 'monitors')).some((one) => texts(at(b, 'rbd', 'monitors')).includes(one));
-  return (
-    same('awsElasticBlockStore', 'volumeID') ||
-    (same('gcePersistentDisk', 'pdName') && written('gcePersistentDisk')) ||
-    (same('iscsi', 'iqn') && written('iscsi')) ||
-    (sharesMonitor && same('rbd', 'pool', 'image') && written('rbd'))
-  );
+/** One way in which a pod reaches a disk. */
+interface DiskUse {
+  disk: string;
+  /** The monitors of a Ceph image. Two pods mean the same one if they share any. */
+  paths: string[];
+  isExclusive: boolean;
 }
 
-function isClaimedExclusively(snapshot: Snapshot, claim: KubeObject): boolean {
-  if (!texts(at(claim, 'spec', 'accessModes')).includes('ReadWriteOncePod')) return false;
-  const users = snapshot.count(
-    `claim ${inNamespace(claim)}`,
-    ({ shape }) =>
-      shape.namespace === claim.metadata.namespace && shape.claims.some(({ name }) => name === nameOf(claim)),
-  );
+const DISK_IDENTITY = Object.entries({
+  awsElasticBlockStore: ['volumeID'],
+  gcePersistentDisk: ['pdName'],
+  iscsi: ['iqn'],
+  rbd: ['pool', 'image'],
+});
+
+function useOf(volume: JsonObject): DiskUse {
+  const [type, fields] = DISK_IDENTITY.find(([name]) => volume[name] !== undefined)!;
+  const source = mapOf(volume[type]);
+  const disk = JSON.stringify([type, ...fields.map((field) => source[field])]);
+  const paths = type === 'rbd' ? texts(source.monitors) : [''];
+  spend(50 + disk.length + 10 * paths.length);
+  return { disk, paths, isExclusive: type === 'awsElasticBlockStore' || !source.readOnly };
+}
+
+/** Whether another pod's disk collides with one of these. */
+function collisionTest(disks: readonly JsonObject[]): (other: JsonObject) => boolean {
+  const exclusive = new Map<string, Map<string, boolean>>();
+  for (const { disk, paths, isExclusive } of disks.map(useOf)) {
+    const own = exclusive.get(disk) ?? new Map<string, boolean>();
+    for (const path of paths) own.set(path, own.get(path) || isExclusive);
+    exclusive.set(disk, own);
+  }
+  return (other) => {
+    const { disk, paths, isExclusive } = useOf(other);
+    const own = exclusive.get(disk);
+    return paths.some((path) => (isExclusive ? own?.has(path) : own?.get(path)));
+  };
+}
+
+function* isAnyClaimedExclusively(
+  snapshot: Snapshot,
+  { namespace }: Shape,
+  claims: readonly KubeObject[],
+): Sliced<boolean> {
+  const names = new Set<string>();
+  for (const claim of claims) {
+    const modes = texts(at(claim, 'spec', 'accessModes'));
+    yield 2 * modes.length;
+    if (modes.includes('ReadWriteOncePod')) names.add(nameOf(claim));
+  }
+  if (names.size === 0) return false;
+  const users = yield* snapshot.count(`claims ${namespace} ${[...names]}`, ({ shape }) => {
+    spend(3 * shape.claims.length);
+    return shape.namespace === namespace && shape.claims.some(({ name }) => names.has(name));
+  });
   return users.size > 0;
 }
 
@@ -54,19 +91,23 @@ const attachablesOf = (storage: Storage, shape: Shape): Attachable[] =>
     return { driver: text(storage.classes.get(classOf(claim))?.provisioner), handle: inNamespace(claim) };
   });
 
-function exceedsLimit(storage: Storage, shape: Shape, node: Node): boolean {
+function* exceedsLimit(storage: Storage, wanted: readonly Attachable[], node: Node): Sliced<boolean> {
   const limits = storage.limits.get(node.name);
   if (limits === undefined) return false;
-  const present = [
-    ...[...node.pods].flatMap((pod) => attachablesOf(storage, pod.shape)),
-    ...limits.attached.flatMap((name) => storage.volumes.get(name) ?? []).map(attachableOf),
-  ];
-  const all = [...present, ...attachablesOf(storage, shape)];
-  return [...limits.counts].some(([name, limit]) => {
-    const countOf = (volumes: Attachable[]): number =>
-      new Set(volumes.filter(({ driver }) => driver === name).map(({ handle }) => handle)).size;
-    return countOf(all) > Math.max(limit, countOf(present));
-  });
+  const handles = new Map<string, Set<string>>();
+  /** Returns whether the volume is a new one, and too many. */
+  const attach = ({ driver, handle }: Attachable): boolean => {
+    spend(50);
+    const own = handles.get(driver) ?? new Set();
+    handles.set(driver, own);
+    return !own.has(handle) && own.add(handle).size > (limits.counts.get(driver) ?? Infinity);
+  };
+  for (const { shape } of node.pods) {
+    yield 20;
+    for (const one of attachablesOf(storage, shape)) attach(one);
+  }
+  for (const volume of limits.attached.flatMap((name) => storage.volumes.get(name) ?? [])) attach(attachableOf(volume));
+  return wanted.some(attach);
 }
 
 /** A node without any zone label is in every zone. */
@@ -78,23 +119,25 @@ function isInZone({ metadata }: KubeObject, { labels }: Node): boolean {
   });
 }
 
-export function volumeFilter(snapshot: Snapshot, shape: Shape): Filter {
-  if (shape.claims.length + shape.disks.length === 0) return () => undefined;
+export function* volumeFilter(snapshot: Snapshot, shape: Shape): Sliced<Filter> {
   const { storage } = snapshot;
   const claims = claimsOf(storage, shape);
   const volumes = claims.flatMap((claim) => volumeOf(storage, claim) ?? []);
-  const isTaken = claims.some((claim) => isClaimedExclusively(snapshot, claim));
-  const assign = volumeAssigner(storage, shape);
-  const drivers = attachablesOf(storage, shape).map(({ driver }) => driver);
-  return (node): Rejection | undefined => {
-    const isMounted = (disk: JsonObject): boolean =>
-      [...node.pods].some((pod) => pod.shape.disks.some((other) => disksCollide(disk, other)));
-    if (shape.disks.some(isMounted)) return resolvable('node(s) had no available disk');
+  const isTaken = yield* isAnyClaimedExclusively(snapshot, shape, claims);
+  const assign = yield* volumeAssigner(storage, shape);
+  const attachables = attachablesOf(storage, shape);
+  const drivers = attachables.map(({ driver }) => driver);
+  const collides = collisionTest(shape.disks);
+  return function* (node) {
+    if (shape.disks.length > 0 && (yield* findSliced(node.pods, (pod) => pod.shape.disks.some(collides))))
+      return resolvable('node(s) had no available disk');
+    if (claims.length === 0) return undefined;
+    yield 50 * claims.length;
     if (isTaken) return resolvable(IN_USE);
     const missing = drivers.find((driver) => storage.requiredDrivers.get(driver)?.has(node.name) === false);
     if (missing !== undefined) return resolvable(`${missing} CSI driver is not installed on the node`);
-    if (exceedsLimit(storage, shape, node)) return resolvable('node(s) exceed max volume count');
-    const assigned = assign(node);
+    if (yield* exceedsLimit(storage, attachables, node)) return resolvable('node(s) exceed max volume count');
+    const assigned = yield* assign(node);
     if ('reasons' in assigned) return assigned;
     return volumes.every((one) => isInZone(one, node))
       ? undefined

@@ -113,7 +113,7 @@ interface Versions extends Slot {
 
 function versionsOf({ set, hash }: Observed, slot: Slot): Versions {
   const updated = undeleted(slot).filter((pod) => isUpdated(set, hash, pod));
-  const old = undeleted(slot).filter((pod) => !updated.includes(pod));
+  const old = undeleted(slot).filter((pod) => !isUpdated(set, hash, pod));
   return { ...slot, old: old[0], updated: updated[0], crowded: old.length > 1 || updated.length > 1 };
 }
 

@@ -10,6 +10,7 @@ import { ALL_DAEMON_SETS } from '../../../apiserver/resources/workload-triggers/
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { stringifyJson } from '../../../machinery/codec/json.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import { type Cluster, core, type Handler } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
@@ -50,12 +51,14 @@ async function observe(cluster: Cluster, set: KubeObject, latest: Revision, trou
     summarize: (pod) => ({ node: targetOf(pod), pod: slimPod(pod) }),
   });
   const { config } = cluster.connection;
+  const { nodeName, nodeSelector, affinity, tolerations } = spec;
+  const placement = { nodeName, nodeSelector, affinity, tolerations };
   const fits = await readView(cluster, {
     name: `daemon fit ${set.metadata.uid}`,
-    version: `${set.metadata.generation} ${isEnabled(config, 'TaintTolerationComparisonOperators')}`,
+    version: `${stringifyJson(placement)} ${isEnabled(config, 'TaintTolerationComparisonOperators')}`,
     resource: core('nodes'),
     filter: {},
-    summarize: (node): [string, Fit] => [nameOf(node), fitOf(spec, node, config)],
+    summarize: (node): [string, Fit] => [nameOf(node), fitOf(placement, node, config)],
   });
   const slots = slotsOf(new Map(fits.values()), owned, troubles.rejected);
   return { set, hash: hashOf(latest), slots, retryAt: retryTimes(troubles), now: cluster.now };

@@ -21,6 +21,7 @@ export interface Member {
   /** Whether it mounts a claim of each template. */
   hasStorage: boolean;
   /** The storage keys of its claims. */
+  /** Only with `hasStorage`, so that they are no larger than the pod. */
   claimKeys: string[];
   revision: string | undefined;
   isRunningAndReady: boolean;
@@ -90,7 +91,7 @@ export function memberOf(set: KubeObject, pod: KubeObject): Member {
     pod: slimPod(pod),
     hasIdentity: labels?.[NAME_LABEL] === name,
     hasStorage,
-    claimKeys: claimKeys(set, ordinal),
+    claimKeys: hasStorage ? claimKeys(set, ordinal) : [],
     revision: revisionLabelOf(pod),
     isRunningAndReady: phaseOf(pod) === 'Running' && isReady(pod),
     availableAt: availableAt(pod, int(at(set, 'spec', 'minReadySeconds'))),
@@ -116,7 +117,6 @@ export function newClaim(set: KubeObject, template: JsonObject, ordinal: number)
     ...own,
     name: claimName(set, own.name ?? '', ordinal),
     namespace: set.metadata.namespace!,
-    labels: { ...own.labels, ...(at(set, 'spec', 'selector', 'matchLabels') as Record<string, string>) },
   };
   const ownerReferences = retainedOwners(set, ordinal, undefined, { metadata }) ?? own.ownerReferences ?? [];
   return {
@@ -125,6 +125,15 @@ export function newClaim(set: KubeObject, template: JsonObject, ordinal: number)
     metadata: { ...metadata, ownerReferences },
     spec: template.spec,
   };
+}
+
+/** Applied only as a claim is written, so that a plan holds no copy of the selector for each. */
+export function withSelectorLabels(set: KubeObject, claim: KubeObject): KubeObject {
+  const labels = {
+    ...claim.metadata.labels,
+    ...(at(set, 'spec', 'selector', 'matchLabels') as Record<string, string>),
+  };
+  return { ...claim, metadata: { ...claim.metadata, labels } };
 }
 
 const deletes = (set: KubeObject, when: 'whenScaled' | 'whenDeleted'): boolean =>
@@ -163,12 +172,13 @@ export function retainedOwners(
   claim: KubeObject,
 ): OwnerReference[] | undefined {
   const all = claim.metadata.ownerReferences ?? [];
-  const ours = all.filter((one) => namesSet(set, one) || namesPod(set, ordinal, one));
+  const isOurs = (one: OwnerReference): boolean => namesSet(set, one) || namesPod(set, ordinal, one);
+  const ours = all.filter(isOurs);
   // It belongs to a deleted set or pod of the same name.
   if (ours.some(({ uid }) => uid !== set.metadata.uid && uid !== pod?.metadata.uid)) return undefined;
   const owner = !isInRange(set, ordinal) && deletes(set, 'whenScaled') ? pod : deletes(set, 'whenDeleted') && set;
   const wanted = owner && !isContested(set, ordinal, claim) ? [controllerReference(owner)] : [];
   const same =
     ours.length === wanted.length && ours.every(({ uid, controller }) => controller && uid === wanted[0]!.uid);
-  return same ? undefined : [...all.filter((one) => !ours.includes(one)), ...wanted];
+  return same ? undefined : [...all.filter((one) => !isOurs(one)), ...wanted];
 }

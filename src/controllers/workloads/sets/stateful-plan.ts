@@ -2,8 +2,9 @@
 
 import { isDeleting, isTerminal, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { type Features, isEnabled } from '../../../machinery/api/features.ts';
-import { at, int, present } from '../../../machinery/api/fields.ts';
+import { at, int, present, size } from '../../../machinery/api/fields.ts';
 import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
+import type { Sliced } from '../../step-meter.ts';
 import { BURST, burstOf, isActive } from '../pods.ts';
 import { scaledValue } from './budget.ts';
 import {
@@ -51,6 +52,7 @@ export interface Step {
 /** Claims that one run plans to create, unless a single pod has more. */
 const MAX_CLAIMS = 2 * BURST;
 
+const stepsPerOrdinal = (set: KubeObject): number => 300 * (1 + size(at(set, 'spec', 'volumeClaimTemplates')));
 const isParallel = (set: KubeObject): boolean => at(set, 'spec', 'podManagementPolicy') === 'Parallel';
 export const isRolling = (set: KubeObject): boolean => at(set, 'spec', 'updateStrategy', 'type') === 'RollingUpdate';
 const highestFirst = (a: Member, b: Member): number => b.ordinal - a.ordinal;
@@ -153,7 +155,7 @@ function rollout(observed: Observed, replicas: readonly Member[]): Member[] {
 }
 
 /** The steps that create pods, and the first ordinal that an ordered set waits for: Infinity if there is none. */
-function scaleUp(observed: Observed): { creations: Step[]; waitsFor: number } {
+function* scaleUp(observed: Observed): Sliced<{ creations: Step[]; waitsFor: number }> {
   const { set, members } = observed;
   const { start, end } = ordinalRange(set);
   const byOrdinal = new Map(members.map((member) => [member.ordinal, member]));
@@ -162,6 +164,7 @@ function scaleUp(observed: Observed): { creations: Step[]; waitsFor: number } {
   const creations: Step[] = [];
   for (let ordinal = start; ordinal < end && creations.length < burst; ordinal++) {
     const member = byOrdinal.get(ordinal);
+    if (member === undefined) yield stepsPerOrdinal(set);
     const step = member === undefined ? creation(observed, ordinal) : undefined;
     if (step !== undefined) creations.push(step);
     if (isOrdered && !isHealthy(observed, member)) return { creations, waitsFor: ordinal };
@@ -170,14 +173,14 @@ function scaleUp(observed: Observed): { creations: Step[]; waitsFor: number } {
 }
 
 /** Decides what becomes of each pod first, and then makes one step for each. */
-export function planStatefulSet(observed: Observed): Step[] {
+export function* planStatefulSet(observed: Observed): Sliced<Step[]> {
   const { set } = observed;
   const members = observed.members.toSorted(highestFirst);
   const { start, end } = ordinalRange(set);
   const { replicas = [], surplus = [] } = Object.groupBy(members, ({ ordinal }) =>
     ordinal >= start && ordinal < end ? 'replicas' : 'surplus',
   );
-  const { creations, waitsFor } = scaleUp(observed);
+  const { creations, waitsFor } = yield* scaleUp(observed);
   const finished = replicas.filter((one) => !one.isRunningAndReady && one.ordinal <= waitsFor && isTerminal(one.pod));
   const mismatched = new Set(
     replicas.filter(
@@ -201,10 +204,14 @@ export function planStatefulSet(observed: Observed): Step[] {
     member.isRunningAndReady &&
     !doomed.has(member) &&
     !mismatched.has(member) &&
+    member.hasStorage &&
     member.claimKeys.every((key) => isUsual(observed.claims.get(key)));
-  const steps = [
-    ...replicas.filter((member) => !isSettled(member)).map((member) => stepOf(member, member.ordinal <= waitsFor)),
-    ...surplus.map((member) => stepOf(member, isComplete)),
-  ].filter(({ required, pod, independent }) => pod !== undefined || required.length + independent.length > 0);
-  return [...creations, ...steps.slice(0, BURST)];
+  const steps: Step[] = [];
+  for (const member of [...replicas.filter((one) => !isSettled(one)), ...surplus]) {
+    yield stepsPerOrdinal(set);
+    const step = stepOf(member, isInRange(set, member.ordinal) ? member.ordinal <= waitsFor : isComplete);
+    const hasWrites = step.pod !== undefined || step.required.length + step.independent.length > 0;
+    if (hasWrites && steps.push(step) >= BURST) break;
+  }
+  return [...creations, ...steps];
 }

@@ -75,7 +75,7 @@ export const syncStatefulSet: Handler = async (cluster, item) => {
     ? await cluster.get(revisions, set.metadata.namespace!, text(currentRevision))
     : undefined;
   const observed = await observe(cluster, set, previous?.metadata.name ?? update, update);
-  const planned = planStatefulSet(observed);
+  const planned = await cluster.meter.run(planStatefulSet(observed));
   const refused = tooManyPods(cluster, COMPONENT, observed.members.length);
   const steps = refused ? planned.filter(({ pod }) => pod?.type !== 'createPod') : planned;
   if (refused !== undefined && steps.length < planned.length) await backOff(cluster, set, refused);

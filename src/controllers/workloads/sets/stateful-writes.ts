@@ -15,6 +15,7 @@ import {
   ordinalRange,
   podName,
   volumesOf,
+  withSelectorLabels,
 } from './stateful-identity.ts';
 import type { Step, Write } from './stateful-plan.ts';
 
@@ -70,7 +71,7 @@ async function perform(
   const { namespace = '' } = set.metadata;
   switch (write.type) {
     case 'createClaim':
-      return cluster.api.create(pathOf(claims, namespace), write.claim);
+      return cluster.api.create(pathOf(claims, namespace), withSelectorLabels(set, write.claim));
     case 'claimIsDeleting':
       throw new ApiError(409, 'Conflict', `pvc ${write.claim.metadata.name} is being deleted`);
     case 'claimIsContested': {

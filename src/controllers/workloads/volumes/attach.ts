@@ -92,13 +92,15 @@ async function attach(context: Context, site: Site, node: KubeObject | undefined
     await reportCause(cluster, site, attachment.error || late);
     return Infinity;
   }
-  const holders = sites.filter((other) => other !== site && (other.attachment !== undefined || granted.has(other)));
-  if (volume.isShared || holders.length === 0) {
+  const rivals = volume.isShared ? [] : sites;
+  const holders = rivals.filter((other) => other !== site && (other.attachment !== undefined || granted.has(other)));
+  if (holders.length === 0) {
     granted.add(site);
     await cluster.api.create(pathOf(attachments, ''), newAttachment(volume, site.node));
     return cluster.now + ATTACH_TIMEOUT_MS;
   }
   const users = holders.flatMap((holder) => holder.pods);
+  await cluster.meter.spend(3 * sites.length + 50 * users.length);
   if (holders.some((holder) => holder.attachment?.attached && !holder.attachment.deleting))
     await reportFailure(
       cluster,

@@ -16,6 +16,7 @@ import type { Cluster } from '../../cluster.ts';
 import { ApiError } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
+import { filterSliced } from '../../step-meter.ts';
 import { unlessRejected } from '../rejection.ts';
 import {
   amended,
@@ -97,9 +98,10 @@ async function bindAny(cluster: Cluster, claim: KubeObject): Promise<void> {
   const className = storageClassOf(claim);
   const storageClass = await cluster.get(storageClasses, '', className ?? '');
   const isDelayed = delaysBinding(storageClass);
+  const suitable = filterSliced(await allVolumes(cluster), (volume) => canHave(claim, volume, isDelayed));
   let best: KubeObject | undefined;
-  for (const volume of await allVolumes(cluster))
-    if (canHave(claim, volume, isDelayed) && (best === undefined || compareVolumes(volume, best) < 0)) best = volume;
+  for (const volume of await cluster.meter.run(suitable))
+    if (best === undefined || compareVolumes(volume, best) < 0) best = volume;
   if (best !== undefined) {
     const volume = await cluster.get(volumes, '', nameOf(best));
     if (volume !== undefined && canHave(claim, volume, isDelayed)) return bind(cluster, claim, volume);

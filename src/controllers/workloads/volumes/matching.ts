@@ -7,9 +7,16 @@ import { at, quantity, size, text, texts } from '../../../machinery/api/fields.t
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
+import { spend } from '../../../util/work-meter.ts';
 
 export const capacityOf = (volume: KubeObject): string => quantity(at(volume, 'spec', 'capacity', 'storage'));
 export const requestOf = (claim: KubeObject): string => quantity(at(claim, 'spec', 'resources', 'requests', 'storage'));
+
+function modesOf({ spec }: KubeObject): Set<string> {
+  const modes = texts(at(spec, 'accessModes'));
+  spend(5 * modes.length);
+  return new Set(modes);
+}
 
 const differIn = (field: string, volume: KubeObject, claim: KubeObject): boolean =>
   text(at(volume, 'spec', field)) !== text(at(claim, 'spec', field));
@@ -30,13 +37,13 @@ export function mismatchOf(volume: KubeObject, claim: KubeObject): string | unde
     return 'storageClassName does not match';
   if (differIn('volumeAttributesClassName', volume, claim)) return 'volumeAttributesClassName does not match';
   if (differInMode(volume, claim)) return 'incompatible volumeMode';
-  const modes = texts(at(volume, 'spec', 'accessModes'));
-  const hasModes = texts(at(claim, 'spec', 'accessModes')).every((mode) => modes.includes(mode));
+  const hasModes = modesOf(claim).isSubsetOf(modesOf(volume));
   return hasModes ? undefined : 'incompatible accessMode';
 }
 
 /** Whether a claim that names no volume can have this one. With delayed binding, the scheduler reserves it first. */
 export function canHave(claim: KubeObject, volume: KubeObject, isDelayed: boolean): boolean {
+  spend(100);
   if (claimKeyOf(volume) !== undefined) return isReservedFor(volume, claim) && mismatchOf(volume, claim) === undefined;
   const selector = at(claim, 'spec', 'selector') ?? {};
   return (

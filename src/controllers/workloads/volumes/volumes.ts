@@ -12,6 +12,7 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { type EventText, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
+import { filterSliced } from '../../step-meter.ts';
 import { claimOf } from '../../storage.ts';
 import { unlessRejected } from '../rejection.ts';
 import { reclaimOf, reclaimPolicyOf, unreserved, withMigration } from './binding.ts';
@@ -29,7 +30,9 @@ async function offer(cluster: Cluster, unused: KubeObject): Promise<void> {
   try {
     await setPhase(cluster, unused, 'Available');
   } finally {
-    const work = (await waitingClaims(cluster)).filter(waits).map((claim) => binderWork('claim', inNamespace(claim)));
+    const work = (await cluster.meter.run(filterSliced(await waitingClaims(cluster), waits))).map((claim) =>
+      binderWork('claim', inNamespace(claim)),
+    );
     for (let i = 0; i < work.length; i += ENQUEUE_BATCH) await cluster.enqueue(work.slice(i, i + ENQUEUE_BATCH));
   }
 }

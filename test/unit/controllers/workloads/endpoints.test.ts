@@ -7,6 +7,7 @@ import { nextEndpoints } from '../../../../src/controllers/workloads/network/sub
 import { objects } from '../../../../src/machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
 import { SIMULATED_LABEL } from '../../../../src/machinery/meta/simulation.ts';
+import { finished } from '../../../support/sliced.ts';
 import { createPod, createService, NODES, NOW, NS, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
 import { items, lookAgain, revisionOf, setReady, workloadCluster } from './support.ts';
@@ -270,7 +271,7 @@ describe('limits', () => {
       changedAt: '',
     }));
   const plan = (members: Member[], slices: KubeObject[]) =>
-    planServiceSlices({ service, members, slices, zones: new Map([['n', '']]), capacity: new Map() });
+    finished(planServiceSlices({ service, members, slices, zones: new Map([['n', '']]), capacity: new Map() }));
   const full = plan(range(0, 250), []).put.map((slice, i) => ({
     ...slice,
     metadata: { ...slice.metadata, name: `s${i}` },
@@ -297,26 +298,26 @@ describe('limits', () => {
     [1100, 50, [1000, 0], 'truncated'],
   ])('Endpoints of %i ready and %i unready pods', (ready, unready, kept, mark) => {
     const members = [...range(0, ready), ...range(ready, ready + unready, false)];
-    const next = nextEndpoints(service, members, undefined)!;
+    const next = finished(nextEndpoints(service, members, undefined))!;
     const [{ addresses, notReadyAddresses }] = next.subsets as [JsonObject];
     expect([objects(addresses).length, objects(notReadyAddresses).length]).toEqual(kept);
     expect(next.metadata.annotations?.['endpoints.kubernetes.io/over-capacity']).toBe(mark);
-    expect(nextEndpoints(service, members, next)).toBeUndefined();
+    expect(finished(nextEndpoints(service, members, next))).toBeUndefined();
   });
 
   test('truncated Endpoints keep their addresses when pods are added, and replace one that goes', () => {
-    const current = nextEndpoints(service, range(100, 1_101), undefined)!;
-    expect(nextEndpoints(service, range(0, 1_101), current)).toBeUndefined();
+    const current = finished(nextEndpoints(service, range(100, 1_101), undefined))!;
+    expect(finished(nextEndpoints(service, range(0, 1_101), current))).toBeUndefined();
     const ips = ({ subsets }: KubeObject) => new Set(objects(objects(subsets)[0]!.addresses).map(({ ip }) => ip));
     const [gone] = ips(current);
     const rest = range(0, 1_101).filter(({ addresses }) => addresses[0] !== gone);
-    const next = ips(nextEndpoints(service, rest, current)!);
+    const next = ips(finished(nextEndpoints(service, rest, current))!);
     expect([next.size, [...ips(current)].filter((ip) => !next.has(ip))]).toEqual([1_000, [gone]]);
   });
 
   test('1,000 addresses of a subset are mirrored', () => {
     const addresses = range(0, 1005).map((member) => ({ ip: member.addresses[0] }));
-    const { put, notices } = planMirroredSlices({ metadata, subsets: [{ addresses }] }, []);
+    const { put, notices } = finished(planMirroredSlices({ metadata, subsets: [{ addresses }] }, []));
     expect(put.map((slice) => objects(slice.endpoints).length)).toEqual([1000]);
     expect(notices[0]?.message).toContain('5 addresses were skipped');
   });
@@ -324,8 +325,10 @@ describe('limits', () => {
   test('automatic hints need enough endpoints for each zone', () => {
     const capacity = new Map(['a', 'b', 'c'].map((zone) => [zone, 1000]));
     const ready = (count: number) => Array.from({ length: count }, () => ({ zone: 'a', nodeName: 'n' }));
-    expect(hintByCapacity(ready(2), capacity)).toBe('Insufficient number of endpoints (2 endpoints, 3 zones)');
-    expect(hintByCapacity(ready(4), capacity)).toContain('overload threshold (4 endpoints, 3 zones)');
-    expect(hintByCapacity(ready(6), capacity)).toBeUndefined();
+    expect(finished(hintByCapacity(ready(2), capacity))).toBe(
+      'Insufficient number of endpoints (2 endpoints, 3 zones)',
+    );
+    expect(finished(hintByCapacity(ready(4), capacity))).toContain('overload threshold (4 endpoints, 3 zones)');
+    expect(finished(hintByCapacity(ready(6), capacity))).toBeUndefined();
   });
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { StepMeter } from '../../../../src/controllers/step-meter.ts';
 import { plan } from '../../../../src/controllers/workloads/scheduler/plan.ts';
 import { Snapshot } from '../../../../src/controllers/workloads/scheduler/snapshot.ts';
 import {
@@ -27,7 +28,7 @@ const ONE = [node('a', '1')];
 const THREE = [...ONE, node('b', '1'), node('c', '2')];
 
 /** What becomes of each pending pod: its node, `NODE without VICTIMS`, or the reasons. */
-function outcomes(nodes: KubeObject[], ...pods: KubeObject[]): string[] {
+async function outcomes(nodes: KubeObject[], ...pods: KubeObject[]): Promise<string[]> {
   const snapshot = new Snapshot();
   const shapes = new Map();
   snapshot.namespaceLabels.set('other', { team: 'x' });
@@ -37,7 +38,7 @@ function outcomes(nodes: KubeObject[], ...pods: KubeObject[]): string[] {
     if (host !== undefined) snapshot.add(withShape(summarizePod(one), shapes), host);
     return host ? [] : [withShape(summarizePending(one), shapes)];
   });
-  const decisions = [...plan(snapshot, pending)];
+  const decisions = await Array.fromAsync(plan(snapshot, pending, new StepMeter(() => undefined)));
   expect(decisions).toHaveLength(pending.length);
   return pending.map(({ name }) => {
     const decision = decisions.find((one) => one.pod.name === name)!;
@@ -79,18 +80,18 @@ test.each<[string, object, string]>([
   ],
   ['affinity to nobody', near(term('db')), "1 node(s) didn't match pod affinity rules"],
   ['affinity to itself', near(term('web')), 'a'],
-])('a pod with %s', (_, spec, expected) => {
-  expect(outcomes(ONE, pod('web', spec))).toEqual([expected]);
+])('a pod with %s', async (_, spec, expected) => {
+  expect(await outcomes(ONE, pod('web', spec))).toEqual([expected]);
 });
 
-test('a batch counts its own placements, in the order of priority', () => {
+test('a batch counts its own placements, in the order of priority', async () => {
   const pods = [pod('p1'), pod('p2'), pod('p3'), pod('p4', { priority: 1 })];
-  expect(outcomes(ONE, ...pods)).toEqual(['a', 'a', '1 Too many pods', 'a']);
+  expect(await outcomes(ONE, ...pods)).toEqual(['a', 'a', '1 Too many pods', 'a']);
 });
 
-test('host ports collide by address and protocol', () => {
+test('host ports collide by address and protocol', async () => {
   const pods = [{ hostIP: '10.0.0.1' }, { hostIP: '10.0.0.2' }, {}, { protocol: 'UDP' }];
-  expect(outcomes(ONE, ...pods.map((one, i) => pod(`p${i}`, port(one))))).toEqual([
+  expect(await outcomes(ONE, ...pods.map((one, i) => pod(`p${i}`, port(one))))).toEqual([
     'a',
     'a',
     "1 node(s) didn't have free ports for the requested pod ports",
@@ -98,69 +99,76 @@ test('host ports collide by address and protocol', () => {
   ]);
 });
 
-test('a disk is shared only by readers', () => {
+test('a disk is shared only by readers', async () => {
   const disk = (readOnly: boolean) => ({ volumes: [{ iscsi: { iqn: 'q', readOnly } }] });
-  expect(outcomes(ONE, on('a', 'old', disk(true)), pod('r', disk(true)), pod('w', disk(false)))).toEqual([
+  expect(await outcomes(ONE, on('a', 'old', disk(true)), pod('r', disk(true)), pod('w', disk(false)))).toEqual([
     'a',
     '1 node(s) had no available disk',
   ]);
 });
 
-test("a daemon pod's other nodes are left out by name", () => {
+test("a daemon pod's other nodes are left out by name", async () => {
   const matchFields = [{ key: 'metadata.name', operator: 'In', values: ['c'] }];
   const affinity = { nodeAffinity: { [REQUIRED]: { nodeSelectorTerms: [{ matchFields }] } } };
-  expect(outcomes(THREE, pod('p', { affinity, ...cpu('5') }))).toEqual([
+  expect(await outcomes(THREE, pod('p', { affinity, ...cpu('5') }))).toEqual([
     "1 Insufficient cpu, 2 node(s) didn't satisfy plugin(s) [NodeAffinity]",
   ]);
 });
 
-test('a pod follows one that comes later in the same batch', () => {
+test('a pod follows one that comes later in the same batch', async () => {
   const db = pod('db', { nodeSelector: { [HOST]: 'c' } });
-  expect(outcomes(THREE, pod('web', near(term('db'))), db)).toEqual(['c', 'c']);
+  expect(await outcomes(THREE, pod('web', near(term('db'))), db)).toEqual(['c', 'c']);
 });
 
-test('anti-affinity holds in both directions, within the selected namespaces', () => {
+test('anti-affinity holds in both directions, within the selected namespaces', async () => {
   const webs = [1, 2, 3].map((i) => pod(`web${i}`, apart(term('web', ZONE))));
-  expect(outcomes(THREE, ...webs)).toEqual(['a', 'c', "3 node(s) didn't match pod anti-affinity rules"]);
+  expect(await outcomes(THREE, ...webs)).toEqual(['a', 'c', "3 node(s) didn't match pod anti-affinity rules"]);
   const guard = (more = {}) => on('a', 'guard', apart(term('web', HOST, more)));
   const refused = ["1 node(s) didn't satisfy existing pods anti-affinity rules"];
   const foreign = pod('web', {}, 'other');
-  expect(outcomes(ONE, guard(), pod('web'))).toEqual(refused);
-  expect(outcomes(ONE, guard(), foreign)).toEqual(['a']);
-  expect(outcomes(ONE, guard({ namespaceSelector: { matchLabels: { team: 'x' } } }), foreign)).toEqual(refused);
-  expect(outcomes(ONE, guard({ namespaceSelector: { matchLabels: { team: 'y' } } }), foreign)).toEqual(['a']);
+  expect(await outcomes(ONE, guard(), pod('web'))).toEqual(refused);
+  expect(await outcomes(ONE, guard(), foreign)).toEqual(['a']);
+  expect(await outcomes(ONE, guard({ namespaceSelector: { matchLabels: { team: 'x' } } }), foreign)).toEqual(refused);
+  expect(await outcomes(ONE, guard({ namespaceSelector: { matchLabels: { team: 'y' } } }), foreign)).toEqual(['a']);
 });
 
-test('spreading honors the skew, minDomains and the inclusion policies', () => {
-  expect(outcomes(THREE, ...[1, 2, 3, 4].map((i) => pod(`web${i}`, spread()))).sort()).toEqual(['a', 'b', 'c', 'c']);
+test('spreading honors the skew, minDomains and the inclusion policies', async () => {
+  expect((await outcomes(THREE, ...[1, 2, 3, 4].map((i) => pod(`web${i}`, spread())))).sort()).toEqual([
+    'a',
+    'b',
+    'c',
+    'c',
+  ]);
   const skewed = [expect.stringContaining("1 node(s) didn't match pod topology spread constraints")];
   const second = (nodes: KubeObject[], spec: object) => outcomes(nodes, on('a', 'web1'), pod('web2', spec));
   const pinned = { nodeSelector: { [HOST]: 'a' } };
-  expect(second(ONE, spread({ minDomains: 2 }))).toEqual(skewed);
-  expect(second(THREE, { ...pinned, ...spread() })).toEqual(['a']);
-  expect(second(THREE, { ...pinned, ...spread({ nodeAffinityPolicy: 'Ignore' }) })).toEqual(skewed);
+  expect(await second(ONE, spread({ minDomains: 2 }))).toEqual(skewed);
+  expect(await second(THREE, { ...pinned, ...spread() })).toEqual(['a']);
+  expect(await second(THREE, { ...pinned, ...spread({ nodeAffinityPolicy: 'Ignore' }) })).toEqual(skewed);
   const tainted = [...ONE, node('c', '2', [{ key: 'k', effect: 'NoSchedule' }])];
-  expect(second(tainted, spread())).toEqual(skewed);
-  expect(second(tainted, spread({ nodeTaintsPolicy: 'Honor' }))).toEqual(['a']);
+  expect(await second(tainted, spread())).toEqual(skewed);
+  expect(await second(tainted, spread({ nodeTaintsPolicy: 'Honor' }))).toEqual(['a']);
 });
 
-test('scores prefer free, wanted and untainted nodes', () => {
+test('scores prefer free, wanted and untainted nodes', async () => {
   const preference = { matchExpressions: [{ key: ZONE, operator: 'In', values: ['2'] }] };
   const prefers = (kind: string, what: object) => ({ affinity: { [kind]: { [PREFERRED]: [{ weight: 1, ...what }] } } });
   const db = { podAffinityTerm: term('db', ZONE) };
-  expect(outcomes(THREE, on('a', 'x', cpu('2')), on('b', 'x', cpu('1')), on('c', 'x', cpu('3')), pod('p'))).toEqual([
-    'b',
-  ]);
-  expect(outcomes(THREE, on('c', 'x'), pod('p', prefers('nodeAffinity', { preference })))).toEqual(['c']);
-  expect(outcomes(THREE, on('c', 'db'), pod('p', prefers('podAffinity', db)))).toEqual(['c']);
-  expect(outcomes(THREE, on('a', 'db'), pod('p', prefers('podAntiAffinity', db)))).toEqual(['c']);
-  expect(outcomes(THREE, on('a', 'web1'), pod('web2', spread({ whenUnsatisfiable: 'ScheduleAnyway' })))).toEqual(['c']);
   expect(
-    outcomes([node('t', '1', [{ key: 'k', effect: 'PreferNoSchedule' }]), ...ONE], on('a', 'x'), pod('p')),
+    await outcomes(THREE, on('a', 'x', cpu('2')), on('b', 'x', cpu('1')), on('c', 'x', cpu('3')), pod('p')),
+  ).toEqual(['b']);
+  expect(await outcomes(THREE, on('c', 'x'), pod('p', prefers('nodeAffinity', { preference })))).toEqual(['c']);
+  expect(await outcomes(THREE, on('c', 'db'), pod('p', prefers('podAffinity', db)))).toEqual(['c']);
+  expect(await outcomes(THREE, on('a', 'db'), pod('p', prefers('podAntiAffinity', db)))).toEqual(['c']);
+  expect(await outcomes(THREE, on('a', 'web1'), pod('web2', spread({ whenUnsatisfiable: 'ScheduleAnyway' })))).toEqual([
+    'c',
+  ]);
+  expect(
+    await outcomes([node('t', '1', [{ key: 'k', effect: 'PreferNoSchedule' }]), ...ONE], on('a', 'x'), pod('p')),
   ).toEqual(['a']);
 });
 
-test('preemption takes the fewest and least important victims', () => {
+test('preemption takes the fewest and least important victims', async () => {
   const using = (amount: string, priority: number) => ({ ...cpu(amount), priority });
   const full = [
     on('a', 'mid', using('4', 5)),
@@ -168,13 +176,13 @@ test('preemption takes the fewest and least important victims', () => {
     on('b', 'low2', using('2', 2)),
     on('c', 'top', using('4', 9)),
   ];
-  expect(outcomes(THREE, ...full, pod('p', using('2', 9)))).toEqual(['b without low1']);
-  expect(outcomes(THREE, ...full, pod('p', using('4', 9)), pod('q', using('4', 9)))).toEqual([
+  expect(await outcomes(THREE, ...full, pod('p', using('2', 9)))).toEqual(['b without low1']);
+  expect(await outcomes(THREE, ...full, pod('p', using('4', 9)), pod('q', using('4', 9)))).toEqual([
     'b without low2,low1',
     'a without mid',
   ]);
-  expect(outcomes(THREE, ...full, pod('p', { ...using('2', 9), preemptionPolicy: 'Never' }))).toEqual([
+  expect(await outcomes(THREE, ...full, pod('p', { ...using('2', 9), preemptionPolicy: 'Never' }))).toEqual([
     '3 Insufficient cpu',
   ]);
-  expect(outcomes(ONE, on('a', 'db'), pod('p', { priority: 1, ...apart(term('db')) }))).toEqual(['a without db']);
+  expect(await outcomes(ONE, on('a', 'db'), pod('p', { priority: 1, ...apart(term('db')) }))).toEqual(['a without db']);
 });
