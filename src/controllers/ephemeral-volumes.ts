@@ -5,7 +5,7 @@ import { type Cluster, core } from './cluster.ts';
 import { ApiError, pathOf } from './connection.ts';
 import { backOff } from './events.ts';
 import type { Outcome } from './outcome.ts';
-import { writeEach } from './write-each.ts';
+import { writeAll } from './write.ts';
 
 const claims = core('persistentvolumeclaims');
 
@@ -14,7 +14,7 @@ export async function createEphemeralClaims(cluster: Cluster, item: string): Pro
   const [namespace = '', name = ''] = item.split('/');
   const pod = await cluster.get(core('pods'), namespace, name);
   if (pod === undefined || isDeleting(pod)) return 'done';
-  await writeEach(ephemeralVolumesOf(pod), async (volume) => {
+  await writeAll(ephemeralVolumesOf(pod), async (volume) => {
     const error = await ensureClaim(cluster, pod, volume);
     if (error === undefined) return;
     const message = `ephemeral volume ${text(volume.name)}: ${error}`;

@@ -12,7 +12,7 @@ import {
   Ownership,
   type Summary,
 } from './ownership.ts';
-import { writeEach } from './write-each.ts';
+import { writeAll } from './write.ts';
 
 const ORPHAN = 'orphan';
 /** Immediate attempts at an item while it loses races. */
@@ -121,7 +121,7 @@ class Collection {
       else if (awaited && (await this.#ownership.hasDependents(object.uid))) parents.push(object);
       else await this.#delete(object, propagationOf(object));
     };
-    await writeEach(dependents, collectOne, ({ object }) => object.bytes);
+    await writeAll(dependents, collectOne, { sizeOf: ({ object }) => object.bytes });
     for (const [i, parent] of parents.entries()) {
       if (i > 0 && i % PARENTS_PER_STEP === 0) await this.#cluster.pause();
       await this.#deleteForeground(parent);
@@ -143,7 +143,7 @@ class Collection {
       const others = dependent.owners.filter(({ uid }) => uid !== owner.uid);
       await this.#setOwners(dependent, others);
     };
-    await this.#ownership.eachPage(owner.uid, (page) => writeEach(page, release, ({ bytes }) => bytes));
+    await this.#ownership.eachPage(owner.uid, (page) => writeAll(page, release, { sizeOf: ({ bytes }) => bytes }));
     // A dependent that appeared behind the cursor would be deleted with the owner.
     if (await this.#ownership.someDependent(owner.uid, () => true)) return 'later';
     await this.#removeFinalizer(owner, ORPHAN);

@@ -11,7 +11,7 @@ import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
 import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
 import { againIn, type Outcome } from './outcome.ts';
 import { pageByPage } from './task.ts';
-import { writeEach } from './write-each.ts';
+import { writeAll } from './write.ts';
 
 const FINALIZER = 'kubernetes';
 /** Collections probed at a time. */
@@ -112,7 +112,7 @@ async function emptyAll(
   }
   const faults = new Map<Resource, Fault>();
   const cursors = new Map<Resource, string | undefined>();
-  await writeEach(filled, async (row) => cursors.set(row, await deletePage(cluster, row, namespace, '', faults)));
+  await writeAll(filled, async (row) => cursors.set(row, await deletePage(cluster, row, namespace, '', faults)));
   for (const row of filled) {
     for (
       let after = cursors.get(row);
@@ -154,13 +154,13 @@ async function deletePage(
   const next = await visitPage(cluster.connection.keyspace, { prefix, after, keysOnly: true }, (records) => {
     keys = records.map(({ key }) => key);
   });
-  await writeEach(
+  await writeAll(
     keys,
     async (key) => {
       if (await goesOn())
         await unlessMissing(cluster.api.delete(pathOf(row, name, key.slice(prefix.length)), BACKGROUND)).catch(note);
     },
-    () => ASSUMED_BYTES,
+    { sizeOf: () => ASSUMED_BYTES },
   );
   return next;
 }

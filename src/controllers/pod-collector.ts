@@ -7,7 +7,7 @@ import { formatTime } from '../machinery/api/time.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
 import { type Cluster, core } from './cluster.ts';
 import { againIn, type Outcome } from './outcome.ts';
-import { writeEach } from './write-each.ts';
+import { writeAll } from './write.ts';
 
 const pods = core('pods');
 const NODE_GONE = {
@@ -55,7 +55,7 @@ async function collectFrom(cluster: Cluster, name: string, isOrphaned: boolean):
     const { namespace = '', name: podName = '' } = pod.metadata;
     if (isOrphaned || isDeleting(pod)) found.push(structuredClone({ namespace, name: podName }));
   });
-  await writeEach(found, async ({ namespace, name: podName }) => {
+  await writeAll(found, async ({ namespace, name: podName }) => {
     const [cause, pod] = await Promise.all([readCause(), cluster.get(pods, namespace, podName)]);
     if (cause === undefined || pod === undefined || nodeNameOf(pod) !== name) return;
     if (isOrphaned || isDeleting(pod)) await collect(cluster, pod, cause === 'gone' ? NODE_GONE : undefined);

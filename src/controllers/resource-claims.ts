@@ -16,7 +16,7 @@ import { type Cluster, core, pathTo } from './cluster.ts';
 import { ApiError, pathOf, unlessMissing } from './connection.ts';
 import { warn } from './events.ts';
 import type { Outcome } from './outcome.ts';
-import { writeEach } from './write-each.ts';
+import { writeAll } from './write.ts';
 
 const pods = core('pods');
 const claims = builtinRow('resource.k8s.io/v1', 'resourceclaims');
@@ -57,7 +57,7 @@ async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
   const before = objects(at(pod, 'status', 'resourceClaimStatuses'));
   const generated = await generatedClaims(cluster, pod);
   const statuses = new Map(before.map((status) => [status.name, status]));
-  await writeEach(podClaimsOf(pod), async ({ name, resourceClaimTemplateName: template }) => {
+  await writeAll(podClaimsOf(pod), async ({ name, resourceClaimTemplateName: template }) => {
     const known = statuses.get(name);
     // A status without a claim says that none is needed.
     if (template === undefined || (known !== undefined && known.resourceClaimName === undefined)) return;
@@ -134,7 +134,7 @@ async function createClaim(cluster: Cluster, pod: KubeObject, podClaim: string, 
 /** For a pod that got its node without the scheduler. */
 async function reserveClaims(cluster: Cluster, pod: KubeObject): Promise<void> {
   const { namespace = '', name, uid } = pod.metadata;
-  await writeEach([...new Set(resourceClaimNames(pod))], async (claimName) => {
+  await writeAll([...new Set(resourceClaimNames(pod))], async (claimName) => {
     const claim = await cluster.get(claims, namespace, claimName);
     if (claim === undefined || isDeleting(claim) || at(claim, 'status', 'allocation') === undefined) return;
     const consumers = consumersOf(claim);

@@ -7,7 +7,7 @@ import { at } from '../machinery/api/fields.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { type Cluster, fieldIs } from './cluster.ts';
 import { ApiError, pathOf, unlessMissing } from './connection.ts';
-import { writeEach } from './write-each.ts';
+import { writeAll } from './write.ts';
 
 export async function publishTrustBundle(cluster: Cluster): Promise<void> {
   const { config } = cluster.connection;
@@ -32,7 +32,7 @@ export async function publishTrustBundle(cluster: Cluster): Promise<void> {
     return logLimited('control loop', `the server's CA cannot be published: ${error.message}`);
   }
   const names = await cluster.names(bundles, { selector: fieldIs('spec.signerName', SERVING_SIGNER) });
-  await writeEach(
+  await writeAll(
     names.filter((other) => other !== name),
     (other) => unlessMissing(cluster.api.delete(pathOf(bundles, '', other), {})),
   );

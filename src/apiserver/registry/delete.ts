@@ -1,10 +1,10 @@
-import { writeInParallel } from '../../keyspace/parallel-writes.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { conflict, notFound, StatusError } from '../../machinery/status/status.ts';
 import type { Batch, Operation, StoredRecord } from '../../protocol/keyspace.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
+import { runWrites } from '../../util/write-pool.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { builtinRow } from '../admission/lookup.ts';
 import { pluginsOf } from '../admission/plugins.ts';
@@ -191,7 +191,7 @@ export async function deleteEndpointsOf(scope: Scope): Promise<void> {
 }
 
 /** Deletes listed objects, of which some may be gone by now. `confirmed`: the list was linearizable. */
-export function deleteRecords(
+export async function deleteRecords(
   common: Pick<Scope, 'ctx' | 'resource' | 'deletion'> & { options: DeleteOptions },
   records: readonly StoredRecord[],
   confirmed: boolean,
@@ -201,7 +201,9 @@ export function deleteRecords(
     const scope: Scope = { ...common, subresource: '', namespace, name };
     return unlessGone(deleteObject(scope, { ...common.options }, record, confirmed));
   };
-  return writeInParallel(records, ({ value }) => value.length, remove, common.ctx.request.signal);
+  const { signal } = common.ctx.request;
+  const results = await runWrites(records, remove, { sizeOf: ({ value }) => value.length, signal });
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
 }
 
 /** Awaits a change, and ignores that its object was not found. */

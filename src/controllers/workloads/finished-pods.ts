@@ -7,7 +7,7 @@ import type { Selector } from '../../protocol/keyspace.ts';
 import { type Cluster, core } from '../cluster.ts';
 import { againIn, type Outcome } from '../outcome.ts';
 import { readView } from '../views.ts';
-import { writeEach } from '../write-each.ts';
+import { writeAll } from '../write.ts';
 
 const pods = core('pods');
 const NOTE = 'finished-pods';
@@ -63,7 +63,7 @@ export async function collectFinishedPods(cluster: Cluster): Promise<Outcome> {
   const errors: unknown[] = [];
   for (let from = 0; from < doomed.length; from += DELETIONS_PER_STEP) {
     if (from > 0) await cluster.pause();
-    await writeEach(doomed.slice(from, from + DELETIONS_PER_STEP), ({ metadata }) =>
+    await writeAll(doomed.slice(from, from + DELETIONS_PER_STEP), ({ metadata }) =>
       cluster.delete(pods, { metadata }, { gracePeriodSeconds: 0 }),
     ).catch((error: unknown) => errors.push(error));
   }

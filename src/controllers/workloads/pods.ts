@@ -8,9 +8,10 @@ import { ownValue } from '../../util/own.ts';
 import { type Cluster, core } from '../cluster.ts';
 import { pathOf } from '../connection.ts';
 import { type EventText, inform } from '../events.ts';
+import { attemptAll, type Rejected } from '../write.ts';
 import { controllerReference } from './adoption.ts';
 import { isNamespaceTerminating } from './rejection.ts';
-import { attemptAll, firstRejection, type Rejected, slowStart, specGuard } from './writes.ts';
+import { firstRejection, slowStart, specGuard } from './writes.ts';
 
 export const pods = core('pods');
 /** Pods created or deleted in one run. Their writes wake the controller for the rest. */
@@ -180,6 +181,6 @@ export async function deletePods(
     const message = `Deleted pod: ${pod.metadata.name}`;
     if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
   };
-  const rejected = await attemptAll(surplus.slice(0, BURST), remove, burstOf(owner));
+  const rejected = await attemptAll(surplus.slice(0, BURST), remove, { maxPending: burstOf(owner) });
   return failureOf(rejected, component, 'FailedDelete', 'Error deleting');
 }

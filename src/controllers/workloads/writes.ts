@@ -5,59 +5,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Cluster } from '../cluster.ts';
 import { ApiError } from '../connection.ts';
 import { STALL_MS } from '../step-pool.ts';
-import { isRejection } from './rejection.ts';
-
-const PARALLEL = 32;
-/** With the writes that wait for a slow webhook. */
-const MAX_PENDING = 500;
-
-export interface Rejected<T> {
-  item: T;
-  error: ApiError;
-}
-
-/**
- * Attempts every write, a few at a time. A slow one gives up its place, until `maxPending` are in flight: lower that for
- * large objects. Returns the API's errors in the order of the items, and throws any other once all writes have ended.
- */
-export async function attemptAll<T>(
-  items: readonly T[],
-  write: (item: T, index: number) => Promise<unknown>,
-  maxPending: number = MAX_PENDING,
-): Promise<Rejected<T>[]> {
-  const errors = new Map<number, unknown>();
-  const workers: Promise<void>[] = [];
-  let next = 0;
-  let startedAtLastTick = 0;
-  const work = async (): Promise<void> => {
-    while (next < items.length) {
-      const index = next++;
-      try {
-        await write(items[index]!, index);
-      } catch (error) {
-        errors.set(index, error);
-      }
-    }
-  };
-  const addWorkers = (): void => {
-    startedAtLastTick = next;
-    for (let i = 0; i < PARALLEL && next < items.length && workers.length < maxPending; i++) workers.push(work());
-  };
-  const tick = (): void => {
-    if (next - startedAtLastTick <= PARALLEL) addWorkers();
-    startedAtLastTick = next;
-  };
-  addWorkers();
-  const timer = next < items.length ? setInterval(tick, STALL_MS) : undefined;
-  for (const worker of workers) await worker;
-  if (timer !== undefined) clearInterval(timer);
-  return [...errors]
-    .sort(([a], [b]) => a - b)
-    .map(([index, error]) => {
-      if (error instanceof ApiError) return { item: items[index]!, error };
-      throw error;
-    });
-}
+import { attemptAll, PARALLEL_WRITES, type Rejected } from '../write.ts';
 
 /** Waits for all of a run's independent parts, and then throws the first error. The parts must not pause. */
 export async function together<T extends readonly unknown[]>(...parts: T): Promise<{ [K in keyof T]: Awaited<T[K]> }> {
@@ -75,7 +23,7 @@ export async function slowStart<T>(
   tolerated = 0,
 ): Promise<Rejected<T>[]> {
   const rejected: Rejected<T>[] = [];
-  for (let done = 0, size = 1; done < items.length; done += size, size = Math.min(2 * size, PARALLEL)) {
+  for (let done = 0, size = 1; done < items.length; done += size, size = Math.min(2 * size, PARALLEL_WRITES)) {
     rejected.push(...(await attemptAll(items.slice(done, done + size), (item, i) => write(item, done + i))));
     if (rejected.length > tolerated) break;
   }
@@ -115,10 +63,4 @@ export function firstRejection<T>(rejected: readonly Rejected<T>[]): Rejected<T>
   const found = rejected.find(({ error }) => error.code !== 429 && !(error instanceof Superseded));
   if (found === undefined && rejected.length > 0) throw rejected[0]!.error;
   return found;
-}
-
-/** As {@link attemptAll}, and then throws the first error, preferring one that a retry would not cure. */
-export async function writeAll<T>(items: readonly T[], write: (item: T) => Promise<unknown>): Promise<void> {
-  const errors = (await attemptAll(items, write)).map(({ error }) => error);
-  if (errors.length > 0) throw errors.find(isRejection) ?? errors[0];
 }

@@ -12,8 +12,9 @@ import { pathOf } from '../../connection.ts';
 import { inform } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
+import { attemptAll } from '../../write.ts';
 import { BURST } from '../pods.ts';
-import { attemptAll, specGuard } from '../writes.ts';
+import { specGuard } from '../writes.ts';
 import { awaitNewSchedule } from './cron-edits.ts';
 import {
   beyondHistoryLimits,

@@ -2,8 +2,8 @@ import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Cluster } from '../../cluster.ts';
 import { inform, warn } from '../../events.ts';
+import { attemptAll, type Rejected } from '../../write.ts';
 import { isNamespaceTerminating, isRejection } from '../rejection.ts';
-import { attemptAll, type Rejected } from '../writes.ts';
 
 /** An event that a decision calls for. */
 export interface JobEvent {

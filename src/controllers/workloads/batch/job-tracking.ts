@@ -8,9 +8,9 @@ import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { readView } from '../../views.ts';
+import { attemptAll } from '../../write.ts';
 import { selectorOf } from '../adoption.ts';
 import { pods } from '../pods.ts';
-import { attemptAll } from '../writes.ts';
 import { reportFailures } from './job-events.ts';
 import { jobs } from './resources.ts';
 

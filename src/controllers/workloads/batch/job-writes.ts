@@ -3,8 +3,9 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { backOff, inform } from '../../events.ts';
+import { attemptAll, type Rejected } from '../../write.ts';
 import { burstOf, EVENTS_PER_RUN, pods, tooManyPods } from '../pods.ts';
-import { attemptAll, type Rejected, slowStart, specGuard } from '../writes.ts';
+import { slowStart, specGuard } from '../writes.ts';
 import { reportFailures } from './job-events.ts';
 import { isIndexed, isSuspended, type JobPod } from './job-pods.ts';
 import type { Progress } from './job-progress.ts';
@@ -60,7 +61,7 @@ async function remove(
     if (deleted.push(pod) <= EVENTS_PER_RUN)
       await inform(cluster, job, { component, reason: 'SuccessfulDelete', message });
   };
-  const failures = await attemptAll(all, write, burstOf(job));
+  const failures = await attemptAll(all, write, { maxPending: burstOf(job) });
   // The pod may have been deleted meanwhile. The retry can tell that only if the status does not show the suspension.
   const race = failures.find(({ item, error }) => error.code === 409 && untracking.has(item) && isSuspended(job));
   if (race !== undefined) throw race.error;

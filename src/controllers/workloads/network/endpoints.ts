@@ -20,6 +20,7 @@ import { type Cluster, core, type Handler, pathTo } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
+import { attemptAll, writeAll } from '../../write.ts';
 import { unlessRejected } from '../rejection.ts';
 import { bySubject } from '../subjects.ts';
 import { hasAutoTopology } from './hints.ts';
@@ -30,18 +31,7 @@ import { planServiceSlices, sliceFailure } from './service-slices.ts';
 import { nextEndpoints } from './subsets.ts';
 
 const [services, endpoints, pods] = [core('services'), core('endpoints'), core('pods')];
-const PARALLEL_WRITES = 8;
-
-/** Attempts every write, and returns the errors. A slow one holds only its own place. */
-async function writeEach<T>(all: readonly T[], write: (one: T) => Promise<unknown>): Promise<unknown[]> {
-  const errors: unknown[] = [];
-  const queue = all.values();
-  const work = async (): Promise<void> => {
-    for (const one of queue) await write(one).catch((error: unknown) => errors.push(error));
-  };
-  await Promise.all(Array.from({ length: PARALLEL_WRITES }, work));
-  return errors;
-}
+const SLICE_WRITES = { maxPending: 8 };
 
 /** A slice that was edited since it was read may no longer be this controller's. */
 function deleteSlice(cluster: Cluster, slice: KubeObject): Promise<void> {
@@ -55,11 +45,11 @@ async function applyPlan(cluster: Cluster, owner: KubeObject, component: string,
     slice.metadata.name
       ? cluster.api.update(pathTo(endpointSlices, slice), slice)
       : cluster.api.create(pathOf(endpointSlices, owner.metadata.namespace!), slice);
-  const errors = await writeEach(plan.put, put);
-  errors.push(...(await writeEach(plan.remove, (slice) => deleteSlice(cluster, slice))));
+  const failures = await attemptAll(plan.put, put, SLICE_WRITES);
+  failures.push(...(await attemptAll(plan.remove, (slice) => deleteSlice(cluster, slice), SLICE_WRITES)));
   const describe = (cause: string): EventText => ({ component, ...sliceFailure(owner, cause) });
   return unlessRejected(cluster, owner, describe, async () => {
-    if (errors.length > 0) throw errors[0];
+    if (failures.length > 0) throw failures[0]!.error;
     for (const { type, ...event } of plan.notices)
       await (type === 'Warning' ? warn : inform)(cluster, owner, { component, ...event, once: true });
   });
@@ -110,8 +100,7 @@ export async function mirrorEndpoints(cluster: Cluster, item: string): Promise<O
       'endpoint-slice-mirroring-controller',
       await cluster.meter.run(planMirroredSlices(source, slices)),
     );
-  const errors = await writeEach(slices, (slice) => deleteSlice(cluster, slice));
-  if (errors.length > 0) throw errors[0];
+  await writeAll(slices, (slice) => deleteSlice(cluster, slice), SLICE_WRITES);
   return 'done';
 }
 

@@ -63,18 +63,3 @@ export async function enqueueNew(cluster: Cluster, key: string, work: ReadonlyMa
   await cluster.enqueue(added);
   await cluster.notes.set(`queued ${key}`, work.size > 0 ? [...work.keys()] : undefined);
 }
-
-const PARALLEL = 16;
-
-/** Returns the earliest of the due times. */
-export async function inBatches<T>(items: readonly T[], run: (item: T) => Promise<number>): Promise<number> {
-  let due = Infinity;
-  for (let start = 0; start < items.length; start += PARALLEL) {
-    // A run must not end while one of its writes is under way.
-    for (const result of await Promise.allSettled(items.slice(start, start + PARALLEL).map(run))) {
-      if (result.status === 'rejected') throw result.reason;
-      due = Math.min(due, result.value);
-    }
-  }
-  return due;
-}

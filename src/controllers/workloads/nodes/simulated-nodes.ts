@@ -11,9 +11,10 @@ import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { collectPods } from '../../pod-collector.ts';
+import { writeAll } from '../../write.ts';
 import { isRenewed } from '../standby.ts';
 import { healthyConditions, kubeletVersion, simulatedNode } from './node-template.ts';
-import { attempt, conditionsOf, inBatches, KUBELET, nodes, stamp, timeOf } from './objects.ts';
+import { attempt, conditionsOf, KUBELET, nodes, stamp, timeOf } from './objects.ts';
 
 /** Only while a real kube-controller-manager runs, which would declare the nodes dead after 50 s. */
 const HEARTBEAT_MS = 15_000;
@@ -50,11 +51,12 @@ export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
   });
   // These nodes will not come back, so their pods need not wait for the pod collector.
   for (const name of removed) await collectPods(cluster, `orphaned/${name}`);
-  const retry = await inBatches([...missing], (index) => {
+  await writeAll([...missing], async (index) => {
     const node = simulatedNode(index, familiesOf(config), cluster.now, config.kubernetesVersion);
-    return attempt(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
+    const retry = await attempt(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
+    due = Math.min(due, retry);
   });
   if (missing.size > 0 || !isMonitored)
     await cluster.enqueue([controllerWork('simulated-volume'), controllerWork('simulated-load-balancer')]);
-  return againIn(Math.min(due, retry) - cluster.now);
+  return againIn(due - cluster.now);
 }

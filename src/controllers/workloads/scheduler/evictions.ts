@@ -11,7 +11,7 @@ import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import { ApiError } from '../../connection.ts';
 import { inform } from '../../events.ts';
-import { writeEach } from '../../write-each.ts';
+import { writeAll } from '../../write.ts';
 import { pods } from '../pods.ts';
 import { observe } from './observe.ts';
 import type { Decision } from './plan.ts';
@@ -53,7 +53,7 @@ function confirmation(cluster: Cluster, { pod, node }: Preemption, progress: Pro
 /** Attempts every victim, and then throws the first error. */
 export async function evictVictims(cluster: Cluster, preemption: Preemption, progress: Progress): Promise<void> {
   const confirm = confirmation(cluster, preemption, progress);
-  await writeEach(preemption.victims, async (victim) => {
+  await writeAll(preemption.victims, async (victim) => {
     const pod = await cluster.get(pods, victim.shape.namespace, victim.name);
     if (pod?.metadata.uid !== victim.uid) return;
     if (nodeNameOf(pod) === '' && !progress.isBinding(victim.uid)) {

@@ -8,10 +8,11 @@ import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Cluster } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf } from '../../connection.ts';
 import { backOff } from '../../events.ts';
+import { writeAll } from '../../write.ts';
 import { apps, claim } from '../adoption.ts';
 import { tryWrite } from '../rejection.ts';
 import { templateHash } from '../template-hash.ts';
-import { specGuard, writeAll } from '../writes.ts';
+import { specGuard } from '../writes.ts';
 import { newRevision, oldestFirst, type Revision, summarizeRevision, templateOf } from './revisions.ts';
 
 export const revisions = apps('controllerrevisions');

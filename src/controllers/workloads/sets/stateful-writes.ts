@@ -4,8 +4,9 @@ import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
 import { ApiError, isConflict, pathOf, unlessMissing } from '../../connection.ts';
 import { backOff, type EventText, inform, warn } from '../../events.ts';
+import { attemptAll } from '../../write.ts';
 import { burstOf, EVENTS_PER_RUN, pods } from '../pods.ts';
-import { attemptAll, confirmSpec, Superseded, specGuard, together } from '../writes.ts';
+import { confirmSpec, Superseded, specGuard, together } from '../writes.ts';
 import {
   claims,
   claimTemplates,
@@ -161,7 +162,7 @@ export async function applySteps(
       const [written] = await together(writePod(step), attemptEach(step, step.independent));
       succeeded &&= written;
     };
-    await attemptAll(some, runStep, burstOf(set));
+    await attemptAll(some, runStep, { maxPending: burstOf(set) });
     return succeeded;
   };
   const { creations = [], others = [] } = Object.groupBy(steps, ({ pod }) =>

@@ -21,9 +21,9 @@ import type { Cluster } from '../../cluster.ts';
 import { isConflict, pathOf } from '../../connection.ts';
 import { inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
+import { attemptAll } from '../../write.ts';
 import { EVENTS_PER_RUN } from '../pods.ts';
 import { isRejection } from '../rejection.ts';
-import { attemptAll } from '../writes.ts';
 import { attachments, newAttachment, nodes, type Site, sitesOf } from './disk-state.ts';
 
 const UNMOUNT_TIMEOUT_MS = 360_000;

@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { DELETE_CURSOR } from '../../../../src/apiserver/registry/delete-cursor.ts';
-import { writeInParallel } from '../../../../src/keyspace/parallel-writes.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';
@@ -107,19 +106,4 @@ describe('a delete-collection of several pages', () => {
   test("ignores the control loops' cursor from a client", async () => {
     expect(namesOf((await app.call('DELETE', PATH, undefined, { [DELETE_CURSOR]: '' })).body)).toEqual(NAMES);
   });
-});
-
-test.each([
-  [100, 64],
-  [200_000, 2],
-  [3_000_000, 1],
-])('objects of %i bytes are written %i at a time', async (bytes, expected) => {
-  let [running, most, written] = [0, 0, 0];
-  await writeInParallel(Array<number>(150).fill(bytes), Number, async () => {
-    most = Math.max(most, ++running);
-    await Promise.resolve();
-    running--;
-    written++;
-  });
-  expect([most, written]).toEqual([expected, 150]);
 });
