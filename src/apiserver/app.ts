@@ -1,7 +1,8 @@
 import { Hono, type MiddlewareHandler } from 'hono';
 import type { UserInfo } from '../machinery/api/identity.ts';
+import { Denial } from './admission/webhooks/call.ts';
 import { audit } from './audit/stage.ts';
-import { loopbackAuthentication } from './authn/loopback.ts';
+import { DENIED_HEADER, loopbackAuthentication } from './authn/loopback.ts';
 import { authentication, impersonation } from './authn/stage.ts';
 import { authorization, policy } from './authz/stage.ts';
 import { limits } from './flowcontrol/limits/stage.ts';
@@ -50,7 +51,9 @@ function appOf(pipeline: Iterable<[string, Stage]>, deps: AppDeps): Hono<Env> {
   for (const [, stage] of pipeline) app.use('*', stage(deps));
   app.onError((error, c) => {
     deps.onError?.(error);
-    return onError(error, c);
+    const response = onError(error, c);
+    if (deps.loopback !== undefined && error instanceof Denial) response.headers.set(DENIED_HEADER, 'true');
+    return response;
   });
   return app;
 }

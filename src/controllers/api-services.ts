@@ -21,7 +21,7 @@ import type { KubeObject } from '../machinery/api/object.ts';
 import { builtins, type Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
 import type { Cluster } from './cluster.ts';
-import { ApiError, isConflict, pathOf, unlessMissing } from './connection.ts';
+import { pathOf, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
 /** Priorities of groups of custom resources. */
@@ -43,12 +43,7 @@ const pathTo = (name: string, subresource = '') => pathOf(row(), '', name, subre
  * asked again every 30 s for as long as some APIService leads there.
  */
 export async function syncApiService(cluster: Cluster, item: string): Promise<Outcome> {
-  try {
-    return item.startsWith(SERVICE_PREFIX) ? await checkService(cluster, item) : await register(cluster, item);
-  } catch (error) {
-    if (isConflict(error) || (error instanceof ApiError && error.code === 404)) return 'later';
-    throw error;
-  }
+  return item.startsWith(SERVICE_PREFIX) ? checkService(cluster, item) : register(cluster, item);
 }
 
 /** Makes, mends or removes the APIService of a group version of custom resources; local ones are always available. */

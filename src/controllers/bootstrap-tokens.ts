@@ -1,7 +1,7 @@
 import { mapOf, text } from '../machinery/api/fields.ts';
 import { parseRfc3339 } from '../machinery/api/time.ts';
 import type { Cluster } from './cluster.ts';
-import { isConflict, unlessMissing } from './connection.ts';
+import { unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
 /** Removes a bootstrap token once it has expired; one whose expiry cannot be read has. */
@@ -13,10 +13,6 @@ export async function cleanBootstrapToken(cluster: Cluster, name: string): Promi
   if (secret === undefined || encoded === '') return 'done';
   const left = parseRfc3339(atob(encoded)) - cluster.now;
   if (left > 0) return { again: left };
-  try {
-    await unlessMissing(api.delete(path, { preconditions: { uid: secret.metadata.uid ?? '' } }));
-  } catch (error) {
-    if (!isConflict(error)) throw error;
-  }
+  await unlessMissing(api.delete(path, { preconditions: { uid: secret.metadata.uid ?? '' } }));
   return 'done';
 }

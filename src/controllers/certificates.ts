@@ -17,7 +17,7 @@ import { SigningError, signRequest } from '../machinery/certificates/sign.ts';
 import { fail, X509Error } from '../machinery/certificates/x509/der.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import type { Cluster } from './cluster.ts';
-import { isConflict, unlessMissing } from './connection.ts';
+import { unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 
 const PATH = '/apis/certificates.k8s.io/v1/certificatesigningrequests';
@@ -67,14 +67,9 @@ export async function syncCertificateRequest(cluster: Cluster, name: string): Pr
     await unlessMissing(cluster.api.delete(path, { preconditions: { uid: request.metadata.uid ?? '' } }));
     return 'done';
   }
-  try {
-    const isWaiting = await advance(cluster, path, request);
-    const pause = Math.min(removal - now, isWaiting ? UNAUTHORIZED_MS : Number.POSITIVE_INFINITY);
-    return Number.isFinite(pause) ? { again: pause } : 'done';
-  } catch (error) {
-    if (isConflict(error)) return 'later';
-    throw error;
-  }
+  const isWaiting = await advance(cluster, path, request);
+  const pause = Math.min(removal - now, isWaiting ? UNAUTHORIZED_MS : Number.POSITIVE_INFINITY);
+  return Number.isFinite(pause) ? { again: pause } : 'done';
 }
 
 /** Does what a request waits for; whether it still waits for somebody's permission. */

@@ -43,6 +43,8 @@ export class Cluster {
   readonly pause: Pause;
   /** Nothing that this run has read is older. */
   readonly startedAt: number;
+  /** Set while `retryingConflicts` can still repeat the handler. */
+  onLostRace: (() => void) | undefined;
 
   constructor(connection: RunConnection, pause: Pause, caller?: Caller) {
     this.connection = connection;

@@ -11,6 +11,7 @@ import { PATCH_VERSIONS, releaseOf } from '../machinery/api/releases.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { parseTree, stringifyJson } from '../machinery/codec/json.ts';
 import type { Keyspace, Outbox, Revision } from '../protocol/keyspace.ts';
+import { errorOfResponse, failedAs } from './api-error.ts';
 
 export interface SizeReports {
   /** Sets the size in the tenant's Cluster object. False if there is none. */
@@ -52,17 +53,6 @@ export interface LoopConnection {
   reportMetrics?: () => Promise<void>;
 }
 
-/** A refusal by the API: the code and Status reason. */
-export class ApiError extends Error {
-  readonly code: number;
-  readonly reason: string;
-  constructor(code: number, reason: string, message: string) {
-    super(message);
-    this.code = code;
-    this.reason = reason;
-  }
-}
-
 /** The User-Agent of a component in a cluster's release. */
 export const userAgent = ({ config }: Pick<LoopConnection, 'config'>, component = 'kube-controller-manager'): string =>
   `${component}/v${PATCH_VERSIONS[releaseOf(config)]}`;
@@ -90,7 +80,7 @@ export function pathOf(
   return `${root}${scope}/${resource.resource}${object}${subresource === '' ? '' : `/${subresource}`}`;
 }
 
-/** A client of the API in this process; throws {@link ApiError} for every answer but 2xx. */
+/** A client of the API in this process; throws an `ApiError` for every answer but 2xx. */
 export class ApiClient {
   readonly #connection: Pick<LoopConnection, 'config' | 'api'>;
   readonly #identity: Record<string, string>;
@@ -114,8 +104,7 @@ export class ApiClient {
     });
     const response = await this.#connection.api(request);
     if (response.ok) return response;
-    const status = readStatus(await response.text());
-    throw new ApiError(response.status, status.reason, status.message);
+    throw await errorOfResponse(method, response);
   }
 
   get(path: string): Promise<KubeObject> {
@@ -160,22 +149,7 @@ const DELETE_OPTIONS = { kind: 'DeleteOptions', apiVersion: 'v1' };
 const parseBody = async (response: Response): Promise<KubeObject> => parseTree(await response.text()) as KubeObject;
 const discardBody = async (response: Response): Promise<void> => response.body?.cancel();
 
-function readStatus(text: string): { reason: string; message: string } {
-  try {
-    const { reason, message } = JSON.parse(text) as { reason?: string; message?: string };
-    return { reason: reason ?? '', message: message ?? '' };
-  } catch {
-    return { reason: '', message: text.slice(0, 200) };
-  }
+/** The value, or undefined if the object is gone. */
+export function unlessMissing<T>(value: Promise<T>): Promise<T | undefined> {
+  return value.catch((error: unknown) => (failedAs(error, 'gone') ? undefined : Promise.reject(error)));
 }
-
-/** The value, or undefined where the API says 404. */
-export async function unlessMissing<T>(value: Promise<T>): Promise<T | undefined> {
-  return value.catch((error: unknown) => {
-    if (error instanceof ApiError && error.code === 404) return undefined;
-    throw error;
-  });
-}
-
-/** Whether an error is a lost race, to be decided anew. */
-export const isConflict = (error: unknown): boolean => error instanceof ApiError && error.code === 409;

@@ -1,6 +1,7 @@
 import { controllerUser } from '../apiserver/authn/loopback.ts';
 import type { LeaderLease } from '../apiserver/resources/workload-triggers/leases.ts';
 import type { WorkloadQueue } from '../protocol/control-loops.ts';
+import { isLostRace } from './api-error.ts';
 import type { Handler } from './cluster.ts';
 import type { Caller } from './connection.ts';
 
@@ -26,3 +27,22 @@ export const managed = (account: string, run: Handler): Controller => ({
   lease: 'kube-controller-manager',
   run,
 });
+
+/** Repeats a handler at once after a lost race, for objects that have many writers. After that the item backs off. */
+export const retryingConflicts =
+  (handler: Handler, attempts = 4): Handler =>
+  async (cluster, item) => {
+    for (let attempt = 1; ; attempt++) {
+      let hasLost = false;
+      const lose = (): void => {
+        hasLost = true;
+      };
+      cluster.onLostRace = attempt < attempts ? lose : undefined;
+      try {
+        const outcome = (await handler(cluster, item)) ?? 'done';
+        if (!hasLost) return outcome;
+      } catch (error) {
+        if (!isLostRace(error) || attempt === attempts) throw error;
+      }
+    }
+  };

@@ -1,6 +1,6 @@
 import { CLEANUP_FINALIZER, namesDecided } from '../machinery/extensions/establish.ts';
 import type { Cluster } from './cluster.ts';
-import { isConflict, unlessMissing } from './connection.ts';
+import { unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 import { pageByPage } from './task.ts';
 
@@ -24,10 +24,6 @@ export async function settleDefinition(cluster: Cluster, name: string): Promise<
   const since = Date.parse(deletionTimestamp ?? creationTimestamp ?? '');
   if (cluster.now - since < PATIENCE) return 'later';
   const deletePage = (after: string) => api.deletePage(path, { preconditions: { uid } }, after);
-  try {
-    await unlessMissing(deletionTimestamp === undefined ? api.mergePatch(path, {}) : pageByPage(pause, deletePage));
-  } catch (error) {
-    if (!isConflict(error)) throw error;
-  }
+  await unlessMissing(deletionTimestamp === undefined ? api.mergePatch(path, {}) : pageByPage(pause, deletePage));
   return (await unlessMissing(api.get(path))) === undefined ? 'done' : 'later';
 }

@@ -9,14 +9,15 @@ import { parseControllerWork } from '../protocol/controller-work.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { repairAddress } from './address-repair.ts';
+import { failedAs, isLostRace } from './api-error.ts';
 import { syncApiService } from './api-services.ts';
 import { signClusterInfo } from './bootstrap-signer.ts';
 import { cleanBootstrapToken } from './bootstrap-tokens.ts';
 import { syncCertificateRequest } from './certificates.ts';
 import { Cluster } from './cluster.ts';
 import { aggregateClusterRoles } from './cluster-role-aggregation.ts';
-import { isConflict, SERVER } from './connection.ts';
-import type { Controller } from './controller.ts';
+import { SERVER } from './connection.ts';
+import { type Controller, retryingConflicts } from './controller.ts';
 import { settleDefinition } from './custom-resource-definition.ts';
 import { createEphemeralClaims } from './ephemeral-volumes.ts';
 import { markDangling } from './flow-schemas.ts';
@@ -45,7 +46,7 @@ import { workloadControllers } from './workloads/index.ts';
 import { isHeld } from './workloads/standby.ts';
 
 /** Loops that share a queue run in this order. */
-const controllers: Record<ControlLoop['name'], Controller> = {
+export const controllers: Record<ControlLoop['name'], Controller> = {
   customresourcedefinition: { run: settleDefinition },
   flowschema: { run: markDangling },
   apiservice: { ...SERVER, run: syncApiService },
@@ -55,7 +56,7 @@ const controllers: Record<ControlLoop['name'], Controller> = {
   namespace: { run: terminateNamespace },
   serviceaccount: { run: (cluster, item) => fillNamespace(cluster, item, 'serviceaccount') },
   'root-ca-cert-publisher': { run: (cluster, item) => fillNamespace(cluster, item, 'root-ca-cert-publisher') },
-  'garbage-collector': { run: collectGarbage },
+  'garbage-collector': { run: retryingConflicts(collectGarbage) },
   'clusterrole-aggregation': { run: aggregateClusterRoles },
   resourcequota: { run: recountQuotas },
   'validatingadmissionpolicy-status': { run: checkPolicyTypes },
@@ -123,7 +124,8 @@ export async function handleRow({ loop, item, at = 0 }: Row, connection: RunConn
     try {
       outcomes.push(await run(controllers[name], item, connection, pause));
     } catch (error) {
-      if (!isConflict(error))
+      if (failedAs(error, 'terminating')) continue;
+      if (!isLostRace(error) && !failedAs(error, 'gone'))
         logLimited('control loop', `${name}: ${item}: ${error instanceof Error ? error.message : error}`);
       outcomes.push('failed');
     }

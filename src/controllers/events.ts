@@ -4,8 +4,9 @@ import type { KubeObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { trimRight } from '../util/go-strings.ts';
+import { ApiError, failedAs, isRejection } from './api-error.ts';
 import { type Cluster, core } from './cluster.ts';
-import { ApiError, isConflict, pathOf } from './connection.ts';
+import { pathOf } from './connection.ts';
 
 const events = core('events');
 /** Leaves room for the suffix in a name of 253 characters. */
@@ -83,9 +84,10 @@ async function record(
   };
   await run.record(`${namespace}/${own}`, async () => {
     try {
-      await create().catch((error: unknown) => (isConflict(error) ? countAgain() : Promise.reject(error)));
+      await create().catch((error: unknown) => (failedAs(error, 'exists') ? countAgain() : Promise.reject(error)));
     } catch (error) {
-      if (!(error instanceof ApiError) || error.code >= 500) logLimited('control loop', `dropped an event: ${error}`);
+      if (!(error instanceof ApiError) || (isRejection(error) && error.isTransient))
+        logLimited('control loop', `dropped an event: ${error}`);
     }
   });
 }

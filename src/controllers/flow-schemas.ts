@@ -5,6 +5,7 @@ import { formatTime } from '../machinery/api/time.ts';
 import type { Cluster } from './cluster.ts';
 import { type ApiClient, unlessMissing } from './connection.ts';
 import { againIn, type Outcome } from './outcome.ts';
+import { retryLater } from './write.ts';
 
 const ROOT = '/apis/flowcontrol.apiserver.k8s.io/v1';
 const MANAGER = 'api-priority-and-fairness-config-consumer-v1';
@@ -39,15 +40,15 @@ export async function markDangling(cluster: Cluster, level: string): Promise<Out
         due = Math.min(due, oldest[1] + WINDOW_MS);
         continue;
       }
-      await unlessMissing(
+      const isWritten = await unlessMissing(
         api.apply(`${ROOT}/flowschemas/${encodeURIComponent(name)}/status?fieldManager=${MANAGER}&force=true`, {
           apiVersion: 'flowcontrol.apiserver.k8s.io/v1',
           kind: 'FlowSchema',
           metadata: { name },
           status: { conditions: [{ ...condition, lastTransitionTime: formatTime(connection.now()) }] },
         }),
-      );
-      updates.push([name, cluster.now]);
+      ).then(() => true, retryLater(cluster, `FlowSchema ${name}`));
+      if (isWritten) updates.push([name, cluster.now]);
     }
   } finally {
     if (updates.length > 0) await notes.update<Update[]>(NOTE, (all) => [...recent(all), ...updates].slice(-MAX_NOTED));

@@ -1,6 +1,6 @@
 import { deepEqual, type JsonObject, type OwnerReference } from '../machinery/api/object.ts';
 import type { Cluster } from './cluster.ts';
-import { ApiError, isConflict, pathOf, unlessMissing } from './connection.ts';
+import { pathOf, unlessMissing } from './connection.ts';
 import { warn } from './events.ts';
 import { Resources } from './locate.ts';
 import type { Outcome } from './outcome.ts';
@@ -12,11 +12,9 @@ import {
   Ownership,
   type Summary,
 } from './ownership.ts';
-import { writeAll } from './write.ts';
+import { retryLater, writeAll } from './write.ts';
 
 const ORPHAN = 'orphan';
-/** Immediate attempts at an item while it loses races. */
-const ATTEMPTS = 4;
 /** Objects with dependents of their own take a page read each, so they are handled one at a time. */
 const PARENTS_PER_STEP = 16;
 
@@ -28,34 +26,22 @@ const PARENTS_PER_STEP = 16;
  * Deletes carry the uid and resourceVersion that were looked at, so a lost race deletes nothing.
  */
 export async function collectGarbage(cluster: Cluster, item: string): Promise<Outcome> {
-  return new Collection(cluster, await Resources.load(cluster.connection)).run(item);
+  const colon = item.indexOf(':');
+  const collection = new Collection(cluster, await Resources.load(cluster.connection));
+  return collection.run(item.slice(0, colon), item.slice(colon + 1));
 }
 
-/** The state of one run. */
+/** The reads and writes of one run. */
 class Collection {
   readonly #cluster: Cluster;
   readonly #ownership: Ownership;
-  /** Whether this attempt met someone else's write. */
-  #raced = false;
-  #rejection: ApiError | undefined;
 
   constructor(cluster: Cluster, resources: Resources) {
     this.#cluster = cluster;
     this.#ownership = new Ownership(cluster.connection.keyspace, resources, cluster.pause);
   }
 
-  async run(item: string): Promise<Outcome> {
-    const colon = item.indexOf(':');
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      this.#raced = false;
-      const outcome = await this.#decide(item.slice(0, colon), item.slice(colon + 1));
-      if (this.#rejection !== undefined) throw this.#rejection;
-      if (!this.#raced) return outcome;
-    }
-    return 'failed';
-  }
-
-  async #decide(what: string, subject: string): Promise<Outcome> {
+  async run(what: string, subject: string): Promise<Outcome> {
     if (what === 'owner-deleted' || what === 'cluster-owner-deleted') {
       const clusterScoped = what === 'cluster-owner-deleted';
       const isConcerned = ({ namespace }: Summary): boolean => !clusterScoped || namespace === '';
@@ -185,17 +171,8 @@ class Collection {
     return this.#succeeds(this.#cluster.api.mergePatch(pathOf(resource, namespace, name), patch));
   }
 
-  /** Notes a conflict or rejection, so that one object does not hold up those after it. A busy server ends the run. */
-  async #succeeds(write: Promise<void>): Promise<boolean> {
-    try {
-      await unlessMissing(write);
-      return true;
-    } catch (error) {
-      if (!(error instanceof ApiError) || error.code === 429) throw error;
-      if (isConflict(error)) this.#raced = true;
-      else this.#rejection ??= error;
-      return false;
-    }
+  #succeeds(write: Promise<void>): Promise<boolean> {
+    return unlessMissing(write).then(() => true, retryLater(this.#cluster, 'garbage-collector'));
   }
 }
 

@@ -2,7 +2,8 @@
 import type { AggregatedVersion } from '../machinery/api/api-service.ts';
 import { mapOf, objects, text, texts } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
-import { type ApiClient, ApiError, pathOf, unlessMissing } from './connection.ts';
+import { ApiError } from './api-error.ts';
+import { type ApiClient, pathOf, unlessMissing } from './connection.ts';
 import { type ContentReport, countRemaining } from './namespace-conditions.ts';
 import { type Pause, pageByPage } from './task.ts';
 
@@ -41,7 +42,7 @@ const isSupported = (request: Promise<unknown>): Promise<boolean> =>
   request.then(
     () => true,
     (error: unknown) => {
-      if (error instanceof ApiError && [404, 405].includes(error.code)) return false;
+      if (error instanceof ApiError && error.isUnsupported) return false;
       throw error;
     },
   );

@@ -1,9 +1,8 @@
 import { type ContentLoop, namespaceContent } from '../apiserver/bootstrap/namespace-content.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
 import type { Cluster } from './cluster.ts';
-import { ApiError, unlessMissing } from './connection.ts';
+import { unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
-import { isNamespaceTerminating } from './workloads/rejection.ts';
 
 /** Undefined if the ConfigMap is right, or cannot be changed. */
 function republished(current: KubeObject, wanted: KubeObject): KubeObject | undefined {
@@ -32,9 +31,6 @@ export async function fillNamespace(
     if (revised !== undefined) await unlessMissing(api.update(path, revised));
     return 'done';
   }
-  await api.create(collection, object).catch((error: unknown) => {
-    if (!(error instanceof ApiError) || !([404, 409].includes(error.code) || isNamespaceTerminating(error)))
-      throw error;
-  });
+  await api.create(collection, object);
   return 'done';
 }

@@ -4,8 +4,9 @@ import { isObject, type KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
+import { ApiError, isLostRace } from './api-error.ts';
 import type { Cluster } from './cluster.ts';
-import { ApiError, isConflict, pathOf, unlessMissing } from './connection.ts';
+import { pathOf, unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
 import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
 import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
@@ -135,8 +136,8 @@ async function deletePage(
 ): Promise<string | undefined> {
   const name = namespace.metadata.name ?? '';
   const note = (error: unknown): undefined => {
-    if (!(error instanceof ApiError) || error.code === 429) throw error;
-    if (isConflict(error)) cluster.fail();
+    if (!(error instanceof ApiError) || error.kind === 'throttled') throw error;
+    if (isLostRace(error)) cluster.fail();
     else if (faults.has(row)) faults.get(row)!.count++;
     else faults.set(row, { message: error.message, count: 1 });
   };
@@ -198,11 +199,6 @@ async function finalize(cluster: Cluster, emptied: KubeObject): Promise<Outcome>
   const { name = '' } = namespace.metadata;
   const spec = isObject(namespace.spec) ? namespace.spec : {};
   const finalizers = finalizersOf(namespace).filter((f) => f !== FINALIZER);
-  try {
-    await unlessMissing(cluster.api.update(path(name, 'finalize'), { ...namespace, spec: { ...spec, finalizers } }));
-    return 'done';
-  } catch (error) {
-    if (isConflict(error)) return 'later';
-    throw error;
-  }
+  await unlessMissing(cluster.api.update(path(name, 'finalize'), { ...namespace, spec: { ...spec, finalizers } }));
+  return 'done';
 }

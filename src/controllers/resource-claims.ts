@@ -12,8 +12,9 @@ import {
 import { at, mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
+import { ApiError, goneError } from './api-error.ts';
 import { type Cluster, core, pathTo } from './cluster.ts';
-import { ApiError, pathOf, unlessMissing } from './connection.ts';
+import { pathOf, unlessMissing } from './connection.ts';
 import { warn } from './events.ts';
 import type { Outcome } from './outcome.ts';
 import { writeAll } from './write.ts';
@@ -74,7 +75,7 @@ async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
         message,
       });
       // The creation of a template wakes this controller.
-      if (error.code !== 404) cluster.fail();
+      if (error.kind !== 'gone') cluster.fail();
     }
   });
   const status = {
@@ -114,7 +115,7 @@ async function createClaim(cluster: Cluster, pod: KubeObject, podClaim: string, 
   const template = await cluster.get(templates, namespace, templateName);
   if (template === undefined) {
     const missing = `resourceclaimtemplate.resource.k8s.io "${templateName}" not found`;
-    throw new ApiError(404, 'NotFound', `resource claim template "${templateName}": ${missing}`);
+    throw goneError(`resource claim template "${templateName}": ${missing}`);
   }
   const { labels, annotations } = mapOf(at(template, 'spec', 'metadata'));
   const created = await cluster.api.create(pathOf(claims, namespace), {

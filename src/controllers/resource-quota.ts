@@ -3,8 +3,9 @@ import type { KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { listOf, only, type ResourceList, sameList } from '../machinery/api/resource-lists.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
+import { isLostRace } from './api-error.ts';
 import { Cluster, core, pathTo } from './cluster.ts';
-import { isConflict, unlessMissing } from './connection.ts';
+import { unlessMissing } from './connection.ts';
 import { Resources } from './locate.ts';
 import { againIn, type Outcome } from './outcome.ts';
 import { countUsage } from './quota-usage.ts';
@@ -87,7 +88,7 @@ class Recount {
     try {
       await unlessMissing(this.#cluster.api.update(path, { ...quota, status: { ...status, hard, used } }));
     } catch (error) {
-      if (isConflict(error)) return false;
+      if (isLostRace(error)) return false;
       logLimited('control loop', `resourcequota: ${path}: ${error}`);
       this.#cluster.fail();
     }

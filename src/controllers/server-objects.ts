@@ -9,11 +9,13 @@ import { isDeleting } from '../apiserver/resources/controlled.ts';
 import { AUTOMANAGED } from '../machinery/api/api-service.ts';
 import { at, mapOf, texts } from '../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
+import { ApiError } from './api-error.ts';
 import { type Cluster, core, pathTo } from './cluster.ts';
-import { ApiError, pathOf } from './connection.ts';
+import { pathOf } from './connection.ts';
 import { warn } from './events.ts';
 import type { Outcome } from './outcome.ts';
 import { serviceCidrs } from './service-cidrs.ts';
+import { reportError, retryLater } from './write.ts';
 
 const services = core('services');
 const apiServices = builtinRow('apiregistration.k8s.io/v1', 'apiservices');
@@ -46,10 +48,15 @@ async function repairService(cluster: Cluster, wanted: KubeObject, cause: Cause)
     else if (cause !== 'edit' && !deepEqual(spec, current.spec))
       await cluster.api.update(pathTo(services, current), { ...current, spec });
   } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    const event = {
+      component: 'kubernetes-service-controller',
+      reason: 'FailedToUpdateService',
+      message: error.message,
+    };
     // Another Service has the address or port. Retrying would keep the cluster awake.
-    if (!(error instanceof ApiError) || error.code !== 422) throw error;
-    const component = 'kubernetes-service-controller';
-    await warn(cluster, current ?? wanted, { component, reason: 'FailedToUpdateService', message: error.message });
+    if (error.invalidFields.length > 0) await warn(cluster, current ?? wanted, event);
+    else await reportError(cluster, current ?? wanted, () => event, error);
   }
 }
 
@@ -57,6 +64,8 @@ async function removeUnservedVersions(cluster: Cluster): Promise<void> {
   const served = bootstrapTable(cluster.connection.config).apiservices.map(({ metadata }) => metadata.name);
   const selector = { labels: [{ op: 'in' as const, key: AUTOMANAGED, values: ['onstart'] }], fields: [] };
   await cluster.each(apiServices, { selector }, async (apiService) => {
-    if (!served.includes(apiService.metadata.name!)) await cluster.delete(apiServices, apiService);
+    const { name = '' } = apiService.metadata;
+    if (!served.includes(name))
+      await cluster.delete(apiServices, apiService).catch(retryLater(cluster, `APIService ${name}`));
   });
 }

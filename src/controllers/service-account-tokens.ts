@@ -7,6 +7,7 @@ import { mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { toBase64 } from '../util/base64.ts';
 import { type Cluster, core, fieldIs } from './cluster.ts';
+import { retryLater } from './write.ts';
 
 const [secrets, accounts] = [core('secrets'), core('serviceaccounts')];
 const ACCOUNT_UID = 'kubernetes.io/service-account.uid';
@@ -43,7 +44,8 @@ export async function syncTokenSecrets(cluster: Cluster, item: string): Promise<
   for (const name of names) {
     const secret = await cluster.get(secrets, namespace, name);
     if (secret === undefined) await removeReference(cluster, await cluster.get(accounts, namespace, account), name);
-    else if (secret.type === TOKEN_SECRET) await syncSecret(cluster, secret);
+    else if (secret.type === TOKEN_SECRET)
+      await syncSecret(cluster, secret).catch(retryLater(cluster, `token Secret ${namespace}/${name}`));
   }
 }
 

@@ -13,6 +13,7 @@ import { formatTime } from '../machinery/api/time.ts';
 import { type Cluster, pathTo } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
 import { againIn, type Outcome } from './outcome.ts';
+import { retryLater } from './write.ts';
 
 export const serviceCidrs = builtinRow('networking.k8s.io/v1', 'servicecidrs');
 export const ipAddresses = builtinRow('networking.k8s.io/v1', 'ipaddresses');
@@ -35,7 +36,7 @@ export async function syncServiceCidrs(cluster: Cluster): Promise<Outcome> {
       return;
     }
     live.push(...rangesOf(cidr));
-    await cluster.setFinalizer(serviceCidrs, cidr, SERVICE_CIDR_PROTECTION, true);
+    await setProtected(cluster, cidr, true);
     await setReady(cluster, cidr, READY);
   });
   let again = Infinity;
@@ -45,7 +46,7 @@ export async function syncServiceCidrs(cluster: Cluster): Promise<Outcome> {
     const left = Date.parse(cidr.metadata.deletionTimestamp!) + GRACE_MS - cluster.now;
     if (await isInUse(cluster, rangesOf(cidr), live)) await setReady(cluster, cidr, IN_USE);
     else if (left > 0) again = Math.min(again, left);
-    else await cluster.setFinalizer(serviceCidrs, cidr, SERVICE_CIDR_PROTECTION, false);
+    else await setProtected(cluster, cidr, false);
   }
   return againIn(again);
 }
@@ -63,6 +64,12 @@ function isInUse(cluster: Cluster, own: readonly Range[], others: readonly Range
   );
 }
 
+async function setProtected(cluster: Cluster, cidr: KubeObject, present: boolean): Promise<void> {
+  await cluster
+    .setFinalizer(serviceCidrs, cidr, SERVICE_CIDR_PROTECTION, present)
+    .catch(retryLater(cluster, `ServiceCIDR ${cidr.metadata.name}`));
+}
+
 async function setReady(cluster: Cluster, cidr: KubeObject, wanted: JsonObject): Promise<void> {
   if (condition(at(cidr, 'status', 'conditions'), 'Ready')?.status === wanted.status) return;
   const conditions = [{ type: 'Ready', ...wanted, lastTransitionTime: formatTime(cluster.connection.now()) }];
@@ -70,5 +77,5 @@ async function setReady(cluster: Cluster, cidr: KubeObject, wanted: JsonObject):
   const path = `${pathTo(serviceCidrs, cidr, 'status')}?fieldManager=service-cidr-controller&force=true`;
   await unlessMissing(
     cluster.api.apply(path, { apiVersion, kind, metadata: { name: metadata.name }, status: { conditions } }),
-  );
+  ).catch(retryLater(cluster, `ServiceCIDR ${metadata.name}`));
 }

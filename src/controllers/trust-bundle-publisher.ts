@@ -5,8 +5,9 @@ import { rootCA } from '../apiserver/config/agents.ts';
 import { SERVING_SIGNER } from '../apiserver/resources/controlled.ts';
 import { at } from '../machinery/api/fields.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
+import { ApiError } from './api-error.ts';
 import { type Cluster, fieldIs } from './cluster.ts';
-import { ApiError, pathOf, unlessMissing } from './connection.ts';
+import { pathOf, unlessMissing } from './connection.ts';
 import { writeAll } from './write.ts';
 
 export async function publishTrustBundle(cluster: Cluster): Promise<void> {
@@ -27,7 +28,7 @@ export async function publishTrustBundle(cluster: Cluster): Promise<void> {
     else if (at(current, 'spec', 'trustBundle') !== trustBundle)
       await cluster.api.update(pathOf(bundles, '', name), wanted);
   } catch (error) {
-    if (!(error instanceof ApiError) || error.code !== 422 || !error.message.includes('spec.trustBundle')) throw error;
+    if (!(error instanceof ApiError) || !error.invalidFields.includes('spec.trustBundle')) throw error;
     // Only other settings can help, and retries would keep the cluster awake.
     return logLimited('control loop', `the server's CA cannot be published: ${error.message}`);
   }

@@ -188,6 +188,7 @@ export function fullTier(): Groups {
         ...suite('operations', vitest([], 'test/unit/apiserver/management/lifecycle/operations')),
         env: { OPERATION_POINTS: '5' },
       },
+      { ...suite('denials', vitest([], 'test/unit/controllers/denials')), env: { DENIALS: 'all' } },
       mixed('mixed'),
       mixed('mixed-kill', '--kill'),
       mixed('mixed-processes', '--processes', '3', '--shards', '2'),

@@ -5,6 +5,8 @@ import { identityHeaderFilter } from './identity-headers.ts';
 
 /** Names the controller that makes an in-process call. Only the loopback app reads it. */
 export const CONTROLLER_HEADER = 'gunwale-controller';
+/** Marks a webhook's denial in a response of the loopback app. A webhook chooses its whole Status, so that cannot tell. */
+export const DENIED_HEADER = 'gunwale-denied';
 export const SCHEDULER_USER = 'system:kube-scheduler';
 
 /** The user that kube-controller-manager gives a controller under `--use-service-account-credentials`. */

@@ -77,7 +77,7 @@ async function migrate(cluster: Cluster, migration: KubeObject, source: Source):
   const { error, progress } = ending;
   const [counts, cause] = [`${progress.left}/${progress.total}`, error.message.slice(0, MAX_ERROR_CHARS)];
   const remaining = `, ${counts} objects not yet migrated`;
-  if (![429, 500, 503, 504].includes(error.code)) {
+  if (!error.isTransient) {
     const message = `${counts} not yet migrated. migration encountered unhandled error: ${cause}`;
     return setConditions(cluster, latest, running(remaining), failed(message));
   }

@@ -1,6 +1,8 @@
 /** Sends an empty patch to every object of a resource, which stores it again if its stored form is outdated. */
+
+import { ApiError } from '../api-error.ts';
 import type { Cluster } from '../cluster.ts';
-import { ApiError, pathOf } from '../connection.ts';
+import { pathOf } from '../connection.ts';
 import { pageByPage } from '../task.ts';
 import type { Item, Source } from './source.ts';
 
@@ -44,7 +46,7 @@ async function rewrite(cluster: Cluster, { target }: Source, item: Item): Promis
     await cluster.api.mergePatch(path, { kind: target.kind, apiVersion: target.groupVersion, metadata });
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (error.code !== 404 && error.code !== 409) return error;
+    if (error.kind !== 'gone' && error.kind !== 'conflict') return error;
   }
   return undefined;
 }
@@ -62,7 +64,7 @@ export async function rewriteAll(
   while (await isWanted()) {
     const { items, next } = await source.page(progress.cursor).catch(async (error: unknown) => {
       // An aggregated server's continue token has expired.
-      if (error instanceof ApiError && error.code === 410) await cluster.notes.set(key, undefined);
+      if (error instanceof ApiError && error.isExpired) await cluster.notes.set(key, undefined);
       throw error;
     });
     let { left } = progress;

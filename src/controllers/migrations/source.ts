@@ -5,8 +5,9 @@ import { visitPage } from '../../keyspace/single-page.ts';
 import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { compareVersions } from '../../machinery/api/version.ts';
+import { ApiError } from '../api-error.ts';
 import type { Cluster } from '../cluster.ts';
-import { ApiError, pathOf } from '../connection.ts';
+import { pathOf } from '../connection.ts';
 
 /** Of keys, so a page has some hundred objects at most. */
 const PAGE_BYTES = 8 << 10;

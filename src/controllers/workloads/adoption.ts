@@ -11,8 +11,9 @@ import type { Resource } from '../../machinery/api/resource.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
+import { ApiError, conflictError } from '../api-error.ts';
 import { type Cluster, core, pathTo } from '../cluster.ts';
-import { ApiError, unlessMissing } from '../connection.ts';
+import { unlessMissing } from '../connection.ts';
 import { readKeys, readView } from '../views.ts';
 
 export const apps = (resource: string): Resource => builtinRow('apps/v1', resource);
@@ -116,7 +117,7 @@ export async function claim<T>(cluster: Cluster, owner: KubeObject, rules: Claim
   const owned: T[] = [];
   const errors: unknown[] = [];
   const collect = (error: unknown): undefined => {
-    if (!(error instanceof ApiError) || error.code === 429) throw error;
+    if (!(error instanceof ApiError) || error.kind === 'throttled') throw error;
     errors.push(error);
   };
   let hasOrphans = false;
@@ -135,7 +136,7 @@ export async function claim<T>(cluster: Cluster, owner: KubeObject, rules: Claim
     : [];
   for (const [key, orphan] of orphans) {
     // Orphaned between the two reads, and so already counted.
-    if ('summary' in (dependents.get(key) ?? {})) throw new ApiError(409, 'Conflict', `${key} has changed`);
+    if ('summary' in (dependents.get(key) ?? {})) throw conflictError(`${key} has changed`);
     await requireLive(cluster, owner);
     const adopted = await setOwner(cluster, owner, rules, orphan, true).catch(collect);
     if (adopted !== undefined) owned.push(structuredClone(summarize(adopted)));
@@ -149,5 +150,5 @@ async function requireLive(cluster: Cluster, { kind, metadata }: KubeObject): Pr
   cluster.requireConfirmedReads();
   const current = await cluster.get(ADOPTERS.find((row) => row.kind === kind)!, metadata.namespace!, metadata.name!);
   if (current === undefined || current.metadata.uid !== metadata.uid || isDeleting(current))
-    throw new ApiError(409, 'Conflict', `${kind} ${metadata.name} is being deleted`);
+    throw conflictError(`${kind} ${metadata.name} is being deleted`);
 }

@@ -5,13 +5,13 @@ import { at, condition, int, mapOf, objects, text } from '../../machinery/api/fi
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
 import { ownValue } from '../../util/own.ts';
+import { isRejection } from '../api-error.ts';
 import { type Cluster, core } from '../cluster.ts';
 import { pathOf } from '../connection.ts';
 import { type EventText, inform } from '../events.ts';
 import { attemptAll, type Rejected } from '../write.ts';
 import { controllerReference } from './adoption.ts';
-import { isNamespaceTerminating } from './rejection.ts';
-import { firstRejection, slowStart, specGuard } from './writes.ts';
+import { slowStart, specGuard } from './writes.ts';
 
 export const pods = core('pods');
 /** Pods created or deleted in one run. Their writes wake the controller for the rest. */
@@ -135,8 +135,10 @@ function failureOf(
   reason: string,
   prefix: string,
 ): Failure | undefined {
-  const cause = firstRejection(rejected)?.error.message;
-  if (cause === undefined) return undefined;
+  if (rejected.length === 0) return undefined;
+  const cause = rejected.find(({ error }) => isRejection(error))?.error.message;
+  // A lost race or throttling says nothing about the workload.
+  if (cause === undefined) throw rejected[0]!.error;
   return { component, reason, message: `${prefix}: ${cause}`, cause, pods: rejected.map(({ item }) => item) };
 }
 
@@ -159,7 +161,7 @@ export async function createPods(
       await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
   };
   const rejected = await slowStart(wanted.slice(0, BURST), create, tolerated);
-  if (rejected.some(({ error }) => isNamespaceTerminating(error))) return undefined;
+  if (rejected.some(({ error }) => error.kind === 'terminating')) return undefined;
   return failureOf(rejected, component, 'FailedCreate', 'Error creating');
 }
 

@@ -12,6 +12,7 @@ import { type Cluster, core, type Handler } from '../cluster.ts';
 import { backOff } from '../events.ts';
 import { againIn } from '../outcome.ts';
 import { readView } from '../views.ts';
+import { tryWrite } from '../write.ts';
 import { apps, claim } from './adoption.ts';
 import {
   availableAt,
@@ -27,7 +28,6 @@ import {
   slimPod,
   tooManyPods,
 } from './pods.ts';
-import { tryWrite } from './rejection.ts';
 
 const FAILURE = 'ReplicaFailure';
 

@@ -2,8 +2,8 @@
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { conflictError } from '../api-error.ts';
 import type { Cluster } from '../cluster.ts';
-import { ApiError } from '../connection.ts';
 import { STALL_MS } from '../step-pool.ts';
 import { attemptAll, PARALLEL_WRITES, type Rejected } from '../write.ts';
 
@@ -30,19 +30,12 @@ export async function slowStart<T>(
   return rejected;
 }
 
-/** The owner's spec changed during the run. That change has queued the next run. */
-export class Superseded extends ApiError {
-  constructor({ kind, metadata }: KubeObject) {
-    super(409, 'Conflict', `${kind} ${metadata.name} has changed`);
-  }
-}
-
-/** Throws {@link Superseded} unless the stored workload still has this spec. */
+/** Throws a conflict unless the stored workload still has this spec. A change has queued the next run. */
 export async function confirmSpec(cluster: Cluster, owner: KubeObject): Promise<void> {
   const { namespace = '', name = '', uid, generation } = owner.metadata;
   const current = await cluster.get(builtinRow(owner.apiVersion!, `${owner.kind!.toLowerCase()}s`), namespace, name);
   const isSame = current !== undefined && current.metadata.uid === uid && current.metadata.generation === generation;
-  if (!isSame || isDeleting(current) !== isDeleting(owner)) throw new Superseded(owner);
+  if (!isSame || isDeleting(current) !== isDeleting(owner)) throw conflictError(`${owner.kind} ${name} has changed`);
 }
 
 /** A check to await before each write. It calls {@link confirmSpec} only in a run that has taken long. */
@@ -56,11 +49,4 @@ export function specGuard(cluster: Cluster, owner: KubeObject): () => Promise<vo
     }
     return check;
   };
-}
-
-/** The first error that says something about the workload. Throws if the run was only superseded or throttled. */
-export function firstRejection<T>(rejected: readonly Rejected<T>[]): Rejected<T> | undefined {
-  const found = rejected.find(({ error }) => error.code !== 429 && !(error instanceof Superseded));
-  if (found === undefined && rejected.length > 0) throw rejected[0]!.error;
-  return found;
 }

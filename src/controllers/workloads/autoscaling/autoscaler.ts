@@ -7,10 +7,11 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { condition, objects, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
+import { ApiError, conflictError, isLostRace } from '../../api-error.ts';
 import { type Cluster, fieldIs } from '../../cluster.ts';
-import { ApiError, isConflict } from '../../connection.ts';
-import { backOff, inform, warn } from '../../events.ts';
+import { type EventText, inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
+import { tryWrite } from '../../write.ts';
 import { normalize } from './behavior.ts';
 import { advanced, type History, missedPolls, started } from './history.ts';
 import { ambiguityOf, autoscalers, wakeRivals } from './overlap.ts';
@@ -84,7 +85,7 @@ export class AutoscalerRun {
       return scale;
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (error.code !== 404) cluster.fail();
+      if (error.kind !== 'gone') cluster.fail();
       this.#report.warn('FailedGetScale', error.message);
       this.#able(false, 'FailedGetScale', `unable to get the target's current scale: ${error.message}`);
       return undefined;
@@ -148,7 +149,7 @@ export class AutoscalerRun {
     const stored = await this.#cluster.get(autoscalers, namespace, name);
     const fresh = stored && convertTo(stored, 'autoscaling/v2');
     if (fresh?.metadata.uid === uid && deepEqual(fresh?.spec, this.#autoscaler.spec)) return fresh!;
-    throw new ApiError(409, 'Conflict', 'the autoscaler has changed');
+    throw conflictError('the autoscaler has changed');
   }
 
   async #rescale(scale: Scale, { replicas, reason }: Decision): Promise<void> {
@@ -164,9 +165,9 @@ export class AutoscalerRun {
       else [this.#note, this.#runsAgain] = [note, true];
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (error.code === 504) this.#note = note;
+      if (error.isTimeout) this.#note = note;
       cluster.fail();
-      if (isConflict(error)) return;
+      if (isLostRace(error)) return;
       report.warn('FailedRescale', `New size: ${replicas}; reason: ${reason}; error: ${error.message}`);
       return this.#able(false, 'FailedUpdateScale', `unable to update the target scale: ${error.message}`);
     }
@@ -189,13 +190,8 @@ export class AutoscalerRun {
     if (warned !== this.#note.warned)
       for (const warning of warnings) await warn(cluster, autoscaler, { component, ...warning });
     await cluster.notes.set(noteKey(inNamespace(autoscaler)), { ...this.#note, warned });
-    try {
-      await this.#writeStatus();
-    } catch (error) {
-      if (!(error instanceof ApiError) || isConflict(error)) throw error;
-      await backOff(cluster, autoscaler, { component, reason: 'FailedUpdateStatus', message: error.message });
-      return;
-    }
+    const describe = (message: string): EventText => ({ component, reason: 'FailedUpdateStatus', message });
+    if (!(await tryWrite(cluster, autoscaler, describe, () => this.#writeStatus()))) return;
     if (ambiguityOf(status) !== ambiguityOf(autoscaler.status))
       await wakeRivals(cluster, autoscaler.metadata.namespace!, this.#rivals);
   }
@@ -209,7 +205,7 @@ export class AutoscalerRun {
     const lastTransitionTime = formatTime(cluster.connection.now());
     if (lacksTerms) status.conditions = objects(status.conditions).map((one) => ({ ...one, lastTransitionTime }));
     await cluster.updateStatus(autoscalers, autoscaler, status).catch(async (error: unknown) => {
-      if (!isConflict(error)) throw error;
+      if (!isLostRace(error)) throw error;
       await cluster.updateStatus(autoscalers, await this.#confirm(), status);
     });
     // The target may have changed unnoticed in the meantime.

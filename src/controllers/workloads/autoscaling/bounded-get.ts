@@ -7,11 +7,11 @@ import type { JsonValue } from '../../../machinery/api/object.ts';
 import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json.ts';
 import { within } from '../../../protocol/within.ts';
 import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
-import { ApiError, userAgent } from '../../connection.ts';
+import { ApiError } from '../../api-error.ts';
+import { userAgent } from '../../connection.ts';
 import type { RunConnection } from '../../run.ts';
 
 export const TIMEOUT_MS = 10_000;
-export const TIMED_OUT = 'Timeout';
 const MAX_BYTES = 3 << 20;
 const UNRESERVED_BYTES = 64 << 10;
 const MAX_MESSAGE_LENGTH = 1_000;
@@ -23,7 +23,7 @@ const GENERIC: Readonly<Record<number, string>> = {
 };
 
 export const genericError = (code: number, subject: string): ApiError =>
-  new ApiError(code, '', `${GENERIC[code] ?? `the server responded with the status code ${code}`} (get ${subject})`);
+  new ApiError(code, `${GENERIC[code] ?? `the server responded with the status code ${code}`} (get ${subject})`);
 
 /** Undefined for a body that is no JSON. */
 async function readJson(response: Response, signal: AbortSignal): Promise<JsonValue | undefined> {
@@ -60,13 +60,12 @@ async function get(connection: RunConnection, path: string, subject: string, sig
   };
   const response = await connection.api(new Request(`https://loopback${path}`, { headers, signal }));
   const body = await readJson(response, signal).catch((error: Error) => {
-    throw new ApiError(502, '', `${error.message} (get ${subject})`);
+    throw new ApiError(502, `${error.message} (get ${subject})`);
   });
   if (response.ok && body !== undefined) return body;
-  if (response.ok)
-    throw new ApiError(502, '', `the response is not valid JSON, or has too many values (get ${subject})`);
+  if (response.ok) throw new ApiError(502, `the response is not valid JSON, or has too many values (get ${subject})`);
   const message = text(at(body, 'message')).slice(0, MAX_MESSAGE_LENGTH).toWellFormed();
-  throw message === '' ? genericError(response.status, subject) : new ApiError(response.status, '', message);
+  throw message === '' ? genericError(response.status, subject) : new ApiError(response.status, message);
 }
 
 /** Throws an {@link ApiError} for whatever the server does wrong. `subject` names the resource in its message. */
@@ -77,7 +76,7 @@ export async function boundedGet(connection: RunConnection, path: string, subjec
     await within(TIMEOUT_MS, Promise.allSettled([result]));
   } catch {
     abort.abort();
-    throw new ApiError(504, TIMED_OUT, `no response within ${TIMEOUT_MS / 1000}s (get ${subject})`);
+    throw new ApiError(504, `no response within ${TIMEOUT_MS / 1000}s (get ${subject})`);
   }
   return result;
 }

@@ -6,9 +6,9 @@ import { SIMULATED_ENDPOINTS } from '../../../machinery/api/api-service.ts';
 import { at, condition, int, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue } from '../../../machinery/api/object.ts';
 import { QuantityError } from '../../../machinery/api/quantity.ts';
+import { ApiError, goneError } from '../../api-error.ts';
 import type { Cluster } from '../../cluster.ts';
-import { ApiError } from '../../connection.ts';
-import { boundedGet, genericError, TIMED_OUT } from './bounded-get.ts';
+import { boundedGet, genericError } from './bounded-get.ts';
 import { milli } from './pod-summary.ts';
 import { type Sample, type Samples, sum } from './replicas.ts';
 import { mappingOf, qualified } from './scale.ts';
@@ -153,7 +153,7 @@ export class MetricsClient {
     const { version, isRegistered, timeouts } = this.#endpoints.get(api)!;
     const { group } = APIS[api];
     try {
-      if (api === 'custom' && !isRegistered) throw new ApiError(404, '', `no custom metrics API (${group}) registered`);
+      if (api === 'custom' && !isRegistered) throw goneError(`no custom metrics API (${group}) registered`);
       if (version === undefined) throw genericError(isRegistered ? 503 : 404, subject);
       if (timeouts.length >= MAX_TIMEOUTS) throw timeouts[0];
       const search = new URLSearchParams(Object.entries(query).filter(([, value]) => value !== ''));
@@ -161,7 +161,7 @@ export class MetricsClient {
       return objects(at(await boundedGet(this.#cluster.connection, `${url}?${search}`, subject), 'items'));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (error.reason === TIMED_OUT) timeouts.push(error);
+      if (error.isTimeout) timeouts.push(error);
       throw new MetricError(`unable to fetch metrics from ${api} metrics API: ${error.message}`);
     }
   }

@@ -4,8 +4,9 @@ import { servedApis } from '../../../apiserver/config/served-apis.ts';
 import { at, groupOf, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { goneError, isLostRace } from '../../api-error.ts';
 import type { Cluster } from '../../cluster.ts';
-import { ApiError, isConflict, pathOf } from '../../connection.ts';
+import { pathOf } from '../../connection.ts';
 import { boundedGet } from './bounded-get.ts';
 import type { Reference } from './types.ts';
 
@@ -49,7 +50,7 @@ export async function mappingOf({ connection }: Cluster, { apiVersion = '', kind
       isRemote: true,
     };
   }
-  throw new ApiError(404, 'NotFound', `no matches for kind ${JSON.stringify(kind)} in group ${JSON.stringify(group)}`);
+  throw goneError(`no matches for kind ${JSON.stringify(kind)} in group ${JSON.stringify(group)}`);
 }
 
 async function readAt(cluster: Cluster, path: string): Promise<Scale> {
@@ -68,7 +69,7 @@ export async function writeScale(cluster: Cluster, scale: Scale, replicas: numbe
     try {
       return int(at(await cluster.api.update(scale.path, { ...object, spec: { replicas } }), 'spec', 'replicas'));
     } catch (error) {
-      if (!isConflict(error) || attempt === ATTEMPTS) throw error;
+      if (!isLostRace(error) || attempt === ATTEMPTS) throw error;
       const fresh = await readAt(cluster, scale.path);
       const isSame = at(fresh.object, 'metadata', 'uid') === at(object, 'metadata', 'uid');
       if (!isSame || fresh.replicas !== scale.replicas) throw error;

@@ -93,7 +93,7 @@ async function start(
     next = { ...next, active: [...next.active, referenceTo(created)], lastScheduleTime: time };
     await inform(cluster, cronJob, { component, reason: 'SuccessfulCreate', message: `Created job ${name}` });
   });
-  const retried = failures.filter(({ error }) => error.reason !== 'AlreadyExists');
+  const retried = failures.filter(({ error }) => error.kind !== 'exists');
   await reportFailures(cluster, cronJob, component, retried, (cause) => [
     'FailedCreate',
     `Error creating job: ${cause}`,

@@ -1,9 +1,9 @@
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { isRejection } from '../../api-error.ts';
 import type { Cluster } from '../../cluster.ts';
-import { inform, warn } from '../../events.ts';
-import { attemptAll, type Rejected } from '../../write.ts';
-import { isNamespaceTerminating, isRejection } from '../rejection.ts';
+import { type EventText, inform, warn } from '../../events.ts';
+import { type Rejected, reportError, tryWrite } from '../../write.ts';
 
 /** An event that a decision calls for. */
 export interface JobEvent {
@@ -30,26 +30,24 @@ export async function reportFailures<T>(
   failures: readonly Rejected<T>[],
   describe: (cause: string, item: T) => [reason: string, message: string],
 ): Promise<void> {
-  const retried = failures.filter(({ error }) => !isNamespaceTerminating(error));
-  if (retried.length > 0) cluster.fail();
-  const rejected = retried.find(({ error }) => isRejection(error));
-  if (rejected === undefined) return;
-  const [reason, message] = describe(rejected.error.message, rejected.item);
-  await warn(cluster, subject, { component, reason, message });
+  const first = failures.find(({ error }) => isRejection(error)) ?? failures[0];
+  if (first === undefined) return;
+  const [reason, message] = describe(first.error.message, first.item);
+  await reportError(cluster, subject, () => ({ component, reason, message }), first.error);
 }
 
 /** Returns whether the status is stored. After a timeout it may be, and the next run finds out. */
-export async function storeStatus(
+export function storeStatus(
   cluster: Cluster,
   resource: Resource,
   subject: KubeObject,
   component: string,
   status: JsonObject,
 ): Promise<boolean> {
-  const failures = await attemptAll([subject], () => cluster.updateStatus(resource, subject, status));
-  await reportFailures(cluster, subject, component, failures, (cause) => [
-    'FailedUpdate',
-    `Error updating status: ${cause}`,
-  ]);
-  return failures.length === 0;
+  const describe = (cause: string): EventText => ({
+    component,
+    reason: 'FailedUpdate',
+    message: `Error updating status: ${cause}`,
+  });
+  return tryWrite(cluster, subject, describe, () => cluster.updateStatus(resource, subject, status));
 }

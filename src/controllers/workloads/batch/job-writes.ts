@@ -1,5 +1,6 @@
 /** Creates and deletes the pods of a Job. A write that fails is reported and retried, and stops no other. */
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { isLostRace } from '../../api-error.ts';
 import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { backOff, inform } from '../../events.ts';
@@ -63,7 +64,7 @@ async function remove(
   };
   const failures = await attemptAll(all, write, { maxPending: burstOf(job) });
   // The pod may have been deleted meanwhile. The retry can tell that only if the status does not show the suspension.
-  const race = failures.find(({ item, error }) => error.code === 409 && untracking.has(item) && isSuspended(job));
+  const race = failures.find(({ item, error }) => isLostRace(error) && untracking.has(item) && isSuspended(job));
   if (race !== undefined) throw race.error;
   await reportFailures(cluster, job, component, failures, (cause, pod) =>
     untracking.has(pod) ? untrackFailure(cause, pod.object) : ['FailedDelete', `Error deleting: ${cause}`],

@@ -7,7 +7,7 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Cluster } from '../../cluster.ts';
 import type { EventText } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
-import { unlessRejected } from '../rejection.ts';
+import { tryWrite } from '../../write.ts';
 import { runOf, unrecordedIn } from './cron-history.ts';
 import { cronJobs, jobs } from './resources.ts';
 
@@ -33,5 +33,6 @@ export async function expireJob(cluster: Cluster, item: string): Promise<Outcome
     reason: 'FailedDelete',
     message: `Error deleting: ${cause}`,
   });
-  return unlessRejected(cluster, job, describe, () => cluster.delete(jobs, job, options));
+  await tryWrite(cluster, job, describe, () => cluster.delete(jobs, job, options));
+  return 'done';
 }

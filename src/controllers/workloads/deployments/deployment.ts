@@ -8,15 +8,15 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
+import { failedAs, isRejection } from '../../api-error.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
-import { isConflict, pathOf, unlessMissing } from '../../connection.ts';
+import { pathOf, unlessMissing } from '../../connection.ts';
 import { backOff, inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
-import { attemptAll, writeAll } from '../../write.ts';
+import { attemptAll, reportError, tryWrite, writeAll } from '../../write.ts';
 import { apps, claim } from '../adoption.ts';
 import { pods } from '../pods.ts';
-import { isNamespaceTerminating, isRejection, tryWrite } from '../rejection.ts';
 import { specGuard, together } from '../writes.ts';
 import { awaitsOldPods, type Plan, plan } from './plan.ts';
 import { classify, collisionsOf, REVISION, type SetSummary, summarize } from './revisions.ts';
@@ -79,9 +79,8 @@ async function createSet(cluster: Cluster, deployment: KubeObject, set: KubeObje
   try {
     await cluster.api.create(pathOf(replicaSets, deployment.metadata.namespace!), set);
   } catch (error) {
-    if (isConflict(error)) return avoidCollision(cluster, deployment, name);
+    if (failedAs(error, 'exists')) return avoidCollision(cluster, deployment, name);
     if (!isRejection(error)) throw error;
-    if (isNamespaceTerminating(error)) return 'done';
     const text = {
       reason: 'ReplicaSetCreateError',
       message: `Failed to create new replica set "${name}": ${error.message}`,
@@ -139,7 +138,7 @@ async function carryOut(cluster: Cluster, deployment: KubeObject, next: Plan): P
   for (const { error } of errors) {
     // After a lost race the status would be outdated too.
     if (!isRejection(error)) throw error;
-    await backOff(cluster, deployment, { component, reason: 'FailedSync', message: error.message });
+    await reportError(cluster, deployment, component, error);
   }
   const isRenumbered = !errors.some(({ item }) => item[0]!.to.hasTemplate);
   await together(
@@ -188,11 +187,10 @@ export async function syncDeployment(cluster: Cluster, item: string): Promise<Ou
   if (name === '') await wakeOwner(cluster, namespace, set);
   const deployment = await cluster.get(deployments, namespace, name);
   if (deployment === undefined) return 'done';
-  try {
+  let outcome: Outcome | undefined;
+  await tryWrite(cluster, deployment, component, async () => {
     // The deletion of the Deployment or a set is work of its own.
-    return await unlessMissing(sync(cluster, deployment));
-  } catch (error) {
-    if (!isRejection(error)) throw error;
-    return backOff(cluster, deployment, { component, reason: 'FailedSync', message: error.message });
-  }
+    outcome = await unlessMissing(sync(cluster, deployment));
+  });
+  return outcome;
 }

@@ -14,8 +14,8 @@ import { parseLabelSubject } from '../../../apiserver/resources/workload-trigger
 import { at, mapOf } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector, requirementsOf } from '../../../machinery/api/label-selector.ts';
 import { deepCopy, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import { ApiError } from '../../api-error.ts';
 import type { Cluster, Filter } from '../../cluster.ts';
-import { ApiError } from '../../connection.ts';
 import { inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
@@ -51,7 +51,7 @@ async function reportPods(cluster: Cluster, budget: KubeObject, tally: Tally): P
 async function reportFailure(cluster: Cluster, budget: KubeObject, error: ApiError): Promise<Outcome> {
   const message = `Failed to calculate the number of expected pods: ${error.message}`;
   await warn(cluster, budget, { component, reason: 'CalculateExpectedPodCountFailed', message, once: true });
-  return error.code >= 429 ? 'failed' : 'done';
+  return error.isTransient ? 'failed' : 'done';
 }
 
 async function syncBudget(cluster: Cluster, namespace: string, name: string): Promise<Outcome> {

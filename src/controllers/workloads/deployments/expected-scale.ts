@@ -5,8 +5,9 @@ import { controllerOf } from '../../../apiserver/resources/workload-triggers/typ
 import { at, groupOf, int, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { goneError } from '../../api-error.ts';
 import { type Cluster, core } from '../../cluster.ts';
-import { ApiError, pathOf, unlessMissing } from '../../connection.ts';
+import { pathOf, unlessMissing } from '../../connection.ts';
 import { apps } from '../adoption.ts';
 import type { Tally } from './budget-status.ts';
 
@@ -19,8 +20,6 @@ const BUILT_IN: ReadonlyMap<string, Resource> = new Map([
   ['extensions/Deployment', apps('deployments')],
 ]);
 
-const unknown = (message: string): ApiError => new ApiError(404, 'NotFound', message);
-
 /** Goes through discovery, which knows custom resources and those of other API servers alike. */
 async function readScale(cluster: Cluster, namespace: string, owner: OwnerReference): Promise<KubeObject | undefined> {
   const { apiVersion: groupVersion, kind, name } = owner;
@@ -30,10 +29,10 @@ async function readScale(cluster: Cluster, namespace: string, owner: OwnerRefere
     : undefined;
   const served = objects(list?.resources);
   const row = served.find((one) => one.kind === kind && !text(one.name).includes('/'));
-  if (row === undefined) throw unknown(`no matches for kind "${kind}" in version "${groupVersion}"`);
+  if (row === undefined) throw goneError(`no matches for kind "${kind}" in version "${groupVersion}"`);
   const resource = text(row.name);
   if (!served.some((one) => one.name === `${resource}/scale`))
-    throw unknown(`${resource}${group && `.${group}`} does not implement the scale subresource`);
+    throw goneError(`${resource}${group && `.${group}`} does not implement the scale subresource`);
   const where = { group, version: groupVersion, groupVersion, resource, namespaced: row.namespaced === true };
   return unlessMissing(cluster.api.get(pathOf(where, namespace, name, 'scale')));
 }
@@ -53,7 +52,7 @@ export async function expectedScale(cluster: Cluster, namespace: string, { owner
   const scales = new Map<string | undefined, number>();
   for (const { owner, pod } of owners.values()) {
     const found = await find(cluster, namespace, owner);
-    if (found === undefined) throw unknown(`found no controllers for pod "${pod}"`);
+    if (found === undefined) throw goneError(`found no controllers for pod "${pod}"`);
     scales.set(found.metadata.uid, int(at(found, 'spec', 'replicas')));
   }
   return [...scales.values()].reduce((total, replicas) => total + replicas, 0);

@@ -20,8 +20,7 @@ import { type Cluster, core, type Handler, pathTo } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
-import { attemptAll, writeAll } from '../../write.ts';
-import { unlessRejected } from '../rejection.ts';
+import { attemptAll, tryWrite, writeAll } from '../../write.ts';
 import { bySubject } from '../subjects.ts';
 import { hasAutoTopology } from './hints.ts';
 import { planMirroredSlices } from './mirrored-slices.ts';
@@ -48,11 +47,12 @@ async function applyPlan(cluster: Cluster, owner: KubeObject, component: string,
   const failures = await attemptAll(plan.put, put, SLICE_WRITES);
   failures.push(...(await attemptAll(plan.remove, (slice) => deleteSlice(cluster, slice), SLICE_WRITES)));
   const describe = (cause: string): EventText => ({ component, ...sliceFailure(owner, cause) });
-  return unlessRejected(cluster, owner, describe, async () => {
+  await tryWrite(cluster, owner, describe, async () => {
     if (failures.length > 0) throw failures[0]!.error;
     for (const { type, ...event } of plan.notices)
       await (type === 'Warning' ? warn : inform)(cluster, owner, { component, ...event, once: true });
   });
+  return 'done';
 }
 
 export async function syncEndpoints(cluster: Cluster, item: string): Promise<Outcome> {
@@ -69,11 +69,12 @@ export async function syncEndpoints(cluster: Cluster, item: string): Promise<Out
     reason: current ? 'FailedToUpdateEndpoint' : 'FailedToCreateEndpoint',
     message: `Failed to ${current ? 'update endpoint' : 'create endpoint for service'} ${item}: ${cause}`,
   });
-  return unlessRejected(cluster, next, describe, () =>
+  await tryWrite(cluster, next, describe, () =>
     current
       ? cluster.api.update(pathTo(endpoints, next), next)
       : cluster.api.create(pathOf(endpoints, namespace), next),
   );
+  return 'done';
 }
 
 /** The garbage collector deletes the slices of a deleted Service. */

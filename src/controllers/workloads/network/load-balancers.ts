@@ -13,8 +13,8 @@ import { Cluster, core } from '../../cluster.ts';
 import { type EventText, inform } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
+import { tryWrite } from '../../write.ts';
 import { withFreeAddress } from '../nodes/simulated-addresses.ts';
-import { unlessRejected } from '../rejection.ts';
 
 const services = core('services');
 const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
@@ -38,18 +38,19 @@ async function freeHosts(cluster: Cluster): Promise<Iterable<number>> {
   return hostsExcept(new Set([...view.values()].flat()));
 }
 
-function publish(cluster: Cluster, resource: Resource, object: KubeObject, host: number): Promise<Outcome> {
+async function publish(cluster: Cluster, resource: Resource, object: KubeObject, host: number): Promise<Outcome> {
   const component = resource === services ? 'service-controller' : INGRESS_CONTROLLER;
   const describe = (cause: string): EventText => ({
     component,
     reason: 'SyncLoadBalancerFailed',
     message: `Error syncing load balancer: ${cause}`,
   });
-  return unlessRejected(cluster, object, describe, async () => {
+  await tryWrite(cluster, object, describe, async () => {
     const loadBalancer = { ingress: [{ ip: addressOf(host) }] };
     await cluster.updateStatus(resource, object, { ...mapOf(object.status), loadBalancer });
     await inform(cluster, object, { component, reason: 'EnsuredLoadBalancer', message: 'Ensured load balancer' });
   });
+  return 'done';
 }
 
 /** A chart installs its class on simulated nodes too, where its controller does not run. */

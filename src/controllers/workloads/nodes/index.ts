@@ -1,5 +1,5 @@
 import { controllerUser } from '../../../apiserver/authn/loopback.ts';
-import { type Controllers, managed, optimistic } from '../../controller.ts';
+import { type Controllers, managed, optimistic, retryingConflicts } from '../../controller.ts';
 import { allocatePodRanges } from './ipam.ts';
 import { syncNodeLifecycle } from './lifecycle.ts';
 import { KUBELET } from './objects.ts';
@@ -13,11 +13,11 @@ import { syncEvictionTimers } from './taint-eviction.ts';
 const user = controllerUser('node-controller');
 
 export const nodeControllers = {
-  'node-lifecycle': { user, run: syncNodeLifecycle },
-  'pod-readiness': managed('node-controller', markPodNotReady),
+  'node-lifecycle': { user, run: retryingConflicts(syncNodeLifecycle) },
+  'pod-readiness': managed('node-controller', retryingConflicts(markPodNotReady)),
   'taint-eviction': { user, run: syncEvictionTimers },
-  'pod-eviction': managed('node-controller', evictPod),
+  'pod-eviction': managed('node-controller', retryingConflicts(evictPod)),
   'node-ipam': managed('node-controller', allocatePodRanges),
-  'simulated-nodes': { agent: KUBELET, run: syncSimulatedNodes },
-  'simulated-pod': optimistic({ agent: KUBELET, run: syncSimulatedPods }),
+  'simulated-nodes': { agent: KUBELET, run: retryingConflicts(syncSimulatedNodes) },
+  'simulated-pod': optimistic({ agent: KUBELET, run: retryingConflicts(syncSimulatedPods) }),
 } satisfies Controllers;

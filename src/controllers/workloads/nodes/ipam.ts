@@ -11,10 +11,11 @@ import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
 import { unlessMissing } from '../../connection.ts';
 import { inform, warn } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Outcome } from '../../outcome.ts';
 import { filterSliced } from '../../step-meter.ts';
 import { readView } from '../../views.ts';
-import { attempt, enqueueNew, nodes } from './objects.ts';
+import { tryWrite } from '../../write.ts';
+import { enqueueNew, nodes } from './objects.ts';
 import { freeSubnets, overlap } from './subnets.ts';
 
 const component = 'cidrAllocator';
@@ -81,5 +82,6 @@ export async function allocatePodRanges(cluster: Cluster, name: string): Promise
   // No resourceVersion: a range cannot be changed once it is set, and a new node has many writers.
   const patch = { metadata: { uid }, spec: { podCIDR: podCIDRs[0], podCIDRs } };
   const write = (): Promise<unknown> => unlessMissing(cluster.api.mergePatch(pathTo(nodes, node), patch));
-  return againIn((await attempt(cluster, node, component, write)) - cluster.now);
+  await tryWrite(cluster, node, component, write);
+  return 'done';
 }

@@ -7,12 +7,13 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { Cluster } from '../../cluster.ts';
 import { inform } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Outcome } from '../../outcome.ts';
+import { tryWrite } from '../../write.ts';
 import { isHeld } from '../standby.ts';
 import { healthOf, taintFor, unknownConditions, withHealthTaint } from './health.ts';
 import { heartbeatOf } from './heartbeats.ts';
 import { monitorNodes, readPlan } from './monitor.ts';
-import { attempt, NODE_CONTROLLER as component, nodes, stamp } from './objects.ts';
+import { NODE_CONTROLLER as component, nodes, stamp } from './objects.ts';
 import { queueReadyPods } from './pod-readiness.ts';
 
 const MONITOR = controllerWork('node-lifecycle', 'monitor');
@@ -46,13 +47,12 @@ async function updateHealthTaint(cluster: Cluster, node: KubeObject): Promise<vo
 
 /** Each step reads the node again, since the previous one may have changed it or taken long. */
 async function syncNode(cluster: Cluster, name: string): Promise<Outcome> {
-  let due = Infinity;
   for (const step of [markIfSilent, queueReadyPods, updateTaintsAndLabels, updateHealthTaint]) {
     const node = await cluster.get(nodes, '', name);
     if (node === undefined) return 'done';
-    due = Math.min(due, await attempt(cluster, node, component, () => step(cluster, node)));
+    await tryWrite(cluster, node, component, () => step(cluster, node));
   }
-  return againIn(due - cluster.now);
+  return 'done';
 }
 
 /** Items are `monitor`, `node/NAME`, `registered/NAME` and `removed/NAME/UID`, and `overdue` from an earlier release. */

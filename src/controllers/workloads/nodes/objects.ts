@@ -4,8 +4,6 @@ import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/o
 import { formatTime } from '../../../machinery/api/time.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { type Cluster, core } from '../../cluster.ts';
-import { ApiError, isConflict } from '../../connection.ts';
-import { backOff } from '../../events.ts';
 
 export const nodes = core('nodes');
 
@@ -24,33 +22,6 @@ export function withCondition(conditions: JsonObject[], next: JsonObject, now: n
   const lastTransitionTime = (known?.status === next.status && known?.lastTransitionTime) || stamp(now);
   const updated = { ...next, lastTransitionTime };
   return known === undefined ? [...conditions, updated] : conditions.map((one) => (one === known ? updated : one));
-}
-
-async function hasChanged(cluster: Cluster, { kind, metadata }: KubeObject): Promise<boolean> {
-  const current = await cluster.get(kind === 'Pod' ? core('pods') : nodes, metadata.namespace ?? '', metadata.name!);
-  return current?.metadata.resourceVersion !== metadata.resourceVersion;
-}
-
-/**
- * Does the writes for a node or pod, so that their rejection stops no others. Returns when to look again: at once
- * after a conflict. A rejection becomes an event, and the item is retried with backoff.
- */
-export async function attempt(
-  cluster: Cluster,
-  subject: KubeObject,
-  component: string,
-  write: () => Promise<unknown>,
-): Promise<number> {
-  try {
-    await write();
-    return Infinity;
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.code === 429) throw error;
-    // Admission may deny with any code, and would do so again.
-    if (isConflict(error) && (await hasChanged(cluster, subject))) return cluster.now;
-    await backOff(cluster, subject, { component, reason: 'FailedSync', message: error.message });
-    return Infinity;
-  }
 }
 
 /**

@@ -7,7 +7,8 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { Cluster } from '../../cluster.ts';
 import { inform } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Outcome } from '../../outcome.ts';
+import { tryWrite } from '../../write.ts';
 import { pods } from '../pods.ts';
 import { isUnbroken, upSince } from '../uptime.ts';
 import {
@@ -20,7 +21,7 @@ import {
   tolerationsOf,
 } from './eviction-time.ts';
 import { gracePeriod, heartbeatOf } from './heartbeats.ts';
-import { attempt, conditionsOf, nodes, withCondition } from './objects.ts';
+import { conditionsOf, nodes, withCondition } from './objects.ts';
 
 const component = 'taint-eviction-controller';
 const DISRUPTION = {
@@ -61,7 +62,7 @@ async function confirm(cluster: Cluster, item: string): Promise<KubeObject | und
 export async function evictPod(cluster: Cluster, item: string): Promise<Outcome> {
   const pod = await confirm(cluster, item);
   if (pod === undefined) return 'done';
-  const due = await attempt(cluster, pod, component, async () => {
+  await tryWrite(cluster, pod, component, async () => {
     const known = condition(conditionsOf(pod), DISRUPTION.type);
     if (known?.status !== DISRUPTION.status || known.reason !== DISRUPTION.reason) {
       const target = { ...DISRUPTION, observedGeneration: pod.metadata.generation };
@@ -73,5 +74,5 @@ export async function evictPod(cluster: Cluster, item: string): Promise<Outcome>
     await cluster.delete(pods, pod);
     await announceEviction(cluster, pod, 'Marking for deletion');
   });
-  return againIn(due - cluster.now);
+  return 'done';
 }

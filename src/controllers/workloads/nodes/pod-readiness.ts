@@ -7,11 +7,12 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { Cluster } from '../../cluster.ts';
 import { warn } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
+import { tryWrite } from '../../write.ts';
 import { pods } from '../pods.ts';
 import { heartbeatOf } from './heartbeats.ts';
-import { attempt, NODE_CONTROLLER as component, conditionsOf, nodes, withCondition } from './objects.ts';
+import { NODE_CONTROLLER as component, conditionsOf, nodes, withCondition } from './objects.ts';
 
 const needsMark = (pod: KubeObject): boolean => !['', 'False'].includes(readinessOf(pod));
 
@@ -38,9 +39,9 @@ export async function markPodNotReady(cluster: Cluster, item: string): Promise<O
     return 'done';
   const ready = { ...condition(conditionsOf(pod), 'Ready'), status: 'False' };
   const conditions = withCondition(conditionsOf(pod), ready, cluster.now);
-  const due = await attempt(cluster, pod, component, async () => {
+  await tryWrite(cluster, pod, component, async () => {
     await cluster.patch(pods, pod, { status: { conditions } }, 'status');
     await warn(cluster, pod, { component, reason: 'NodeNotReady', message: 'Node is not ready' });
   });
-  return againIn(due - cluster.now);
+  return 'done';
 }

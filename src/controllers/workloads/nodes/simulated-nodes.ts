@@ -11,10 +11,10 @@ import type { Cluster } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { collectPods } from '../../pod-collector.ts';
-import { writeAll } from '../../write.ts';
+import { tryWrite, writeAll } from '../../write.ts';
 import { isRenewed } from '../standby.ts';
 import { healthyConditions, kubeletVersion, simulatedNode } from './node-template.ts';
-import { attempt, conditionsOf, KUBELET, nodes, stamp, timeOf } from './objects.ts';
+import { conditionsOf, KUBELET, nodes, stamp, timeOf } from './objects.ts';
 
 /** Only while a real kube-controller-manager runs, which would declare the nodes dead after 50 s. */
 const HEARTBEAT_MS = 15_000;
@@ -38,7 +38,7 @@ export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
   const isMonitored = config.simulatedNodes > 0 && (await isRenewed(cluster, 'kube-controller-manager'));
   const missing = new Set(Array(config.simulatedNodes).keys());
   const removed: string[] = [];
-  let due = isMonitored ? cluster.now + HEARTBEAT_MS : Infinity;
+  const due = isMonitored ? cluster.now + HEARTBEAT_MS : Infinity;
   await cluster.each(nodes, {}, async (node) => {
     const index = simulatedIndex(nameOf(node));
     if (index === undefined) return;
@@ -47,14 +47,13 @@ export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
     if (!isWanted) removed.push(nameOf(node));
     const write = (): Promise<void> =>
       isWanted ? reportStatus(cluster, node, isMonitored) : cluster.delete(nodes, node);
-    due = Math.min(due, await attempt(cluster, node, KUBELET, write));
+    await tryWrite(cluster, node, KUBELET, write);
   });
   // These nodes will not come back, so their pods need not wait for the pod collector.
   for (const name of removed) await collectPods(cluster, `orphaned/${name}`);
   await writeAll([...missing], async (index) => {
     const node = simulatedNode(index, familiesOf(config), cluster.now, config.kubernetesVersion);
-    const retry = await attempt(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
-    due = Math.min(due, retry);
+    await tryWrite(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
   });
   if (missing.size > 0 || !isMonitored)
     await cluster.enqueue([controllerWork('simulated-volume'), controllerWork('simulated-load-balancer')]);

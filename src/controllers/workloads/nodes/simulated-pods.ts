@@ -22,7 +22,8 @@ import { controllerWork } from '../../../protocol/controller-work.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
-import { attempt, KUBELET, nodes, timeOf } from './objects.ts';
+import { tryWrite } from '../../write.ts';
+import { KUBELET, nodes, timeOf } from './objects.ts';
 import { simulatedStatus } from './pod-status.ts';
 import { withFreeAddress } from './simulated-addresses.ts';
 
@@ -69,9 +70,14 @@ async function submittedAt(cluster: Cluster, pod: KubeObject): Promise<number> {
   return timeOf((await cluster.get(jobs, pod.metadata.namespace!, owner.name))?.metadata.creationTimestamp);
 }
 
-/** Returns when the pod is due again. */
-async function report(cluster: Cluster, pod: KubeObject, status: JsonObject | undefined): Promise<number> {
-  return attempt(cluster, pod, KUBELET, async () => {
+/** Returns `due`, when the pod is to be looked at again. */
+async function report(
+  cluster: Cluster,
+  pod: KubeObject,
+  status: JsonObject | undefined,
+  due = Infinity,
+): Promise<number> {
+  await tryWrite(cluster, pod, KUBELET, async () => {
     try {
       if (status !== undefined) await cluster.updateStatus(pods, pod, status);
     } catch (error) {
@@ -80,6 +86,7 @@ async function report(cluster: Cluster, pod: KubeObject, status: JsonObject | un
     }
     if (isDeleting(pod) && !isShutDown(pod)) await cluster.delete(pods, pod, { gracePeriodSeconds: 0 });
   });
+  return due;
 }
 
 async function syncPod(cluster: Cluster, pod: KubeObject, index: number): Promise<number> {
@@ -89,7 +96,7 @@ async function syncPod(cluster: Cluster, pod: KubeObject, index: number): Promis
   const since = await submittedAt(cluster, pod);
   const run = async (addresses: string[]): Promise<number> => {
     const { status, due } = simulatedStatus(pod, { host, pod: addresses }, since, cluster.now);
-    return Math.min(due, await report(cluster, pod, status));
+    return report(cluster, pod, status, due);
   };
   if (addressesOf(pod).length > 0 || isDeleting(pod)) return run(addressesOf(pod));
   if (at(pod, 'spec', 'hostNetwork') === true) return run(host);

@@ -8,8 +8,8 @@ import {
 } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { conflictError } from '../../api-error.ts';
 import type { Cluster } from '../../cluster.ts';
-import { ApiError } from '../../connection.ts';
 import { inform } from '../../events.ts';
 import { writeAll } from '../../write.ts';
 import { pods } from '../pods.ts';
@@ -46,7 +46,7 @@ function confirmation(cluster: Cluster, { pod, node }: Preemption, progress: Pro
   return async (victim) => {
     next ??= progress.inTurn(readNeeded);
     if (!(await next).some(({ uid }) => uid === victim.uid))
-      throw new ApiError(409, 'Conflict', `pod ${pod.name} no longer needs the room of pod ${victim.name}`);
+      throw conflictError(`pod ${pod.name} no longer needs the room of pod ${victim.name}`);
   };
 }
 

@@ -10,8 +10,9 @@ import {
 } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import { at, condition, text } from '../../../machinery/api/fields.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
+import { ApiError, isLostRace, isRejection } from '../../api-error.ts';
 import { type Cluster, core, pathTo } from '../../cluster.ts';
-import { ApiError, isConflict, unlessMissing } from '../../connection.ts';
+import { unlessMissing } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';
 import { pods } from '../pods.ts';
 import { conditionsWith, evictVictims } from './evictions.ts';
@@ -67,9 +68,6 @@ async function awaitVolumes(cluster: Cluster, pod: PendingPod, reservations: rea
   for (const { resource, object, patch } of reservations) await cluster.patch(core(resource), object, patch);
 }
 
-const isRefusal = (error: unknown): error is ApiError =>
-  error instanceof ApiError && !isConflict(error) && error.code !== 429;
-
 async function write(cluster: Cluster, decision: Decision, progress: Progress): Promise<void> {
   const { pod } = decision;
   if (decision.type === 'bind') return bind(cluster, pod, decision.node);
@@ -77,7 +75,7 @@ async function write(cluster: Cluster, decision: Decision, progress: Progress): 
   if (!isReported(pod, decision.message)) await warn(cluster, pod.object, failedScheduling(decision.message));
   // The nomination comes first, so that a restart does not find other victims elsewhere.
   const nomination = setUnscheduled(cluster, pod, 'Unschedulable', decision.message);
-  if (decision.type === 'preempt' && (await nomination.then(() => true, isRefusal)))
+  if (decision.type === 'preempt' && (await nomination.then(() => true, isRejection)))
     await evictVictims(cluster, decision, progress);
   await nomination;
 }
@@ -88,9 +86,9 @@ export async function carryOut(cluster: Cluster, decision: Decision, progress: P
     await write(cluster, decision, progress);
     return 'written';
   } catch (error) {
-    if (isConflict(error)) return 'outdated';
+    if (isLostRace(error)) return 'outdated';
     const { pod, type } = decision;
-    if (!isRefusal(error)) logLimited('control loop', `scheduler: ${error}`);
+    if (!(error instanceof ApiError) || error.kind === 'throttled') logLimited('control loop', `scheduler: ${error}`);
     else {
       const message = type === 'bind' ? `running Bind plugin "DefaultBinder": ${error.message}` : error.message;
       await warn(cluster, pod.object, failedScheduling(message));

@@ -16,10 +16,9 @@ import { type Cluster, core, type Handler } from '../../cluster.ts';
 import { backOff } from '../../events.ts';
 import { againIn } from '../../outcome.ts';
 import { readView } from '../../views.ts';
-import { writeAll } from '../../write.ts';
+import { tryWrite, writeAll } from '../../write.ts';
 import { apps, claim } from '../adoption.ts';
 import { BURST, burstOf, createPods, deletePods, pods, slimPod, untilAvailable } from '../pods.ts';
-import { tryWrite } from '../rejection.ts';
 import { together } from '../writes.ts';
 import {
   COMPONENT,

@@ -5,12 +5,12 @@ import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { at, int } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { failedAs, isRejection } from '../../api-error.ts';
 import type { Cluster } from '../../cluster.ts';
-import { ApiError, isConflict, pathOf } from '../../connection.ts';
+import { pathOf } from '../../connection.ts';
 import { backOff } from '../../events.ts';
-import { writeAll } from '../../write.ts';
+import { tryWrite, writeAll } from '../../write.ts';
 import { apps, claim } from '../adoption.ts';
-import { tryWrite } from '../rejection.ts';
 import { templateHash } from '../template-hash.ts';
 import { specGuard } from '../writes.ts';
 import { newRevision, oldestFirst, type Revision, summarizeRevision, templateOf } from './revisions.ts';
@@ -63,7 +63,7 @@ async function create(
     await cluster.notes.set(noteKey(set.kind!, inNamespace(set)), created.matches ? undefined : edited);
     return created;
   } catch (error) {
-    const stored = isConflict(error) && (await cluster.get(revisions, namespace, wanted.metadata.name!));
+    const stored = failedAs(error, 'exists') && (await cluster.get(revisions, namespace, wanted.metadata.name!));
     if (!stored) throw error;
     const existing = summarizeRevision(set, stored);
     return existing.matches || stored.metadata.uid === (await editedRevision(cluster, set)) ? existing : undefined;
@@ -93,7 +93,7 @@ export async function syncHistory(cluster: Cluster, set: KubeObject, component: 
   try {
     return await record(cluster, set, component);
   } catch (error) {
-    if (!(error instanceof ApiError) || error.code === 409 || error.code === 429) throw error;
+    if (!isRejection(error)) throw error;
     const message = `Error recording a ControllerRevision: ${error.message}`;
     return backOff(cluster, set, { component, reason: 'FailedCreate', message });
   }

@@ -1,12 +1,13 @@
 /** Carries out the steps of a StatefulSet, with upstream's events. */
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { ApiError } from '../../api-error.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
-import { ApiError, isConflict, pathOf, unlessMissing } from '../../connection.ts';
+import { pathOf, unlessMissing } from '../../connection.ts';
 import { backOff, type EventText, inform, warn } from '../../events.ts';
 import { attemptAll } from '../../write.ts';
 import { burstOf, EVENTS_PER_RUN, pods } from '../pods.ts';
-import { confirmSpec, Superseded, specGuard, together } from '../writes.ts';
+import { confirmSpec, specGuard, together } from '../writes.ts';
 import {
   claims,
   claimTemplates,
@@ -74,7 +75,7 @@ async function perform(
     case 'createClaim':
       return cluster.api.create(pathOf(claims, namespace), withSelectorLabels(set, write.claim));
     case 'claimIsDeleting':
-      throw new ApiError(409, 'Conflict', `pvc ${write.claim.metadata.name} is being deleted`);
+      throw new ApiError(409, `pvc ${write.claim.metadata.name} is being deleted`, 'rejected');
     case 'claimIsContested': {
       const message = `PersistentVolumeClaim ${write.claim.metadata.name} has another controller, so the retention policy is ignored for it`;
       return warn(cluster, set, { component: COMPONENT, reason: 'ConflictingController', message });
@@ -138,8 +139,8 @@ export async function applySteps(
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       applied.failed = true;
-      const lostRace = error instanceof Superseded || (write.type === 'setClaimOwners' && isConflict(error));
-      if (!lostRace && error.code !== 429 && !failures.has(write.type))
+      // A pod that the set does not own may have the name.
+      if ((error.kind === 'rejected' || error.kind === 'exists') && !failures.has(write.type))
         failures.set(write.type, failureOf(set, step.ordinal, write, error));
       return false;
     }

@@ -17,13 +17,13 @@ import {
 } from '../../../apiserver/resources/workload-triggers/attachments.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { isLostRace, isRejection } from '../../api-error.ts';
 import type { Cluster } from '../../cluster.ts';
-import { isConflict, pathOf } from '../../connection.ts';
+import { pathOf } from '../../connection.ts';
 import { inform, warn } from '../../events.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { attemptAll } from '../../write.ts';
 import { EVENTS_PER_RUN } from '../pods.ts';
-import { isRejection } from '../rejection.ts';
 import { attachments, newAttachment, nodes, type Site, sitesOf } from './disk-state.ts';
 
 const UNMOUNT_TIMEOUT_MS = 360_000;
@@ -133,7 +133,7 @@ async function syncSite(context: Context, site: Site): Promise<number> {
     try {
       return await (site.pods.length > 0 ? attach : detach)(context, site, node);
     } catch (error) {
-      if (!isConflict(error) || context.granted.has(site) || attempt === ATTEMPTS) throw error;
+      if (!isLostRace(error) || context.granted.has(site) || attempt === ATTEMPTS) throw error;
     }
   }
 }

@@ -11,13 +11,13 @@ import {
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { conflictError } from '../../api-error.ts';
 import { usersOf } from '../../claim-users.ts';
 import type { Cluster } from '../../cluster.ts';
-import { ApiError } from '../../connection.ts';
 import { type EventText, inform, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
 import { filterSliced } from '../../step-meter.ts';
-import { unlessRejected } from '../rejection.ts';
+import { tryWrite } from '../../write.ts';
 import {
   amended,
   boundStatus,
@@ -105,7 +105,7 @@ async function bindAny(cluster: Cluster, claim: KubeObject): Promise<void> {
   if (best !== undefined) {
     const volume = await cluster.get(volumes, '', nameOf(best));
     if (volume !== undefined && canHave(claim, volume, isDelayed)) return bind(cluster, claim, volume);
-    throw new ApiError(409, 'Conflict', `volume ${nameOf(best)} has changed`);
+    throw conflictError(`volume ${nameOf(best)} has changed`);
   }
   const storageClassName = className === undefined ? defaultStorageClassOf(await readClasses(cluster)) : undefined;
   if (storageClassName !== undefined)
@@ -125,7 +125,8 @@ export async function syncClaim(cluster: Cluster, item: string): Promise<Outcome
   if (claim === undefined) return 'done';
   const unbound = volumeNameOf(claim) === '' ? bindAny : bindNamed;
   const describe = (cause: string): EventText => ({ component, reason: 'FailedBinding', message: cause });
-  return unlessRejected(cluster, claim, describe, () => (wasBound(claim) ? keepBound : unbound)(cluster, claim));
+  await tryWrite(cluster, claim, describe, () => (wasBound(claim) ? keepBound : unbound)(cluster, claim));
+  return 'done';
 }
 
 /** Claims without a class may get this one as their default. */

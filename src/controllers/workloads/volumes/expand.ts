@@ -14,7 +14,7 @@ import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { Cluster } from '../../cluster.ts';
 import { type EventText, inform } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
-import { unlessRejected } from '../rejection.ts';
+import { tryWrite } from '../../write.ts';
 import { capacityOf, requestOf } from './matching.ts';
 import { claims, volumes } from './store.ts';
 
@@ -44,10 +44,11 @@ export async function expandSimulatedVolume(cluster: Cluster, item: string): Pro
   const isTooSmall = compareQuantities(capacityOf(volume), requestOf(claim)) < 0;
   const storage = isTooSmall ? requestOf(claim) : capacityOf(volume);
   const describe = (cause: string): EventText => event('VolumeResizeFailed', cause);
-  return unlessRejected(cluster, claim, describe, async () => {
+  await tryWrite(cluster, claim, describe, async () => {
     if (isTooSmall) await cluster.patch(volumes, volume, { spec: { capacity: { storage } } });
     const status = { capacity: { storage }, allocatedResources: { storage: requestOf(claim) } };
     await cluster.patch(claims, claim, { status }, 'status');
     await inform(cluster, claim, event('VolumeResizeSuccessful', 'Resize volume succeeded'));
   });
+  return 'done';
 }

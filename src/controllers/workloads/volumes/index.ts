@@ -1,9 +1,7 @@
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { ATTACHER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/attachments.ts';
 import { BINDER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/volumes.ts';
-import type { Handler } from '../../cluster.ts';
-import { isConflict } from '../../connection.ts';
-import { type Controllers, managed } from '../../controller.ts';
+import { type Controllers, managed, retryingConflicts } from '../../controller.ts';
 import { bySubject } from '../subjects.ts';
 import { syncDisk } from './attach.ts';
 import { wakeDiskOfClaim, wakeDiskOfVolume, wakeDisksOfDriver, wakeDisksOfNode } from './attach-wakes.ts';
@@ -13,20 +11,8 @@ import { announceExpansion, expandSimulatedVolume } from './expand.ts';
 import { deleteSpentVolume, provisionVolume, syncDefaultClass, wakeUnprovisioned } from './simulated.ts';
 import { syncVolume, wakeReservedVolumes } from './volumes.ts';
 
-/** More than the items that run at once. */
+/** Claims that run side by side pick the same volume. More than the items that run at once. */
 const ATTEMPTS = 10;
-
-/** Claims that run side by side pick the same volume. Those that lose pick again without a delay. */
-const retrying =
-  (handler: Handler): Handler =>
-  async (cluster, item) => {
-    for (let attempt = 1; ; attempt++)
-      try {
-        return (await handler(cluster, item)) ?? 'done';
-      } catch (error) {
-        if (!isConflict(error) || attempt === ATTEMPTS) throw error;
-      }
-  };
 
 const binder = bySubject({
   claim: syncClaim,
@@ -55,8 +41,8 @@ const simulator = bySubject({
 });
 
 export const volumeControllers = {
-  'persistentvolume-binder': managed(BINDER_ACCOUNT, retrying(binder)),
+  'persistentvolume-binder': managed(BINDER_ACCOUNT, retryingConflicts(binder, ATTEMPTS)),
   'persistentvolume-expander': managed('expand-controller', announceExpansion),
   'attach-detach': managed(ATTACHER_ACCOUNT, attacher),
-  'simulated-volume': { run: retrying(simulator) },
+  'simulated-volume': { run: retryingConflicts(simulator, ATTEMPTS) },
 } satisfies Controllers;

@@ -25,7 +25,7 @@ import { pathOf } from '../../connection.ts';
 import { type EventText, inform } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
-import { unlessRejected } from '../rejection.ts';
+import { tryWrite } from '../../write.ts';
 import { claimReference } from './binding.ts';
 import { delaysBinding, requestOf } from './matching.ts';
 import { claims, csiDrivers, deleteVolume, readClasses, storageClasses, volumes } from './store.ts';
@@ -111,15 +111,17 @@ export async function provisionVolume(cluster: Cluster, item: string): Promise<O
   }
   const describe = (cause: string): EventText =>
     event('ProvisioningFailed', `failed to provision volume with StorageClass "${nameOf(storageClass)}": ${cause}`);
-  return unlessRejected(cluster, claim, describe, async () => {
+  await tryWrite(cluster, claim, describe, async () => {
     await cluster.api.create(pathOf(volumes, ''), volume);
     await inform(cluster, claim, event('ProvisioningSucceeded', `Successfully provisioned volume ${nameOf(volume)}`));
   });
+  return 'done';
 }
 
 export async function deleteSpentVolume(cluster: Cluster, name: string): Promise<Outcome> {
   const volume = await cluster.get(volumes, '', name);
   if (volume === undefined || !isSpentSimulatedVolume(volume)) return 'done';
   const describe = (cause: string): EventText => event('VolumeFailedDelete', cause);
-  return unlessRejected(cluster, volume, describe, () => deleteVolume(cluster, volume));
+  await tryWrite(cluster, volume, describe, () => deleteVolume(cluster, volume));
+  return 'done';
 }

@@ -14,7 +14,7 @@ import { type EventText, warn } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
 import { filterSliced } from '../../step-meter.ts';
 import { claimOf } from '../../storage.ts';
-import { unlessRejected } from '../rejection.ts';
+import { tryWrite } from '../../write.ts';
 import { reclaimOf, reclaimPolicyOf, unreserved, withMigration } from './binding.ts';
 import { allVolumes, waitingClaims } from './candidates.ts';
 import { canHave, differInMode } from './matching.ts';
@@ -75,9 +75,10 @@ export async function syncVolume(cluster: Cluster, name: string): Promise<Outcom
   const volume = await cluster.get(volumes, '', name);
   if (volume === undefined) return 'done';
   const describe = (message: string): EventText => ({ component, reason: 'FailedBinding', message });
-  return unlessRejected(cluster, volume, describe, async () =>
+  await tryWrite(cluster, volume, describe, async () =>
     settle(cluster, await save(cluster, volume, withMigration(volume))),
   );
+  return 'done';
 }
 
 export async function wakeReservedVolumes(cluster: Cluster, claimUid: string): Promise<void> {
