@@ -2,6 +2,7 @@ import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
 import type { ControlLoopsObject } from './index.ts';
+import type { OwnCluster } from './own-cluster.ts';
 import { isolateTrials } from './trial-queue.ts';
 
 type Handlers = Pick<ControlLoopsObject, 'fetch' | 'alarm'>;
@@ -21,21 +22,25 @@ export function controlLoopsClass(
     readonly #ctx: DurableObjectState;
     readonly #env: Bindings;
     #loops: Promise<Handlers> | undefined;
+    #own: OwnCluster | undefined;
 
     constructor(ctx: DurableObjectState, env: Bindings) {
       this.#ctx = ctx;
       this.#env = env;
     }
 
-    /** `/reconcile` needs nothing of the loops, so a cluster whose loops cannot start can still be suspended. */
     async fetch(request: Request): Promise<Response> {
       const { pathname, searchParams } = new URL(request.url);
-      if (pathname !== '/reconcile') return (await this.#started()).fetch(request);
-      const [{ reconcileOwnCluster }, deployment] = await Promise.all([
-        import('./cluster-runs.ts'),
-        deploymentOf(this.#env),
-      ]);
-      return Response.json(await reconcileOwnCluster(deployment, searchParams.get('name') ?? '', this.#ctx.id.name!));
+      if (pathname.endsWith('/reconcile'))
+        return (await this.#ownCluster()).serve(await deploymentOf(this.#env), searchParams);
+      if (pathname === '/purge') (await this.#ownCluster()).purge();
+      return (await this.#started()).fetch(request);
+    }
+
+    async #ownCluster(): Promise<OwnCluster> {
+      const module = await import('./own-cluster.ts');
+      this.#own ??= new module.OwnCluster(this.#ctx, isolateTrials);
+      return this.#own;
     }
 
     async alarm(): Promise<void> {

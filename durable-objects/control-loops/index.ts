@@ -106,7 +106,7 @@ export class ControlLoopsObject {
       new ClusterScheduler(
         deployment,
         () => this.#poke(),
-        async (_, name) => (await this.#supervisor).clusterRuns.reconcile(deployment, name),
+        async (_, __, target) => (await this.#supervisor).clusterRuns.dispatch(deployment, target),
       );
     this.#size = sizeReports && new SizeReporter(ctx.storage, sizeReports);
   }

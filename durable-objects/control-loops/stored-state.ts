@@ -1,23 +1,23 @@
-const KEY = 'state';
-
 /** A part that has nothing to remember returns undefined. */
 type Part = () => unknown;
 
 /** What the loops remember across hibernation and crashes. All parts share one row, because each row written is billed. */
 export class StoredState {
   readonly #storage: DurableObjectStorage;
+  readonly #key: string;
   readonly #parts = new Map<string, Part>();
   #stored: Record<string, unknown> = {};
   #text = '{}';
   #stopped = false;
 
-  private constructor(storage: DurableObjectStorage) {
+  private constructor(storage: DurableObjectStorage, key: string) {
     this.#storage = storage;
+    this.#key = key;
   }
 
-  static async open(storage: DurableObjectStorage): Promise<StoredState> {
-    const state = new StoredState(storage);
-    state.#text = (await storage.get<string>(KEY)) ?? '{}';
+  static async open(storage: DurableObjectStorage, key = 'state'): Promise<StoredState> {
+    const state = new StoredState(storage, key);
+    state.#text = (await storage.get<string>(key)) ?? '{}';
     state.#stored = JSON.parse(state.#text);
     return state;
   }
@@ -34,7 +34,7 @@ export class StoredState {
     if (this.#stopped) return;
     if (text !== this.#text) {
       this.#text = text;
-      await (text === '{}' ? this.#storage.delete(KEY) : this.#storage.put(KEY, text));
+      await (text === '{}' ? this.#storage.delete(this.#key) : this.#storage.put(this.#key, text));
     }
     await this.#storage.sync();
   }

@@ -1,5 +1,5 @@
 import type { Bindings } from '../../src/protocol/bindings.ts';
-import { tenantObject } from '../../src/protocol/placement.ts';
+import { loopsObject } from '../../src/protocol/loops-object.ts';
 import { isRetryable, logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
 
@@ -95,12 +95,12 @@ export class LoopNotifier {
   }
 
   async #send(tenant: string, pollMs: number): Promise<void> {
-    const { LOOPS, LOOPS_GATEWAY } = this.#env;
+    const loops = loopsObject(this.#env, tenant);
     const query = [this.#size && `size=${this.#size()}`, pollMs > 0 && `poll=${pollMs}`].filter(Boolean).join('&');
     const poke = query === '' ? 'poke' : `poke?${query}`;
-    const response = await (LOOPS
-      ? tenantObject(this.#env, LOOPS, tenant, tenant).fetch(`http://loops/${poke}`, { method: 'POST' })
-      : LOOPS_GATEWAY?.fetch(`http://loops/${tenant}/${poke}`, { method: 'POST' }));
+    const response = await (loops
+      ? loops.fetch(`http://loops/${poke}`, { method: 'POST' })
+      : this.#env.LOOPS_GATEWAY?.fetch(`http://loops/${tenant}/${poke}`, { method: 'POST' }));
     if (response === undefined) return;
     await response.arrayBuffer();
     if (response.status >= 400) throw new Error(`status ${response.status}`);

@@ -57,7 +57,7 @@ async function catchUp(cluster: Cluster, loops: readonly LoopName[]): Promise<vo
 
 export async function resync(cluster: Cluster): Promise<Outcome> {
   const { config, keyspace } = cluster.connection;
-  await finishRollback(keyspace, config);
+  await finishRollback(keyspace, config, cluster.pause);
   const before = parseMarker((await keyspace.get([MARKER], { type: 'linearizable' })).records[0])?.synced;
   const now = syncedFor(config);
   const outcome = await repairServerObjects(cluster, before?.server === now.server ? 'start' : 'settings');

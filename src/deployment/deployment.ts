@@ -7,7 +7,7 @@ import type { TenantUid } from '../machinery/api/identity.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { type CreationRecord, creationRecord } from '../protocol/creation.ts';
-import { type Operation, PLAIN_META } from '../protocol/keyspace.ts';
+import { type Condition, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
 import type { Call } from './call.ts';
@@ -201,9 +201,10 @@ export class IsolateDeployment implements Deployment {
     return ref && this.open(ref);
   }
 
-  async publish(ref: TenantRef): Promise<void> {
-    if (this.reserved(ref.uid) === undefined) await this.directory.publish(ref);
-    else await this.creations.add(ref.uid, MAIN, ref.members);
+  async publish(ref: TenantRef, conditions?: Condition[]): Promise<boolean> {
+    if (this.reserved(ref.uid) === undefined) return this.directory.publish(ref, conditions);
+    await this.creations.add(ref.uid, MAIN, ref.members);
+    return true;
   }
 
   unpublish(ref: TenantRef): Promise<void> {

@@ -10,7 +10,7 @@ import { purgeShard } from '../keyspace/purge.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { serviceUnavailable } from '../machinery/status/status.ts';
 import type { Bindings } from '../protocol/bindings.ts';
-import { tenantObject } from '../protocol/placement.ts';
+import { loopsObject } from '../protocol/loops-object.ts';
 import { telemetryClient } from '../protocol/telemetry.ts';
 import { usageNamespace } from '../protocol/usage.ts';
 import { type ShutdownMessage, shutdown } from '../util/shutdown.ts';
@@ -35,8 +35,7 @@ export function useFanOut(local: FanOut): void {
 /** The replicas go first, so that nothing notifies the control loops afterwards. */
 async function purge(env: Bindings, ref: TenantRef, lost?: readonly number[]): Promise<void> {
   await purgeShard(env, ref, lost);
-  const loops = env.LOOPS && tenantObject(env, env.LOOPS, ref.uid, ref.uid);
-  const response = await loops?.fetch('http://loops/purge', { method: 'POST' });
+  const response = await loopsObject(env, ref.uid)?.fetch('http://loops/purge', { method: 'POST' });
   if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
   await telemetryClient(env, ref.uid, ref.placement, usageNamespace(env))?.purge();
 }

@@ -19,7 +19,7 @@ import type { FirstBatch, SettingsChange, Tenant, TenantRef, UpdateOptions } fro
 import { SharedRound } from '../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
-import { badRequest, conflict, type StatusError, tooManyRequests } from '../machinery/status/status.ts';
+import { badRequest, conflict, StatusError, tooManyRequests } from '../machinery/status/status.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
 import {
@@ -32,6 +32,7 @@ import {
 } from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
+import { allSteps, type Steps } from '../util/steps.ts';
 import { noSuchCluster } from './not-serving.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -149,24 +150,29 @@ export class TenantHandle implements Tenant {
     return (await this.#read(freshness && passiveOf(this.#runtime().keyspace())))?.stored;
   }
 
-  async updateSettings(
+  updateSettings(change: SettingsChange, alongside?: Operation[], options?: UpdateOptions): Promise<StoredSettings> {
+    return allSteps(this.updateSettingsInSteps(change, alongside, options));
+  }
+
+  async *updateSettingsInSteps(
     change: SettingsChange,
     alongside: Operation[] = [],
-    { dryRun, warnings, rebuild }: UpdateOptions = {},
-  ): Promise<StoredSettings> {
+    { dryRun, fenceFor, warnings, rebuild }: UpdateOptions = {},
+  ): Steps<StoredSettings> {
     let transition: Transition | undefined;
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const existing = await this.#read();
       const state = existing?.stored.state;
-      const stored = normalized(await change(existing?.stored ?? (await this.#creation.settings())));
+      const changed = await change(existing?.stored ?? (await this.#creation.settings()));
+      const stored = normalized(changed);
       if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
       const versionChange = rebuild === 'begin' ? undefined : await this.#versionChange(existing?.stored, stored);
       if (versionChange !== undefined) {
         if ((existing?.stored.interrupted ?? state) === 'restoring' && rebuild === undefined)
           throw conflict(CLUSTER_RESOURCE, this.ref.name, 'its version cannot change until the restore is complete');
-        transition ??= new (await versions()).Transition(this, warnings);
-        if (!(await this.#clear(transition, versionChange, { existing, stored, dryRun }))) continue;
-      }
+        transition ??= new (await versions()).Transition(this, warnings, rebuild ? undefined : existing?.stored.fence);
+        if (!(yield* this.#clear(transition, versionChange, { existing, stored, dryRun, fenceFor }))) continue;
+      } else if (rebuild === undefined && Date.now() < (changed.fence?.until ?? 0)) stored.fence = changed.fence;
       const operations = await this.#operations(stored, state !== undefined && stored.state === undefined);
       if (dryRun) return stored;
       if (existing ? needsResync(existing.stored, stored) : stored.nodeAgents || versionChange)
@@ -174,7 +180,7 @@ export class TenantHandle implements Tenant {
       if (versionChange !== undefined) operations.push((await versions()).leftoversMarker(versionChange));
       if (existing === undefined) await this.#creation.record();
       if (!(await this.#replace(existing, [...operations, ...alongside]))) continue;
-      if (versionChange !== undefined) await this.#removeLeftovers(versionChange);
+      if (versionChange !== undefined) yield* this.#removeLeftovers(versionChange);
       return stored;
     }
     throw tooManyRequests('the settings keep changing, please try again', 1);
@@ -207,11 +213,12 @@ export class TenantHandle implements Tenant {
   }
 
   /** Checks a change of version. False if it has put up a fence, behind which the check must be repeated. */
-  async #clear(
+  async *#clear(
     transition: Transition,
     change: VersionChange,
-    { existing, stored, dryRun }: { existing: Existing | undefined; stored: StoredSettings; dryRun?: boolean },
-  ): Promise<boolean> {
+    { existing, stored, dryRun, fenceFor }: { existing: Existing | undefined; stored: StoredSettings } & UpdateOptions,
+  ): Steps<boolean> {
+    const mayFence = existing !== undefined && (!dryRun || fenceFor !== undefined);
     const setFence = async (fence: StoredSettings['fence']): Promise<void> => {
       const value = await this.#runtime().encrypt({ ...existing!.stored, fence });
       await this.#replace(existing, [{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }]);
@@ -220,21 +227,27 @@ export class TenantHandle implements Tenant {
       () => undefined,
       ({ message }: StatusError) => message,
     );
-    await transition.check(change, stored, invalid).catch(async (error: unknown) => {
-      if (!dryRun && existing?.stored.fence !== undefined) await setFence(undefined);
+    try {
+      yield* transition.check(change, stored, invalid);
+    } catch (error) {
+      // After any other error an accepted change is retried, and still needs its fence.
+      const isRefused = error instanceof StatusError && error.status.code === 422;
+      if (isRefused && mayFence && existing.stored.fence !== undefined) await setFence(undefined);
       throw error;
-    });
-    const fence = dryRun ? undefined : existing && transition.missingFence(change, existing.stored);
+    }
+    const fence = mayFence ? transition.missingFence(change, existing.stored, fenceFor) : undefined;
     if (fence !== undefined) await setFence(fence);
     return fence === undefined;
   }
 
   /** The version has changed already. After a failure, the control loops finish this. */
-  async #removeLeftovers({ to }: VersionChange): Promise<void> {
+  async *#removeLeftovers({ to }: VersionChange): Steps<void> {
     const { removeLeftovers } = await versions();
-    await removeLeftovers(this.keyspace(), to).catch((error: unknown) =>
-      logPlatformError('finishing a rollback', error),
-    );
+    try {
+      yield* removeLeftovers(this.keyspace(), to);
+    } catch (error) {
+      logPlatformError('finishing a rollback', error);
+    }
   }
 
   async #read(keyspace: Keyspace = this.keyspace()): Promise<Existing | undefined> {

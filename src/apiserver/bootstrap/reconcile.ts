@@ -47,11 +47,17 @@ function withInheritedSubjects(
   return { ...entry, object: arrange(revisions[entry.resource]!(inherited, entry.object, cause)) };
 }
 
-/** Returns false if another write came first. */
-export async function reconcileObjects(config: Config, keyspace: Keyspace, now: Date, cause: Cause): Promise<boolean> {
-  const entries = bootstrapObjects({ config, now, identity: await identityOf(config.tenant.uid as TenantUid) }).filter(
-    ({ resource }) => !ALLOCATED.test(resource) && (cause !== 'edit' || !AT_START.test(resource)),
-  );
+/** Returns false if another write came first. `onlyKey` restricts it to one object. */
+export async function reconcileObjects(
+  config: Config,
+  keyspace: Keyspace,
+  now: Date,
+  cause: Cause,
+  onlyKey?: string,
+): Promise<boolean> {
+  const entries = bootstrapObjects({ config, now, identity: await identityOf(config.tenant.uid as TenantUid) })
+    .filter(({ resource }) => !ALLOCATED.test(resource) && (cause !== 'edit' || !AT_START.test(resource)))
+    .filter((entry) => onlyKey === undefined || keyOfEntry(entry) === onlyKey);
   const keys = entries.map(keyOfEntry);
   const { records } = await keyspace.get(keys, { type: 'linearizable' });
   const conditions: Condition[] = [];

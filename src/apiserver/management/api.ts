@@ -12,6 +12,7 @@ import { replaceRevokedKubeconfig } from './kubeconfig-secret/step.ts';
 import { clusterAdmission, definitionProtection } from './lifecycle/admission.ts';
 import { installManagement } from './lifecycle/install.ts';
 import { isServer, limitToOwned } from './lifecycle/owners.ts';
+import { liftUnusedFence } from './lifecycle/version.ts';
 import { quotaAdmission, quotaDefinitionProtection } from './quotas/definition.ts';
 import { quotaEnforcement } from './quotas/enforcement.ts';
 import { storageShares } from './storage-shares.ts';
@@ -47,5 +48,8 @@ export async function serveManagement(
     quotaDefinitionProtection,
     quotaEnforcement(deployment),
   ];
-  return serve({ ...ctx, plugins: [...pluginsOf(ctx), ...own] });
+  return serve({ ...ctx, plugins: [...pluginsOf(ctx), ...own] }).catch(async (error: unknown) => {
+    await liftUnusedFence(ctx, deployment);
+    throw error;
+  });
 }

@@ -1,23 +1,18 @@
-import { deepEqual } from '../../machinery/api/object.ts';
-import { decodeStored } from '../../machinery/codec/stored.ts';
-import { authenticationData } from '../bootstrap/objects.ts';
+import { NoSpaceError, TooLargeError } from '../../protocol/keyspace.ts';
+import { reconcileObjects } from '../bootstrap/reconcile.ts';
 import type { Tenant } from '../tenants/tenant.ts';
 
-const NAME = 'extension-apiserver-authentication';
-const KEY = `/registry/configmaps/kube-system/${NAME}`;
-const APPLY_URL = `https://gunwale/api/v1/namespaces/kube-system/configmaps/${NAME}?fieldManager=kube-apiserver&force=true`;
+const KEY = '/registry/configmaps/kube-system/extension-apiserver-authentication';
 
-/** Updates the ConfigMap from which aggregated API servers read the CAs and the front proxy's settings. */
+/**
+ * Updates the ConfigMap from which aggregated API servers read the CAs and the front proxy's settings. It writes to storage,
+ * past the tenant's admission. If the tenant is in the way, by a concurrent edit or a lack of room, its control loops
+ * do this later: every change of settings queues that work.
+ */
 export async function publishAuthentication(tenant: Tenant): Promise<void> {
-  const [config, { records }] = await Promise.all([
-    tenant.config(),
-    tenant.keyspace().get([KEY], { type: 'linearizable' }),
-  ]);
-  const data = authenticationData({ config });
-  if (records[0] !== undefined && deepEqual(decodeStored(records[0]).data, data)) return;
-  const body = JSON.stringify({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name: NAME }, data });
-  const headers = { 'content-type': 'application/apply-patch+yaml' };
-  const response = await tenant.api(new Request(APPLY_URL, { method: 'PATCH', headers, body }));
-  const { message } = (await response.json()) as { message?: string };
-  if (!response.ok) throw new Error(`ConfigMap ${NAME} was not updated: ${message}`);
+  try {
+    await reconcileObjects(await tenant.config(), tenant.keyspace(), new Date(), 'settings', KEY);
+  } catch (error) {
+    if (!(error instanceof NoSpaceError || error instanceof TooLargeError)) throw error;
+  }
 }

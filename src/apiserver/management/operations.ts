@@ -52,5 +52,8 @@ export interface RunResult {
 /** A failure of provisioning that a retry cannot cure. The controller reports it, and waits for a change of the Cluster. */
 export class PermanentError extends Error {}
 
+/** Ends a run because a later one has taken over. It is not reported. */
+export class SupersededError extends Error {}
+
 /** Idempotent, and bounded to a few seconds. The controller reports an error in a condition and retries with backoff. */
 export type ReconcileStep = (managed: ManagedCluster) => Promise<StepResult>;

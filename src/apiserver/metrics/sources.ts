@@ -1,6 +1,7 @@
 import type { Bindings } from '../../protocol/bindings.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { type Placement, tenantObject } from '../../protocol/placement.ts';
+import { loopsObject } from '../../protocol/loops-object.ts';
+import type { Placement } from '../../protocol/placement.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import type { ProcessStats, QueueStats } from '../../protocol/stats.ts';
 import { within } from '../../protocol/within.ts';
@@ -16,7 +17,7 @@ export interface MetricSources {
 
 export function metricSources(env: Bindings, tenant: string, placement?: Placement): MetricSources {
   return {
-    queues: () => read('loops', env.LOOPS && tenantObject(env, env.LOOPS, tenant, tenant, placement?.locations[0])),
+    queues: () => read('loops', loopsObject(env, tenant, placement?.locations[0])),
     // All clusters share the processes, so their load is shown only to the operator's.
     process: () => read('launcher', traitsOf(tenant).trusted ? env.PROCESS_STATS : undefined),
   };

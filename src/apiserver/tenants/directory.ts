@@ -3,7 +3,7 @@ import { LRUCache } from 'lru-cache';
 import { readFrom } from '../../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
-import { type Keyspace, type Operation, PLAIN_META, type Revision } from '../../protocol/keyspace.ts';
+import { type Condition, type Keyspace, type Operation, PLAIN_META, type Revision } from '../../protocol/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 import { PacedReads } from './paced-reads.ts';
@@ -85,13 +85,14 @@ export class Directory {
     return ref ?? (await readRefs(this.#keyspace(), [uidKey(uid)]))[0];
   }
 
-  async publish({ name, uid, placement, members }: TenantRef): Promise<void> {
+  async publish({ name, uid, placement, members }: TenantRef, conditions: Condition[] = []): Promise<boolean> {
     const ref = { name, uid, placement, members };
     const value = new TextEncoder().encode(JSON.stringify(ref));
     const meta = { ...PLAIN_META, fields: { uid } };
     const operations = [nameKey(name), uidKey(uid)].map((key): Operation => ({ type: 'put', key, value, meta }));
-    await this.#keyspace().propose({ conditions: [], operations });
-    this.#entries.set(name, ref);
+    const { ok } = await this.#keyspace().propose({ conditions, operations });
+    if (ok) this.#entries.set(name, ref);
+    return ok;
   }
 
   async unpublish({ name, uid }: TenantRef): Promise<void> {

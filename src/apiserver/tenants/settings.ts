@@ -35,11 +35,15 @@ const HEADER = { alg: 'A256KW', enc: 'A256GCM' };
 /** Older code ignores what it does not know, so another release and `offline` each have a format that it refuses. */
 const FORMATS = { defaultRelease: 1, otherRelease: 2, offline: 3 };
 
-/** While a change of version is checked: writes that would prevent it are refused. See `management/versions/fence.ts`. */
+/** From the check of a change of version until it is applied: writes that would prevent it are refused. See `management/versions/fence.ts`. */
 export interface VersionFence {
   to: ApiSettings;
   /** In ms since the epoch. */
   until: number;
+  /** Of the Cluster object that asks for the change. The run for an earlier one leaves the fence up. */
+  generation?: number | undefined;
+  /** The objects that have not changed since this revision have passed the check. */
+  checked?: { from: ApiSettings; revision: number };
 }
 
 export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
@@ -52,6 +56,8 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** In `default`, whose version has several sources: what each has last asked for. Each request is applied once. */
   requestedVersions?: { config?: Release; spec?: Release };
   fence?: VersionFence;
+  /** Of the Cluster object whose spec was last written here. Runs for earlier ones are refused. */
+  generation?: number | undefined;
   /** A digest of the owner's name. Absent for the operator's clusters. */
   owner?: string;
   /** As created. */
@@ -103,7 +109,7 @@ export const withVersion = (stored: StoredSettings, kubernetesVersion: Release |
     ? stored
     : { ...stored, kubernetesVersion };
 
-/** What a change of the record stores: no fence, and the setting `kubernetesVersion` in its own field. */
+/** Without the fence, and with the setting `kubernetesVersion` in its own field. */
 export function normalized({ fence: _, ...stored }: StoredSettings): StoredSettings {
   const { kubernetesVersion, ...settings } = stored.settings;
   return kubernetesVersion === undefined

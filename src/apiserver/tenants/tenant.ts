@@ -3,6 +3,7 @@
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { Batch, Store } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
+import type { Steps } from '../../util/steps.ts';
 import type { Config } from '../config/index.ts';
 import type { StoredSettings } from './settings.ts';
 import type { TenantSource } from './settings-source.ts';
@@ -15,6 +16,8 @@ export type SettingsChange = (current: StoredSettings) => StoredSettings | Promi
 export interface UpdateOptions {
   /** Validates and checks the change, and stores nothing. */
   dryRun?: boolean;
+  /** With `dryRun`: a change of version that passes keeps its fence up, for the run for this generation of the Cluster. */
+  fenceFor?: number | undefined;
   /** Receives what the check of a version change reports without refusing it. */
   warnings?: string[];
   /** Only a rebuild changes the version of a cluster that is `restoring`. Its beginning clears all objects, so it needs no check. */
@@ -47,6 +50,8 @@ export interface Tenant {
     alongside?: Batch['operations'],
     options?: UpdateOptions,
   ): Promise<StoredSettings>;
+  /** The same, with a step for each page of objects that a change of version reads. */
+  updateSettingsInSteps(change: SettingsChange): Steps<StoredSettings>;
   /**
    * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. False if it
    * has settings already.
@@ -75,8 +80,8 @@ export interface Deployment {
    * finds `default` and `system`.
    */
   find(name: string, freshness?: 'asLastRead'): Promise<Tenant | undefined>;
-  /** Writes a directory entry, which also records the cluster's creation. Idempotent. */
-  publish(ref: TenantRef): Promise<void>;
+  /** Writes a directory entry, which also records the cluster's creation. Idempotent. False if a condition fails. */
+  publish(ref: TenantRef, conditions?: Batch['conditions']): Promise<boolean>;
   /** Removes a directory entry, unless the name now belongs to another uid. */
   unpublish(ref: TenantRef): Promise<void>;
   /** Erases the storage of all of a tenant's Durable Objects. Idempotent; throws until all but the `lost` replicas are done. */

@@ -52,6 +52,8 @@ export class ClusterGateway extends WorkerEntrypoint<Bindings, ClusterId> implem
         return Response.json(await creationRecord(env).has(uid, String(shard)));
       }
       default:
+        // Its other routes run the Cluster controller and reset the controllers' budget.
+        if (target.binding === 'LOOPS' && new URL(request.url).pathname !== '/stats') throw this.#denied(target);
         return tenantObject(env, this.#namespace(target), uid, target.name, target.location ?? null).fetch(request);
     }
   }

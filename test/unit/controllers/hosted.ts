@@ -1,5 +1,7 @@
 import { vi } from 'vitest';
 import { ControlLoopsObject } from '../../../durable-objects/control-loops/index.ts';
+import { OwnCluster } from '../../../durable-objects/control-loops/own-cluster.ts';
+import { TrialQueue } from '../../../durable-objects/control-loops/trial-queue.ts';
 import type { ClusterCondition } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { isolateError } from '../../../src/apiserver/tenants/isolate-errors.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from '../../../src/controllers/connection.ts';
@@ -8,6 +10,14 @@ import type { TenantUid } from '../../../src/machinery/api/identity.ts';
 import { CLUSTERS, Management, manifest } from '../apiserver/management/lifecycle/support.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);
+
+interface Instance {
+  object: ControlLoopsObject;
+  own: OwnCluster;
+  pending: Promise<unknown>[];
+  crashed: Promise<void>;
+  crash(): void;
+}
 
 /** A tenant's ControlLoops object. A crash loses its memory, and the writes to storage that it had not synced. */
 export class HostedLoops {
@@ -22,12 +32,12 @@ export class HostedLoops {
   readonly #host: Host;
   readonly #connection: LoopConnection;
   #disk = new Map<string, unknown>();
-  #instance:
-    | { object: ControlLoopsObject; pending: Promise<unknown>[]; crashed: Promise<void>; crash(): void }
-    | undefined;
+  readonly #uid: TenantUid;
+  #instance: Instance | undefined;
 
   constructor(host: Host, uid: TenantUid) {
     this.#host = host;
+    this.#uid = uid;
     this.#connection = loopConnection(host.management.deployment, uid);
     this.api = new ApiClient(this.#connection);
   }
@@ -45,6 +55,10 @@ export class HostedLoops {
     return (await this.#connection.outbox.work(10_000)).map(({ item }) => item);
   }
 
+  get storedKeys(): string[] {
+    return [...this.#disk.keys()];
+  }
+
   /** Drops what the object holds in memory. */
   evict(): void {
     this.#instance = undefined;
@@ -58,7 +72,12 @@ export class HostedLoops {
 
   async fetch(url: string): Promise<Response> {
     this.#instance ??= this.#start();
-    return this.#instance.object.fetch(new Request(url));
+    const { object, own, crashed } = this.#instance;
+    const { pathname, searchParams } = new URL(url);
+    if (!pathname.endsWith('/reconcile')) return object.fetch(new Request(url));
+    const body = await Promise.race([own.serve(this.#host.management.deployment, searchParams).text(), crashed]);
+    if (body === undefined) throw new Error('the object was reset');
+    return new Response(body);
   }
 
   async poke(): Promise<void> {
@@ -88,7 +107,7 @@ export class HostedLoops {
     await this.pass(milliseconds);
   }
 
-  #start(): { object: ControlLoopsObject; pending: Promise<unknown>[]; crashed: Promise<void>; crash(): void } {
+  #start(): Instance {
     const { promise: crashed, resolve } = Promise.withResolvers<void>();
     const { counts } = this;
     const cache = new Map(this.#disk);
@@ -141,8 +160,9 @@ export class HostedLoops {
       outbox: { value: { work } },
     });
     const pending: Promise<unknown>[] = [];
-    const ctx = { storage, waitUntil: (promise: Promise<unknown>) => pending.push(promise) };
-    return { object: new ControlLoopsObject(ctx as never, connection), pending, crashed, crash };
+    const ctx = { id: { name: this.#uid }, storage, waitUntil: (promise: Promise<unknown>) => pending.push(promise) };
+    const own = new OwnCluster(ctx as never, new TrialQueue());
+    return { object: new ControlLoopsObject(ctx as never, connection), own, pending, crashed, crash };
   }
 }
 
@@ -157,7 +177,8 @@ export class Host {
     const { deployment } = management;
     vi.useFakeTimers({ toFake: ['Date'] });
     deployment.now = () => new Date();
-    deployment.env.LOOPS = { getByName: (uid: TenantUid) => this.#loopsOf(uid) } as never;
+    const namespace = { getByName: (uid: TenantUid) => this.#loopsOf(uid) };
+    deployment.env.LOOPS = { ...namespace, jurisdiction: () => namespace } as never;
     this.system = this.#loopsOf(deployment.system.ref.uid);
   }
 

@@ -154,14 +154,15 @@ test('a suspended cluster sets no alarm and writes nothing, and continues when i
 });
 
 test('a cluster whose reconciliation hangs is set aside, and can still be deleted', async () => {
-  for (const name of ['stuck', 'neighbor']) await host.create(name, {});
+  const stuck = await host.create('stuck', {});
+  await host.create('neighbor', {});
   const { management, system } = host;
   const { uid } = (await management.deployment.find('stuck'))!.ref;
-  management.deployment.storage.intercept = (of) => (of === uid ? system.crash() : undefined);
+  management.deployment.storage.intercept = (of) => (of === uid ? stuck.crash() : undefined);
   await management.call('PATCH', `${CLUSTERS}/stuck`, { spec: { limits: { watches: 5 } } });
   await system.run(HOUR);
   await host.update('neighbor', { limits: { watches: 5 } });
-  expect([system.counts.crashes, system.alarm]).toEqual([3, undefined]);
+  expect([stuck.counts.crashes, system.alarm]).toEqual([3, undefined]);
   expect(await host.condition('stuck', 'Reconciled')).toMatchObject({
     message: expect.stringContaining('never finished'),
   });

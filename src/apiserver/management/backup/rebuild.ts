@@ -18,7 +18,7 @@ import { ifAbsent, type StoredSettings, withVersion } from '../../tenants/settin
 import type { Deployment } from '../../tenants/tenant.ts';
 import { workForAllClusters } from '../lifecycle/install.ts';
 import { readCluster } from '../lifecycle/objects.ts';
-import { withSpec } from '../lifecycle/provision.ts';
+import { withSpec } from '../lifecycle/spec-settings.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { type Entry, entryOf } from '../snapshots/entries.ts';
 import { linesOf } from '../snapshots/format.ts';

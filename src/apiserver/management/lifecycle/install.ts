@@ -1,7 +1,7 @@
 import { shardSize } from '../../../keyspace/size.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { type Keyspace, type Operation, PLAIN_META, type WorkItem } from '../../../protocol/keyspace.ts';
-import { tenantObject } from '../../../protocol/placement.ts';
+import { loopsObject } from '../../../protocol/loops-object.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { hex } from '../../../util/cache.ts';
 import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, CLUSTERS_PREFIX, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
@@ -89,8 +89,8 @@ async function addBuiltIn(deployment: Deployment, name: string): Promise<void> {
 
 /** A built-in cluster runs without its object, so its control loops report sizes only once they are asked to. */
 async function followSize({ env }: Deployment, ref: TenantRef): Promise<number | undefined> {
-  if (env.LOOPS === undefined) return undefined;
-  const loops = tenantObject(env, env.LOOPS, ref.uid, ref.uid);
+  const loops = loopsObject(env, ref.uid);
+  if (loops === undefined) return undefined;
   const [size] = await Promise.all([shardSize(env, ref), loops.fetch('http://loops/report-sizes', { method: 'POST' })]);
   return size;
 }

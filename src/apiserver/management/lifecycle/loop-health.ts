@@ -1,5 +1,5 @@
 /** The conditions in which a cluster's control loops say what holds them back, and the step that lets them try again. */
-import { tenantObject } from '../../../protocol/placement.ts';
+import { loopsObject } from '../../../protocol/loops-object.ts';
 import { CONTROLLERS_THROTTLED, conditionOf, type LoopHealth, WORK_SET_ASIDE } from '../../tenants/conditions.ts';
 import { ifAbsent } from '../../tenants/settings.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
@@ -53,9 +53,10 @@ export const retryLoops: ReconcileStep = async ({ deployment: { env }, cluster, 
     .map((type) => conditionOf(cluster, type))
     .filter((condition) => condition?.status === 'True');
   const isChanged = [cluster.status, ...held].some((seen) => seen?.observedGeneration !== generation);
-  if (isNew || !isChanged || cluster.spec.suspended || env.LOOPS === undefined) return {};
-  const loops = tenantObject(env, env.LOOPS, ref.uid, ref.uid);
-  const response = await loops.fetch(`http://loops/retry?generation=${generation}`, { method: 'POST' });
-  if (!response.ok) throw new Error(`the ControlLoops object responded with ${response.status}`);
+  if (isNew || !isChanged || cluster.spec.suspended) return {};
+  const response = await loopsObject(env, ref.uid)?.fetch(`http://loops/retry?generation=${generation}`, {
+    method: 'POST',
+  });
+  if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
   return {};
 };

@@ -5,7 +5,13 @@ import { decodeStored } from '../../../machinery/codec/stored.ts';
 import { type Status, StatusError } from '../../../machinery/status/status.ts';
 import type { Keyspace, ListRequest, StoredRecord } from '../../../protocol/keyspace.ts';
 import { firstMembers, type Placement, tenantUidOf } from '../../../protocol/placement.ts';
-import { CLUSTERS_PREFIX, type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';
+import {
+  CLUSTERS_PREFIX,
+  type ClusterObject,
+  isBuiltIn,
+  OWNER_ANNOTATION,
+  OWNER_LABEL,
+} from '../../tenants/cluster-resource.ts';
 import type { Deployment, Tenant, TenantRef } from '../../tenants/tenant.ts';
 
 const PAGE_BYTES = 1 << 20;
@@ -49,6 +55,12 @@ export async function callSystem<T>(
 }
 
 export const isConflict = (error: unknown): boolean => error instanceof StatusError && error.status.code === 409;
+
+/** A digest of the owner's name. Undefined for the operator's clusters. */
+export function ownerOf({ metadata }: ClusterObject): string | undefined {
+  const hasOwner = !isBuiltIn(metadata.name) && metadata.annotations?.[OWNER_ANNOTATION] !== 'gunwale:operator';
+  return hasOwner ? metadata.labels?.[OWNER_LABEL] : undefined;
+}
 
 /** Where a new cluster is created. Admission fills in the placement and keeps it fixed until the cluster is ready. */
 export function initialRef({ metadata, spec }: ClusterObject): TenantRef {

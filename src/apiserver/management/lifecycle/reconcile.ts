@@ -11,45 +11,53 @@ import {
   isReady,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
-import { isApart } from '../jurisdiction.ts';
-import { type ManagedCluster, PermanentError, type ReconcileStep, type RunResult } from '../operations.ts';
+import {
+  type ManagedCluster,
+  PermanentError,
+  type ReconcileStep,
+  type RunResult,
+  type StepResult,
+  SupersededError,
+} from '../operations.ts';
 import { settingsStatus } from '../settings/status.ts';
 import { steps as featureSteps } from '../steps.ts';
 import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
-import { applySettings, provision } from './provision.ts';
-import { runRemotely } from './remote-run.ts';
+import { provision } from './provision.ts';
+import { applySettings } from './spec-settings.ts';
 import { type Condition, expiryOf, READY, RECONCILED, readyStatus, unmet, updateStatus } from './status.ts';
 import { lossConditions, storageStep } from './storage-loss.ts';
-import { suspensionStep } from './suspension.ts';
+import { applySuspension, suspensionStep } from './suspension.ts';
 import { tearDown } from './teardown.ts';
 
-export type { RunResult };
-
 type Steps = Record<string, ReconcileStep>;
+
+interface RunOptions {
+  steps?: Steps;
+  /** The run may only suspend, expire or delete the cluster, which takes none of the tenant's work. */
+  stopOnly?: boolean;
+  /** Ends the run before its next step. */
+  signal?: AbortSignal;
+}
 
 const PENDING_DELAY_MS = 100;
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
-export async function reconcileCluster(
+/** Reads and writes the cluster's data, so the caller must be within its jurisdiction. It has just read `cluster`. */
+export async function reconcileHere(
   deployment: Deployment,
-  name: string,
-  steps: Steps = featureSteps,
+  cluster: ClusterObject,
+  options: RunOptions,
 ): Promise<RunResult> {
-  const cluster = await readCluster(deployment.system.keyspace(), name);
-  if (cluster === undefined) return { dueAt: Infinity };
-  if (deployment.env.LOOPS === undefined || !isApart(deployment, cluster.spec))
-    return reconcileHere(deployment, cluster, steps);
-  return runRemotely(deployment.env, cluster).catch((error: unknown) => reportFailure(deployment, cluster, error));
-}
-
-/** Reads and writes the cluster's data, so the caller must be within its jurisdiction. */
-export async function reconcileHere(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {
   const expiry = expiryOf(cluster);
   const deleting = cluster.metadata.deletionTimestamp !== undefined;
   const ending = deleting || expiry <= deployment.now().getTime();
-  const run = ending ? (deleting ? tearDown : expire)(deployment, cluster) : converge(deployment, cluster, steps);
-  const result = await run.catch((error: unknown) => reportFailure(deployment, cluster, error));
+  const run = ending ? (deleting ? tearDown : expire)(deployment, cluster) : converge(deployment, cluster, options);
+  const result = await run.catch((error: unknown) =>
+    error instanceof SupersededError || options.signal?.aborted
+      ? { dueAt: Infinity, failed: true }
+      : reportFailure(deployment, cluster, error),
+  );
   return ending ? result : { ...result, dueAt: Math.min(result.dueAt, expiry) };
 }
 
@@ -61,9 +69,19 @@ async function expire(deployment: Deployment, { metadata }: ClusterObject): Prom
   return { dueAt: Infinity };
 }
 
-async function converge(deployment: Deployment, cluster: ClusterObject, steps: Steps): Promise<RunResult> {
+/** The other steps follow in a run of their own. */
+async function suspend(managed: ManagedCluster): Promise<RunResult> {
+  const { deployment, cluster } = managed;
+  const conditions = await applySuspension(managed);
+  await updateStatus(deployment, cluster, {}, [unmet(RECONCILED, 'Progressing', ''), ...conditions]);
+  return { dueAt: deployment.now().getTime() };
+}
+
+async function converge(deployment: Deployment, cluster: ClusterObject, options: RunOptions): Promise<RunResult> {
+  if (options.stopOnly && !cluster.spec.suspended) return { dueAt: deployment.now().getTime() + PENDING_DELAY_MS };
   const published = isReady(cluster) ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
-  if (published !== undefined) return runSteps({ deployment, cluster, tenant: published }, steps);
+  if (published !== undefined)
+    return (options.stopOnly ? suspend : runSteps)({ deployment, cluster, tenant: published }, options);
   const { tenant, isNew, pending, dueAt, conditions = [], status: settings } = await provision(deployment, cluster);
   if (pending !== undefined) {
     const ready = unmet(READY, cluster.spec.suspended ? 'Suspended' : 'Provisioning', pending);
@@ -71,18 +89,18 @@ async function converge(deployment: Deployment, cluster: ClusterObject, steps: S
     return { dueAt: dueAt ?? deployment.now().getTime() };
   }
   const status = { ...(await readyStatus(deployment, cluster, tenant.ref)), ...settings };
-  if (isNew) return finishNew({ deployment, cluster, tenant, isNew }, steps, status);
+  if (isNew) return finishNew({ deployment, cluster, tenant, isNew }, options, status);
   const ready = await updateStatus(deployment, cluster, status, [
     READY,
     unmet(RECONCILED, 'Progressing', ''),
     ...conditions,
   ]);
-  return runSteps({ deployment, cluster: ready, tenant }, steps);
+  return runSteps({ deployment, cluster: ready, tenant }, options);
 }
 
 /** The steps have little to do for a new cluster, so one write reports it all. Its loops then report its size. */
-async function finishNew(managed: ManagedCluster, steps: Steps, status: ClusterStatus): Promise<RunResult> {
-  const result = await runSteps(managed, steps, status);
+async function finishNew(managed: ManagedCluster, options: RunOptions, status: ClusterStatus): Promise<RunResult> {
+  const result = await runSteps(managed, options, status);
   await managed.tenant.keyspace().propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
   return result;
 }
@@ -94,24 +112,24 @@ function isBehind({ metadata, spec, status }: ClusterObject): boolean {
 }
 
 /** Applies the spec if that is due. Returns the parts of the status that it has had to read. */
-async function syncSettings(managed: ManagedCluster): Promise<ClusterStatus> {
+async function syncSettings(managed: ManagedCluster): Promise<StepResult> {
   const { cluster, tenant } = managed;
   const { metadata, status } = cluster;
   if (!isBehind(cluster)) {
     // The settings of `default` have other sources, and a restore can add to a copy's protections.
     if (!isBuiltIn(metadata.name) && status?.settings !== undefined && status.protections === undefined) return {};
     const stored = await tenant.settings('passive');
-    if (!isBuiltIn(metadata.name) || releaseOf(stored) === status?.version) return settingsStatus(tenant, stored);
+    if (!isBuiltIn(metadata.name) || releaseOf(stored) === status?.version)
+      return { status: settingsStatus(tenant, stored) };
   }
-  const applied = await applySettings(managed);
-  return { version: releaseOf(applied), ...settingsStatus(tenant, applied) };
+  return applySettings(managed);
 }
 
 const settingsStep: ReconcileStep = async (managed) => {
   const { metadata, spec, status } = managed.cluster;
-  const { version = status?.version, ...settings } = managed.isNew
-    ? { version: spec.version }
-    : await syncSettings(managed);
+  const result: StepResult = managed.isNew ? { status: { version: spec.version } } : await syncSettings(managed);
+  if (result.pending !== undefined || result.error !== undefined) return result;
+  const { version = status?.version, ...settings } = result.status ?? {};
   if (spec.version !== undefined && spec.version !== version) await withdrawVersion(managed);
   const url = await managed.deployment.urlOf(metadata.name);
   return { status: { observedGeneration: metadata.generation, version: version ?? DEFAULT_RELEASE, url, ...settings } };
@@ -124,7 +142,11 @@ async function withdrawVersion({ deployment, cluster: { metadata } }: ManagedClu
 }
 
 /** A step that fails does not stop the later ones. */
-async function runSteps(managed: ManagedCluster, steps: Steps, status: ClusterStatus = {}): Promise<RunResult> {
+async function runSteps(
+  managed: ManagedCluster,
+  { steps = featureSteps, signal }: RunOptions,
+  status: ClusterStatus = {},
+): Promise<RunResult> {
   const { deployment, cluster } = managed;
   const conditions: Condition[] = [];
   const pending: string[] = [];
@@ -135,6 +157,7 @@ async function runSteps(managed: ManagedCluster, steps: Steps, status: ClusterSt
     ? { suspension: suspensionStep, settings: settingsStep }
     : { settings: settingsStep, suspension: suspensionStep };
   for (const [name, step] of Object.entries({ storage: storageStep, ...first, ...steps })) {
+    signal?.throwIfAborted();
     try {
       const result = await step(managed);
       const { conditions: own = [], ...fields } = result.status ?? {};
@@ -145,6 +168,7 @@ async function runSteps(managed: ManagedCluster, steps: Steps, status: ClusterSt
       const soon = result.pending === undefined ? Infinity : deployment.now().getTime() + PENDING_DELAY_MS;
       dueAt = Math.min(dueAt, result.dueAt ?? soon);
     } catch (error) {
+      if (error instanceof SupersededError) throw error;
       errors.push(`${name}: ${messageOf(error)}`);
       conditions.push(...lossConditions(error));
       // Every further step would wait for the same quorum.
@@ -158,7 +182,11 @@ async function runSteps(managed: ManagedCluster, steps: Steps, status: ClusterSt
   return { dueAt, failed };
 }
 
-async function reportFailure(deployment: Deployment, { metadata }: ClusterObject, error: unknown): Promise<RunResult> {
+export async function reportFailure(
+  deployment: Deployment,
+  { metadata }: ClusterObject,
+  error: unknown,
+): Promise<RunResult> {
   logPlatformError('cluster controller', error);
   const current = isConflict(error) ? undefined : await readCluster(deployment.system.keyspace(), metadata.name);
   if (current !== undefined && current.metadata.uid === metadata.uid) {

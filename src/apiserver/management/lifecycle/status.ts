@@ -14,6 +14,7 @@ import {
 } from '../../tenants/cluster-resource.ts';
 import { conditionOf, STORAGE_LOST } from '../../tenants/conditions.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
+import { SupersededError } from '../operations.ts';
 import { callSystem, initialRef, isConflict, readCluster } from './objects.ts';
 
 export type Condition = Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>;
@@ -82,9 +83,19 @@ export async function updateStatus(
       if (!isConflict(error) || attempt === ATTEMPTS) throw error;
       const latest = await readCluster(deployment.system.keyspace(), cluster.metadata.name);
       if (latest === undefined || latest.metadata.uid !== cluster.metadata.uid) throw error;
+      if (isSuperseded(cluster, latest, conditions)) throw new SupersededError();
       current = withStatusOf(latest, cluster);
     }
   }
+}
+
+/** Whether one of the conditions has been reported for a later spec. */
+function isSuperseded({ metadata }: ClusterObject, latest: ClusterObject, conditions: Condition[]): boolean {
+  const isLater = (generation = 0): boolean => generation > (metadata.generation ?? 0);
+  return (
+    isLater(latest.metadata.generation) &&
+    conditions.some(({ type }) => isLater(conditionOf(latest, type)?.observedGeneration))
+  );
 }
 
 const withStatusOf = (

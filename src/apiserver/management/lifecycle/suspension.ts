@@ -9,6 +9,7 @@ import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { shardKeys } from '../snapshots/reader.ts';
 import type { Condition } from './status.ts';
 import { closeStreams } from './streams.ts';
+import { fencedChange } from './supersession.ts';
 
 const SUSPENDED: Condition = {
   type: 'Suspended',
@@ -26,13 +27,23 @@ const suspended = (stored: StoredSettings): StoredSettings =>
 const resumed = ({ interrupted, ...stored }: StoredSettings): StoredSettings =>
   stored.state === 'suspended' ? { ...stored, state: interrupted } : stored;
 
-/** Stops requests and control loops in every isolate, or lets them continue. Returns whether that changed anything. */
-export async function storeSuspension(tenant: Tenant, wanted: boolean): Promise<boolean> {
-  if (((await tenant.settings())?.state === 'suspended') === wanted) return false;
+export function awaitsSuspension(cluster: ClusterObject): boolean {
+  const reported = conditionOf(cluster, SUSPENDED.type);
+  const isReported = reported?.status === 'True' && reported.observedGeneration === cluster.metadata.generation;
+  return cluster.spec.suspended === true && !isReported;
+}
+
+/** Stops requests and control loops in every isolate, or lets them continue. Returns whether that took a write. */
+export async function storeSuspension(tenant: Tenant, wanted: boolean, run?: ManagedCluster): Promise<boolean> {
+  const stored = await tenant.settings();
+  // An earlier run may be about to resume the cluster, so a suspension always records its generation.
+  const needsFence = wanted && run !== undefined && stored?.generation !== run.cluster.metadata.generation;
+  if ((stored?.state === 'suspended') === wanted && !needsFence) return false;
   const marker: Operation = wanted
     ? { type: 'put', key: SUSPENDED_KEY, value: new Uint8Array(), meta: PLAIN_META }
     : { type: 'delete', key: SUSPENDED_KEY };
-  await tenant.updateSettings(wanted ? suspended : resumed, [marker]);
+  const change = wanted ? suspended : resumed;
+  await tenant.updateSettings(run ? fencedChange(run, change) : change, [marker]);
   return true;
 }
 
@@ -43,13 +54,14 @@ async function endWatches(tenant: Tenant): Promise<void> {
 }
 
 /** The `Suspended` condition, which only a cluster that has been suspended has. */
-export async function applySuspension({ deployment, cluster, tenant }: ManagedCluster): Promise<Condition[]> {
+export async function applySuspension(managed: ManagedCluster): Promise<Condition[]> {
+  const { deployment, cluster, tenant } = managed;
   const wanted = cluster.spec.suspended === true;
   if (!wanted && cluster.metadata.generation === 1) return [];
-  const changed = await storeSuspension(tenant, wanted);
+  const changed = await storeSuspension(tenant, wanted, managed);
   const reported = conditionOf(cluster, SUSPENDED.type);
   if (!wanted) return reported === undefined ? [] : [RESUMED];
-  if (changed || reported?.status !== 'True' || reported.observedGeneration !== cluster.metadata.generation)
+  if (changed || awaitsSuspension(cluster))
     await endWatches(tenant).finally(() => closeStreams(deployment, tenant, 'the cluster is suspended'));
   return [SUSPENDED];
 }

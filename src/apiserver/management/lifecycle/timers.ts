@@ -3,6 +3,8 @@ import { type Keyspace, type Operation, PLAIN_META, type StoredRecord } from '..
 
 const PREFIX = '/gunwale/timers/';
 const TIME_DIGITS = 16;
+const FIRST_PAGE = 16;
+const PAGE = 256;
 
 export interface Timer {
   name: string;
@@ -21,14 +23,22 @@ function parse({ key }: StoredRecord): Timer {
   return { name, dueAt: Number(dueAt), failures: Number(failures) };
 }
 
-async function list(keyspace: Keyspace, scope: { limit: number; term?: string }): Promise<Timer[]> {
+async function list(keyspace: Keyspace, scope: { limit: number; term?: string; after?: string }): Promise<Timer[]> {
   const page = await keyspace.list({ prefix: PREFIX, keysOnly: true, consistency: { type: 'linearizable' }, ...scope });
   return page.records.map(parse);
 }
 
-export const earliestTimers = (keyspace: Keyspace, limit: number): Promise<Timer[]> => list(keyspace, { limit });
+/** In order of time. Most callers stop within the first page. */
+export async function* timersAfter(keyspace: Keyspace, last: Timer | undefined): AsyncGenerator<Timer> {
+  for (let [previous, limit] = [last, FIRST_PAGE]; ; limit = PAGE) {
+    const timers = await list(keyspace, { limit, ...(previous && { after: keyOf(previous) }) });
+    yield* timers;
+    if (timers.length < limit) return;
+    previous = timers.at(-1);
+  }
+}
 
-/** At most one, unless two instances of the controller overlapped. */
+/** At most one, unless a waiting change was stored as a timer, or two instances of the controller overlapped. */
 export const timersOf = (keyspace: Keyspace, name: string): Promise<Timer[]> =>
   list(keyspace, { limit: 0, term: termOf(name) });
 

@@ -11,6 +11,7 @@ import { firstLayout } from '../../../protocol/layout.ts';
 import type { Members } from '../../../protocol/members.ts';
 import type { Placement } from '../../../protocol/placement.ts';
 import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource.ts';
+import { publishUnlessDeleted } from '../lifecycle/supersession.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
 import { recordCopy } from '../usage/transfers.ts';
 import { withRemedy } from './lost-replicas.ts';
@@ -101,13 +102,10 @@ async function move(managed: ManagedCluster, placement: Placement, upToId: numbe
 }
 
 /** The settings reach running isolates with their next request, and the directory reaches new ones. */
-async function publish(
-  { deployment, tenant }: ManagedCluster,
-  placement: Placement,
-  { voters }: Members,
-): Promise<void> {
+async function publish(managed: ManagedCluster, placement: Placement, { voters }: Members): Promise<void> {
+  const { tenant } = managed;
   const moved = { placement, members: voters };
   if (JSON.stringify((await tenant.settings())?.moved) !== JSON.stringify(moved))
     await tenant.updateSettings((stored) => ({ ...stored, moved }));
-  await deployment.publish({ ...tenant.ref, ...moved });
+  await publishUnlessDeleted(managed, { ...tenant.ref, ...moved });
 }

@@ -2,6 +2,7 @@
 import { decodeStored } from '../../../machinery/codec/stored.ts';
 import { causes, invalid } from '../../../machinery/status/status.ts';
 import type { Keyspace, Revision } from '../../../protocol/keyspace.ts';
+import type { Steps } from '../../../util/steps.ts';
 import { CLUSTER_KIND } from '../../tenants/cluster-resource.ts';
 import { isRollback, servingRow, type VersionChange } from './change.ts';
 import { lacksFields } from './lost-fields.ts';
@@ -51,13 +52,13 @@ export interface CheckOptions {
   isCopy?: boolean;
 }
 
-export async function checkObjects(
+export async function* checkObjects(
   keyspace: Keyspace,
   change: VersionChange,
   { since, isCopy }: CheckOptions = {},
-): Promise<ObjectReport> {
+): Steps<ObjectReport> {
   const [blockers, warnings] = [noFindings(), noFindings()];
-  const revision = await scanObjects(keyspace, {
+  const revision = yield* scanObjects(keyspace, {
     since,
     isWanted(resource) {
       const row = servingRow(change.to, resource);

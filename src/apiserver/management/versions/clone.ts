@@ -1,4 +1,5 @@
 import * as v from 'valibot';
+import { allSteps } from '../../../util/steps.ts';
 import { gateFields } from '../../config/fields/gates.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { tenantSettingsError } from '../../tenants/settings.ts';
@@ -17,7 +18,7 @@ export async function checkClone({ metadata, spec }: ClusterObject, source: Tena
   const inherited = await inheritedSettings(source);
   const settings = { ...inherited, ...withInherited(inherited, spec.settings ?? {}, spec.version!) };
   const change = { from, to: v.parse(v.object(gateFields), { ...settings, kubernetesVersion: spec.version }) };
-  const report = await checkObjects(source.keyspace(), change, { isCopy: true });
+  const report = await allSteps(checkObjects(source.keyspace(), change, { isCopy: true }));
   warnings.push(...(await removedApiWarnings(change)), ...report.warnings);
   const invalid = tenantSettingsError(settings, spec.version);
   requireNoBlockers(metadata.name, [...settingsBlockers(change, settings, invalid), ...report.blockers]);

@@ -16,7 +16,9 @@ export function versionFence(from: ApiSettings, { to, until }: VersionFence): Pl
     async validate({ resource, object, name }) {
       const isStored = resource.custom === undefined && resource.storage !== undefined;
       if (!isStored || object?.kind !== resource.kind || Date.now() > until) return;
-      const blocker = (await import('./objects.ts')).objectBlocker(change, resource, toStorage(object, resource));
+      const [{ objectBlocker }, { kubeletSkew }] = await Promise.all([import('./objects.ts'), import('./skew.ts')]);
+      const skew = resource.kind === 'Node' ? kubeletSkew(change, object) : undefined;
+      const blocker = skew?.blocks ? skew.message : objectBlocker(change, resource, toStorage(object, resource));
       if (blocker === undefined) return;
       const why = `the cluster is changing to Kubernetes ${to.kubernetesVersion}: ${blocker}`;
       throw conflict({ group: resource.group, name: resource.resource }, name, why);

@@ -2,6 +2,7 @@
 
 import { decodeStored } from '../../../machinery/codec/stored.ts';
 import type { Condition, Keyspace, Operation, StoredRecord } from '../../../protocol/keyspace.ts';
+import { allSteps, type Steps } from '../../../util/steps.ts';
 import type { ApiSettings } from '../../config/served-apis.ts';
 import { workOfDelete, workOfPut } from '../../resources/meta.ts';
 import { putJson } from '../snapshots/writer.ts';
@@ -27,7 +28,7 @@ function operationFor(change: VersionChange, record: StoredRecord): Operation | 
 }
 
 /** `current` has the cluster's gates as they are now. Returns the condition that no later change has taken over. */
-export async function removeLeftovers(keyspace: Keyspace, current: ApiSettings): Promise<Condition | undefined> {
+export async function* removeLeftovers(keyspace: Keyspace, current: ApiSettings): Steps<Condition | undefined> {
   const [marker] = (await keyspace.get([KEY], { type: 'linearizable' })).records;
   const stored = marker && (JSON.parse(new TextDecoder().decode(marker.value)) as VersionChange);
   if (marker === undefined || stored?.to.kubernetesVersion !== current.kubernetesVersion) return undefined;
@@ -43,7 +44,7 @@ export async function removeLeftovers(keyspace: Keyspace, current: ApiSettings):
     if (result.failed === unfinished) isOvertaken = true;
     else if (result.current !== undefined) await rewrite(result.current);
   };
-  await scanObjects(keyspace, { isWanted: () => true, visit: rewrite });
+  yield* scanObjects(keyspace, { isWanted: () => true, visit: rewrite });
   return unfinished;
 }
 
@@ -51,7 +52,11 @@ export async function removeLeftovers(keyspace: Keyspace, current: ApiSettings):
  * For the control loops, which repeat the removal: its first run may have failed, or their own work from before the
  * rollback may have written since. One read if there is nothing to do.
  */
-export async function finishRollback(keyspace: Keyspace, current: ApiSettings): Promise<void> {
-  const unfinished = await removeLeftovers(keyspace, current);
+export async function finishRollback(
+  keyspace: Keyspace,
+  current: ApiSettings,
+  pause?: () => Promise<void>,
+): Promise<void> {
+  const unfinished = await allSteps(removeLeftovers(keyspace, current), pause);
   if (unfinished) await keyspace.propose({ conditions: [unfinished], operations: [{ type: 'delete', key: KEY }] });
 }

@@ -2,9 +2,13 @@
 import { at, objects, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { within } from '../../../protocol/within.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { removedRows, type VersionChange } from './change.ts';
 import { displayName } from './objects.ts';
+
+/** The request passes the tenant's audit webhook, which must not stall a change of version. */
+const METRICS_MS = 10_000;
 
 const apiName = ({ groupVersion, resource }: Resource): string => `${groupVersion} ${resource}`;
 
@@ -48,7 +52,9 @@ async function requestCounts(tenant: Tenant): Promise<string[]> {
 export async function removedApiWarnings(change: VersionChange, tenant?: Tenant): Promise<string[]> {
   const rows = removedRows(change);
   const counts =
-    rows.length > 0 && tenant !== undefined ? await requestCounts(tenant).catch(() => undefined) : undefined;
+    rows.length > 0 && tenant !== undefined
+      ? await within(METRICS_MS, requestCounts(tenant)).catch(() => undefined)
+      : undefined;
   return rows.map((row) => {
     const labels = (['group', 'version', 'resource'] as const).map((name) => `${name}="${row[name]}"`);
     const isRequested = counts?.some((line) => labels.every((label) => line.includes(`,${label}`)));

@@ -8,9 +8,12 @@ import {
   type Revision,
   type StoredRecord,
 } from '../../../protocol/keyspace.ts';
+import type { Steps } from '../../../util/steps.ts';
 import { builtinAt, isApiObject } from '../snapshots/entries.ts';
 
 const AFTER_ALL_KEYS = '\u{10ffff}';
+/** Checking a whole page can take half a second, so the isolate's other work runs after each such amount. */
+const BYTES_PER_TASK = 8 << 10;
 
 export interface Scan {
   isWanted(resource: Resource): boolean;
@@ -23,7 +26,7 @@ export interface Scan {
  * Returns a revision: every record that has not changed since was visited. Only events and leases can be in another
  * shard, and they are left out. Of a resource that is not wanted, at most one page is read.
  */
-export async function scanObjects(keyspace: Keyspace, { isWanted, visit, since }: Scan): Promise<Revision> {
+export async function* scanObjects(keyspace: Keyspace, { isWanted, visit, since }: Scan): Steps<Revision> {
   const decided = new Map<Resource, boolean>();
   const wants = (resource: Resource): boolean =>
     decided.get(resource) ?? decided.set(resource, !resource.strategy.expires && isWanted(resource)).get(resource)!;
@@ -31,12 +34,19 @@ export async function scanObjects(keyspace: Keyspace, { isWanted, visit, since }
   const changes = since === undefined ? {} : { since: { revision: since, records: 1 << 20 } };
   let first: Revision | undefined;
   let after: string | undefined;
+  let bytes = 0;
   do {
+    if (after !== undefined) yield;
     after = await visitPage({ list }, { prefix: REGISTRY_PREFIX, after, ...changes }, async (records, page) => {
       first ??= page.revision;
       for (const record of records) {
         const resource = record.modRevision > (since ?? 0) && isApiObject(record) && builtinAt(record.key);
-        if (resource && wants(resource)) await visit(record, resource);
+        if (!resource || !wants(resource)) continue;
+        await visit(record, resource);
+        bytes += record.value.length;
+        if (bytes < BYTES_PER_TASK) continue;
+        bytes = 0;
+        await new Promise((resolve) => setTimeout(resolve, 0));
       }
     });
     if (after !== undefined) after = skipUnwanted(after, wants);

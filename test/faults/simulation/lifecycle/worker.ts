@@ -166,6 +166,10 @@ class PlainTenant implements Tenant {
     throw new TypeError('the simulation has no Cluster controller');
   }
 
+  updateSettingsInSteps(): never {
+    throw new TypeError('the simulation changes no version');
+  }
+
   api(): never {
     throw new TypeError('the simulation has no API server');
   }

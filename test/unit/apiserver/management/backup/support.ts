@@ -2,7 +2,6 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { reconcileEncryption } from '../../../../../src/apiserver/management/encryption/step.ts';
-import { reconcileCluster } from '../../../../../src/apiserver/management/lifecycle/reconcile.ts';
 import { CLUSTER_PATH } from '../../../../../src/apiserver/tenants/management.ts';
 import { generateRootKey, operatorToken } from '../../../../../src/apiserver/tenants/root-key.ts';
 import { BackupEncoder, BackupFile } from '../../../../../src/cli/backup/file.ts';
@@ -13,7 +12,7 @@ import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import type { Answer } from '../../../../support/app.ts';
 import { MemoryDeployment, MemoryStorage } from '../../../../support/memory-deployment.ts';
 import { fileFolder } from '../../../../support/temporary.ts';
-import { CLUSTERS, manifest } from '../lifecycle/support.ts';
+import { CLUSTERS, manifest, reconcileCluster } from '../lifecycle/support.ts';
 
 export const CORE = '/api/v1/namespaces/default';
 

@@ -1,11 +1,10 @@
 import { expect, test } from 'vitest';
 import { reconcileKubeconfigSecret } from '../../../../../src/apiserver/management/kubeconfig-secret/step.ts';
-import { reconcileCluster } from '../../../../../src/apiserver/management/lifecycle/reconcile.ts';
 import { rootKeysByFingerprint } from '../../../../../src/cli/backup/keys.ts';
 import { restoreCluster, restoreDeployment } from '../../../../../src/cli/backup/restore.ts';
 import { verifyBackup } from '../../../../../src/cli/backup/verify.ts';
 import { Site } from '../backup/support.ts';
-import { CLUSTERS, manifest } from '../lifecycle/support.ts';
+import { CLUSTERS, manifest, reconcileCluster } from '../lifecycle/support.ts';
 import { kubeconfigIn, SECRETS, SPEC } from './support.ts';
 
 const HOUR = 3_600_000;

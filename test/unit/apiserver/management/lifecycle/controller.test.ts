@@ -1,9 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { reconcileCluster } from '../../../../../src/apiserver/management/lifecycle/reconcile.ts';
 import { reportSize } from '../../../../../src/apiserver/management/lifecycle/status.ts';
 import { replaceTimers } from '../../../../../src/apiserver/management/lifecycle/timers.ts';
 import { makeAuthority } from '../../../../../src/apiserver/tenants/pki.ts';
-import { adminToken, CLUSTERS, Management, manifest } from './support.ts';
+import { adminToken, CLUSTERS, Management, manifest, reconcileCluster } from './support.ts';
 
 const HOUR = 3_600_000;
 const POD = { metadata: { name: 'p' }, spec: { containers: [{ name: 'c', image: 'i' }] } };

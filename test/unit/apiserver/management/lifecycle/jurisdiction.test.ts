@@ -1,8 +1,5 @@
-import { beforeEach, expect, test, vi } from 'vitest';
-import { reconcileOwnCluster } from '../../../../../durable-objects/control-loops/cluster-runs.ts';
+import { beforeEach, expect, test } from 'vitest';
 import { cloneRefusal, scheduleRefusal } from '../../../../../src/apiserver/management/jurisdiction.ts';
-import { initialRef } from '../../../../../src/apiserver/management/lifecycle/objects.ts';
-import { reconcileCluster } from '../../../../../src/apiserver/management/lifecycle/reconcile.ts';
 import { scheduledSnapshots } from '../../../../../src/apiserver/management/snapshots/schedule.ts';
 import type { Deployment } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { bucketOver } from '../snapshots/bucket.ts';
@@ -92,21 +89,4 @@ test('a clone cannot leave the jurisdiction, even if an earlier release accepted
   });
   await m.change('DELETE', `${CLUSTERS}/moved`);
   expect((await m.get('moved')).code).toBe(404);
-});
-
-test("a cluster's own object runs the controller, and for no other cluster", async () => {
-  const { uid } = initialRef(await m.get('eu'));
-  const fetch = vi.fn(async () => Response.json(await reconcileOwnCluster(m.deployment, 'eu', 'another')));
-  env.LOOPS = { jurisdiction: () => ({ getByName: () => ({ fetch }) }) } as never;
-  await m.call('PATCH', `${CLUSTERS}/eu`, { spec: { suspended: true } });
-  const run = () => reconcileCluster(m.deployment, 'eu');
-  expect(await run()).toEqual({ dueAt: Infinity });
-  fetch.mockResolvedValueOnce(new Response(null, { status: 202 }));
-  expect(await run()).toMatchObject({ failed: true });
-  fetch.mockRejectedValueOnce(new Error('unreachable'));
-  expect(await run()).toMatchObject({ failed: true });
-  expect(await m.condition('eu', 'Reconciled')).toMatchObject({ reason: 'Failed', message: 'unreachable' });
-  expect(await m.condition('eu', 'Suspended')).toBeUndefined();
-  await reconcileOwnCluster(m.deployment, 'eu', uid);
-  expect(await m.condition('eu', 'Suspended')).toMatchObject({ status: 'True' });
 });

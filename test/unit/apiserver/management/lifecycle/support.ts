@@ -1,12 +1,15 @@
-import { reconcileCluster } from '../../../../../src/apiserver/management/lifecycle/reconcile.ts';
+import { readCluster } from '../../../../../src/apiserver/management/lifecycle/objects.ts';
+import { reconcileHere } from '../../../../../src/apiserver/management/lifecycle/reconcile.ts';
+import { isStopOnly } from '../../../../../src/apiserver/management/lifecycle/run-target.ts';
 import { ClusterScheduler } from '../../../../../src/apiserver/management/lifecycle/scheduler.ts';
-import type { ReconcileStep } from '../../../../../src/apiserver/management/operations.ts';
+import type { ReconcileStep, RunResult } from '../../../../../src/apiserver/management/operations.ts';
 import {
   CLUSTERS_PATH,
   type ClusterCondition,
   TENANCY_GROUP,
   TENANCY_VERSION,
 } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
+import type { Deployment } from '../../../../../src/apiserver/tenants/tenant.ts';
 import type { Answer } from '../../../../support/app.ts';
 import { type MemoryDeployment, memoryDeployment } from '../../../../support/memory-deployment.ts';
 
@@ -22,6 +25,17 @@ export const manifest = (name: string, spec?: unknown, metadata: object = {}): o
 
 /** Settings under which this token is an administrator. */
 export const adminToken = (token: string): object => ({ staticTokens: `${token},admin,,system:masters` });
+
+/** One run of the controller, without a ControlLoops object. */
+export async function reconcileCluster(
+  deployment: Deployment,
+  name: string,
+  steps?: Record<string, ReconcileStep>,
+  stopOnly = false,
+): Promise<RunResult> {
+  const cluster = await readCluster(deployment.system.keyspace(), name);
+  return cluster === undefined ? { dueAt: Infinity } : reconcileHere(deployment, cluster, { steps, stopOnly });
+}
 
 /** A deployment in memory whose controller runs only in {@link settle}. */
 export class Management {
@@ -48,7 +62,7 @@ export class Management {
     this.scheduler = new ClusterScheduler(
       this.deployment,
       () => undefined,
-      (deployment, name) => reconcileCluster(deployment, name, this.steps),
+      (deployment, name, target) => reconcileCluster(deployment, name, this.steps, isStopOnly(target)),
     );
   }
 

@@ -1,6 +1,5 @@
 import { expect, test } from 'vitest';
 import { PROTECTIONS, protectionsOn } from '../../../../../src/apiserver/config/protections.ts';
-import { reconcileCluster } from '../../../../../src/apiserver/management/lifecycle/reconcile.ts';
 import { finishRestore } from '../../../../../src/apiserver/management/snapshots/restore.ts';
 import { CLUSTER_PATH } from '../../../../../src/apiserver/tenants/management.ts';
 import { rootKeysByFingerprint } from '../../../../../src/cli/backup/keys.ts';
@@ -8,7 +7,7 @@ import { restoreCluster, restoreSection } from '../../../../../src/cli/backup/re
 import { verifySection } from '../../../../../src/cli/backup/verify.ts';
 import { fileOf } from '../../../../support/snapshots.ts';
 import { Site } from '../backup/support.ts';
-import { CLUSTERS, manifest } from '../lifecycle/support.ts';
+import { CLUSTERS, manifest, reconcileCluster } from '../lifecycle/support.ts';
 
 const COPY = { offline: true, skipSimulatedWebhooks: true, authentication: { anonymous: { enabled: false } } };
 const OPEN = { authentication: { anonymous: { enabled: true } } };

@@ -1,8 +1,9 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { CLUSTER_PATH, VERSION_PATH } from '../../../../../src/apiserver/tenants/management.ts';
 import { generateRootKey, operatorToken } from '../../../../../src/apiserver/tenants/root-key.ts';
+import { type ListRequest, UnavailableError } from '../../../../../src/protocol/keyspace.ts';
 import { MemoryDeployment, MemoryStorage } from '../../../../support/memory-deployment.ts';
-import { adminToken, CLUSTERS, Management, manifest } from '../lifecycle/support.ts';
+import { adminToken, CLUSTERS, Management, manifest, reconcileCluster } from '../lifecycle/support.ts';
 import { autoscaler, HPAS } from './support.ts';
 
 let system: Management;
@@ -78,14 +79,65 @@ describe('a Cluster', () => {
     );
   });
 
-  it('is checked again by the controller, which still applies its limits', async () => {
+  it('refuses what would prevent a rollback from its acceptance on, across other changes of the settings', async () => {
+    await system.create('a', { settings, version: '1.37' });
+    await system.call('PATCH', `${CLUSTERS}/a`, { spec: { version: '1.36' } });
+    expect((await system.call('POST', `${CLUSTERS}/a/rotate`, { phase: 'begin' })).status).toBe(200);
+    expect((await inCluster('a', 'POST', HPAS, autoscaler('zero'))).status).toBe(409);
+    const node = { metadata: { name: 'n' }, status: { nodeInfo: { kubeletVersion: 'v1.37.0' } } };
+    expect((await inCluster('a', 'POST', '/api/v1/nodes', node)).status).toBe(409);
+    await system.settle();
+    expect(await versionsOf('a')).toEqual(all('1.36'));
+  });
+
+  it('keeps no fence after a dry run, a rejected request or a withdrawn rollback', async () => {
+    await system.create('a', { settings, version: '1.37' });
+    const write = async () => (await inCluster('a', 'POST', `${HPAS}?dryRun=All`, autoscaler('zero'))).status;
+    const rollBack = async (query: string) =>
+      (await system.call('PATCH', `${CLUSTERS}/a${query}`, { spec: { version: '1.36' } })).status;
+    expect([await rollBack('?dryRun=All'), await write()]).toEqual([200, 201]);
+    system.deployment.storage.intercept = (uid, method) => {
+      if (uid === 'system' && method === 'propose') throw new UnavailableError('no quorum');
+    };
+    expect([await rollBack(''), await write()]).toEqual([500, 201]);
+    system.deployment.storage.intercept = undefined;
+    expect([await rollBack(''), await write()]).toEqual([200, 409]);
+    await system.update('a', { version: '1.37' });
+    expect(await write()).toBe(201);
+  });
+
+  it('is rolled back in several runs if its objects fill several pages', async () => {
+    await system.create('a', { settings, version: '1.37' });
+    for (const name of ['x', 'y', 'z'])
+      await inCluster('a', 'POST', '/api/v1/namespaces/default/configmaps', {
+        metadata: { name },
+        data: { a: name.repeat(900_000) },
+      });
+    await system.call('PATCH', `${CLUSTERS}/a`, { spec: { version: '1.36' } });
+    const pages: number[] = [];
+    system.deployment.storage.intercept = (_, method, [request]) => {
+      if (method !== 'list' || (request as ListRequest).prefix !== '/registry/') return;
+      system.elapsedMs += 2_000;
+      pages.push(pages.pop()! + 1);
+    };
+    do pages.push(0);
+    while ((await reconcileCluster(system.deployment, 'a', {})).dueAt < Infinity);
+    expect(pages.length).toBeGreaterThan(1);
+    expect(Math.max(...pages)).toBeLessThanOrEqual(2);
+    expect(await versionsOf('a')).toEqual(all('1.36'));
+  });
+
+  it('is checked again if its fence is gone, and a refusal holds back no other change', async () => {
     await system.create('raced', { settings, version: '1.37' });
-    await system.call('PATCH', `${CLUSTERS}/raced`, { spec: { version: '1.36', limits: { watches: 7 } } });
+    const spec = { version: '1.36', limits: { watches: 7 }, settings: { eventTTLSeconds: 9 } };
+    await system.call('PATCH', `${CLUSTERS}/raced`, { spec });
+    const tenant = (await system.deployment.find('raced'))!;
+    await tenant.updateSettings((stored) => ({ ...stored, fence: undefined }));
     await inCluster('raced', 'POST', HPAS, autoscaler('zero'));
     await system.settle();
     expect(await versionsOf('raced')).toEqual(['1.36', '1.37', '1.37']);
     expect((await system.condition('raced', 'Reconciled'))?.message).toContain('"default/zero"');
-    expect((await (await system.deployment.find('raced'))!.settings())?.limits).toEqual({ watches: 7 });
+    expect(await tenant.settings()).toMatchObject({ limits: spec.limits, settings: spec.settings });
     await inCluster('raced', 'DELETE', `${HPAS}/zero`);
     await system.settle(600_000);
     expect(await versionsOf('raced')).toEqual(all('1.36'));

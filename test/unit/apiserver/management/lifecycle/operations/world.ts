@@ -1,12 +1,11 @@
 import { expect } from 'vitest';
-import { reconcileCluster } from '../../../../../../src/apiserver/management/lifecycle/reconcile.ts';
 import { ClusterScheduler } from '../../../../../../src/apiserver/management/lifecycle/scheduler.ts';
 import { steps } from '../../../../../../src/apiserver/management/steps.ts';
 import type { Tenant } from '../../../../../../src/apiserver/tenants/tenant.ts';
 import type { Store } from '../../../../../../src/protocol/keyspace.ts';
 import type { Answer } from '../../../../../support/app.ts';
 import { bucketOver } from '../../snapshots/bucket.ts';
-import { adminToken, CLUSTERS, Management } from '../support.ts';
+import { adminToken, CLUSTERS, Management, reconcileCluster } from '../support.ts';
 import { enforceQuota, QUOTA } from './quota.ts';
 
 export const SPEC: object = { settings: adminToken('t') };
