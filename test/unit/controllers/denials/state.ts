@@ -13,6 +13,8 @@ function normalize(key: string, value: unknown): unknown {
   if (VARYING.test(key)) return typeof value;
   // As upstream, an autoscaler without metrics keeps the number that it last stored.
   if (key === 'desiredReplicas') return undefined;
+  // A rollout whose status was never stored leaves the previous ReplicaSet's name in this message.
+  if (key === 'message' && String(value).endsWith('has successfully progressed.')) return 'progressed';
   if (key !== 'conditions' && key !== 'taints') return value;
   return Array.isArray(value) ? value.map((one) => JSON.stringify(one, normalize).replace(TIME, 'TIME')).sort() : value;
 }
