@@ -15,10 +15,11 @@ import { tryWrite } from '../../write.ts';
 import { normalize } from './behavior.ts';
 import { advanced, type History, missedPolls, started } from './history.ts';
 import { ambiguityOf, autoscalers, wakeRivals } from './overlap.ts';
+import { defersStatus, untilNextPoll } from './polling.ts';
 import { recommend } from './recommend.ts';
 import { Report } from './report.ts';
 import { mappingOf, readScale, type Scale, writeScale } from './scale.ts';
-import { conditionOf, type Spec, SYNC_PERIOD_MS } from './types.ts';
+import { conditionOf, type Spec } from './types.ts';
 
 const component = AUTOSCALER_ACCOUNT;
 
@@ -72,7 +73,7 @@ export class AutoscalerRun {
       else if (decision !== undefined) await this.#rescale(scale, decision);
     }
     await this.#finish();
-    return againIn(this.#runsAgain ? SYNC_PERIOD_MS : Infinity);
+    return againIn(this.#runsAgain ? untilNextPoll(this.#cluster.now) : Infinity);
   }
 
   async #readScale(): Promise<Scale | undefined> {
@@ -198,6 +199,7 @@ export class AutoscalerRun {
 
   async #writeStatus(): Promise<void> {
     const [cluster, autoscaler, { status }] = [this.#cluster, this.#autoscaler, this.#report];
+    if (this.#runsAgain && defersStatus(cluster, autoscaler, status)) return;
     const { namespace = '', name = '' } = autoscaler.metadata;
     // Releases stored autoscalers without their index terms. Only a write that changes something adds them.
     const filter = { namespace, selector: fieldIs('metadata.name', name), term: ANY_AUTOSCALER };
