@@ -19,7 +19,10 @@ import { within } from '../../src/protocol/within.ts';
 import { Acknowledgements } from './acknowledgements.ts';
 import { LoopAlarm } from './alarm.ts';
 import { attemptKey } from './attempts.ts';
-import { COST_PER_OUTBOX_ROW, READ_COST } from './costs.ts';
+import { consumerOf, placementOf } from './budget/consumers.ts';
+import { COST_PER_OUTBOX_ROW, READ_COST } from './budget/costs.ts';
+import { BudgetWarnings } from './budget/warnings.ts';
+import type { Account } from './budget/write-budget.ts';
 import { EventSink } from './event-sink.ts';
 import { QueueMeter } from './queue-meter.ts';
 import { MeteredConnection, type RunOptions } from './run-connection.ts';
@@ -28,7 +31,6 @@ import { SizeReporter } from './size-reporter.ts';
 import { StoredState } from './stored-state.ts';
 import { Supervisor } from './supervisor.ts';
 import { TrialQueue } from './trial-queue.ts';
-import { priorityOf } from './write-budget.ts';
 
 const RETRY_MS = 5_000;
 /** A run continues from an alarm after this time or this many steps: the platform limits each invocation. */
@@ -42,8 +44,10 @@ const BACKSTOP = 30_000;
 const RECORDED_ITEMS = 64;
 /** So that the items that wait for one hanging webhook leave connections for other peers, and for the replicas. */
 const RESERVED_CONNECTIONS = 2;
-/** How far the outbox is searched for essential work while the budget is spent. */
-const MAX_HELD_ROWS = 5_000;
+/** How far the outbox is searched for other work while the budget holds some back. */
+const MAX_HELD_ROWS = 50_000;
+/** Rows that only repeat held items are removed in batches of this size. */
+const MAX_REPEATED_ROWS = 200;
 
 /**
  * The controllers of one tenant that a cluster is broken without, as a Durable Object that is awake only while there
@@ -99,7 +103,10 @@ export class ControlLoopsObject {
     );
     this.#supervisor = this.#state.then((state) => {
       this.#restoreQueue(state);
-      return new Supervisor(state, connection, trials);
+      const supervisor = new Supervisor(state, connection, trials);
+      const warnings = new BudgetWarnings(state, supervisor.budget, (account) => this.#client(supervisor, { account }));
+      supervisor.budget.onUse = () => warnings.check(this.#now());
+      return supervisor;
     });
     this.#clusters =
       deployment &&
@@ -223,29 +230,31 @@ export class ControlLoopsObject {
 
   /** Returns when there is more to do. */
   async #work(supervisor: Supervisor): Promise<number> {
-    const notBefore = await supervisor.begin(this.#queue.hasTasks);
+    const notBefore = await supervisor.begin(this.#nextDue);
     if (notBefore !== undefined) {
       this.#poked = false;
       return notBefore;
     }
     while (this.#poked && !this.#exhausted) {
       this.#poked = false;
-      if (await this.#pass(supervisor)) this.#poked = true;
+      const hasWorked = await this.#pass(supervisor);
+      this.#poked ||= hasWorked;
+      const mustPause = !hasWorked && supervisor.idle();
       // The Cluster controller needs the invocation to stay open.
       if (this.#clusters?.busy) {
         await this.#waitFor(() => this.#poked, Math.min(this.#nextDue, this.#allowance.until));
         this.#poked = true;
       }
       await this.#waitFor(() => this.#poked || this.#events.isIdle, this.#now() + STALL_MS);
+      if (mustPause) break;
     }
     return Math.min(this.#nextDue, supervisor.budget.nextChange);
   }
 
   /** Hands the rows of Clusters to their scheduler, and returns the others. */
-  async #readOutbox({ budget }: Supervisor, notOlderThan: Revision | undefined): Promise<Row[]> {
+  async #readOutbox({ overhead }: Supervisor, window: number, notOlderThan: Revision | undefined): Promise<Row[]> {
     const clusters = this.#clusters;
-    const most = clusters === undefined && budget.readyAt('ordinary') > 0 ? MAX_HELD_ROWS : Infinity;
-    const limit = Math.min(this.#queue.window, most) + (clusters?.heldRows ?? 0);
+    const limit = window + (clusters?.heldRows ?? 0);
     const outbox = this.#connection.outbox.work(limit, notOlderThan);
     if (clusters !== undefined) {
       const started = await clusters.poll(outbox.then((rows) => rows.filter(({ loop }) => loop === 'cluster')));
@@ -253,7 +262,7 @@ export class ControlLoopsObject {
       if (clusters.busy) await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     }
     const rows = await outbox;
-    budget.charge('essential', READ_COST + rows.length * COST_PER_OUTBOX_ROW);
+    overhead.charge(READ_COST + rows.length * COST_PER_OUTBOX_ROW);
     return rows.flatMap(rowOf);
   }
 
@@ -268,21 +277,24 @@ export class ControlLoopsObject {
 
   async #loadFrom(supervisor: Supervisor, notOlderThan: Revision | undefined): Promise<Entry[] | undefined> {
     const isConfirmed = notOlderThan === undefined;
+    const { budget } = supervisor;
+    const acknowledges = (): boolean =>
+      isConfirmed && this.#queue.finished.length > (supervisor.isFutile ? MAX_REPEATED_ROWS : 0);
+    const window = Math.min(this.#queue.window, budget.isThrottled ? MAX_HELD_ROWS : Infinity);
     const removed = new Set(this.#queue.finished);
     const [read] = await Promise.all([
-      this.#readOutbox(supervisor, notOlderThan),
-      isConfirmed && this.#acknowledge(supervisor),
+      this.#readOutbox(supervisor, window, notOlderThan),
+      acknowledges() && this.#acknowledge(supervisor),
     ]);
     const rows = read.filter(({ id }) => !removed.has(id));
     // The epoch is not known yet.
-    const own = this.#connect({ account: supervisor.budget.account('essential'), epoch: undefined });
-    const cluster = new Cluster(own, async () => undefined);
+    const cluster = this.#client(supervisor, { epoch: undefined });
     if (await supervisor.review(cluster, rows)) return [];
-    if (rows.length === 0) supervisor.budget.setThrottled(false);
+    if (rows.length === 0) budget.endThrottling();
     const queue = this.#queue;
     queue.update(rows, this.#now());
     const entries = queue.due(this.#now()).filter((entry) => !queue.isRunning(entry));
-    if (entries.length === 0 && !(isConfirmed && queue.finished.length > 0)) return undefined;
+    if (entries.length === 0 && !acknowledges()) return undefined;
     await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     const epoch = (await this.#connection.refresh?.()) ?? this.#epoch;
     if (epoch !== this.#epoch) {
@@ -291,14 +303,25 @@ export class ControlLoopsObject {
       return [];
     }
     if (!isConfirmed) this.#acknowledge(supervisor).catch((error) => logPlatformError('control loops', error));
-    supervisor.budget.setRate(this.#connection.config.limits?.controllerWritesPerHour ?? Infinity);
+    budget.setLimit(this.#connection.config.limits?.controllerWritesPerHour ?? Infinity);
     const lastRow = rows.reduce((last, { id }) => Math.max(last, id), 0);
     const due: Entry[] = [];
     for (const entry of entries) {
+      if (entry.isUrgent) budget.noteLostPod(consumerOf(entry));
+      entry.isUrgent = false;
       if (await supervisor.discards(cluster, entry, lastRow)) queue.discard(entry);
-      else due.push(entry);
+      else if (entry.task !== undefined || !this.#hold(supervisor, entry)) due.push(entry);
     }
-    return supervisor.budget.throttledAt === undefined ? due : shuffled(due, this.#now());
+    if (!budget.isThrottled) return due;
+    const hasMore = read.length >= window && window < MAX_HELD_ROWS;
+    return due.length > 0 || hasMore || acknowledges() ? shuffled(due, this.#now()) : undefined;
+  }
+
+  /** Postpones the entry if its consumer has used up its share. Returns whether it did. */
+  #hold(supervisor: Supervisor, entry: Entry, failed = false): boolean {
+    const until = supervisor.heldUntil(entry, failed);
+    if (until > 0) this.#queue.hold(entry, until, this.#now());
+    return until > 0;
   }
 
   /** Advances the due items by one step each, and waits only briefly for them. Returns whether there was anything to do. */
@@ -314,23 +337,20 @@ export class ControlLoopsObject {
     return true;
   }
 
-  #acknowledge({ budget }: Supervisor): Promise<void> {
-    return this.#acknowledgements.flush(this.#queue, this.#connect({ account: budget.account('essential') }).keyspace);
+  #acknowledge(supervisor: Supervisor): Promise<void> {
+    return this.#acknowledgements.flush(this.#queue, this.#connect(supervisor, {}).keyspace);
   }
 
   #jobOf(supervisor: Supervisor, entry: Entry, upcoming: () => string[]): Job {
     const queue = this.#queue;
     const alone = supervisor.attempts.isSuspect(keyOfRow(entry));
-    const hold = (failed: boolean): boolean => {
-      const until = supervisor.heldUntil(entry, failed);
-      if (until > 0) queue.hold(entry, until, this.#now());
-      return until > 0;
-    };
     const run = async (progress: () => void): Promise<void> => {
-      if (queue.isRunning(entry) || (entry.task === undefined && hold(false))) return;
+      if (queue.isRunning(entry) || (entry.task === undefined && this.#hold(supervisor, entry))) return;
       this.#allowance.steps--;
       queue.start(entry, this.#now());
-      entry.task ??= this.#taskOf(supervisor, entry, alone);
+      const account = supervisor.budget.account(consumerOf(entry));
+      supervisor.overhead.share(account);
+      entry.task ??= this.#taskOf(supervisor, entry, account, alone);
       const result = await supervisor.attempts
         .run(keyOfRow(entry), () => entry.task!.advance(progress), {
           upcoming,
@@ -341,17 +361,17 @@ export class ControlLoopsObject {
           return resultOf(['failed']);
         });
       queue.settle(entry, result, this.#now());
-      if (result !== 'paused' && (result.failed || result.waits)) hold(true);
+      if (result !== 'paused' && (result.failed || result.waits)) this.#hold(supervisor, entry, true);
     };
     return { queue: entry.loop, alone, run, blocked: () => queue.hold(entry, 0, this.#now()) };
   }
 
-  #taskOf({ attempts, budget }: Supervisor, entry: Entry, isSuspect: boolean): Task {
-    const [account, epoch] = [budget.account(priorityOf(entry.loop)), this.#epoch];
-    const onAborted = (): void => attempts.noteAborted(keyOfRow(entry));
+  #taskOf(supervisor: Supervisor, entry: Entry, account: Account, isSuspect: boolean): Task {
+    const epoch = this.#epoch;
+    const onAborted = (): void => supervisor.attempts.noteAborted(keyOfRow(entry));
     return new Task(async (pauseTask, onProgress) => {
       // A suspect writes its events itself, since one of them may be what never finishes.
-      const connection = this.#connect({ account, epoch, onProgress, onAborted }, isSuspect);
+      const connection = this.#connect(supervisor, { account, epoch, onProgress, onAborted }, isSuspect);
       const pause = (): Promise<void> => pauseTask().then(() => connection.run.reads.resumed());
       const result = await this.#meter.run(entry, connection.metrics, () => handleRow(entry, connection, pause));
       entry.spins = result.again <= 0 && !connection.hasWritten ? entry.spins + 1 : 0;
@@ -359,15 +379,28 @@ export class ControlLoopsObject {
     });
   }
 
-  #connect(options: Pick<RunOptions, 'account'> & Partial<RunOptions>, awaitsEvents = false): MeteredConnection {
+  #client(supervisor: Supervisor, options: Partial<RunOptions>): Cluster {
+    return new Cluster(this.#connect(supervisor, options), async () => undefined);
+  }
+
+  #connect({ budget, overhead }: Supervisor, options: Partial<RunOptions>, awaitsEvents = false): MeteredConnection {
     const shared: RunOptions['shared'] = {
       views: this.#views,
+      placementHeldUntil: (payer) => (budget.limit === Infinity ? 0 : budget.hold(placementOf(payer))),
       eventFilter: this.#eventFilter,
       record: async (name, write) => (awaitsEvents ? write() : this.#events.add(name, write)),
     };
     const notes: RunOptions['notes'] = (onRead) =>
       new Notes(this.#ctx.storage, options.epoch ?? this.#epoch, () => !this.#purged, onRead);
-    const defaults = { notes, epoch: this.#epoch, peers: this.#peers, slice: this.#slice, shared };
+    const defaults: RunOptions = {
+      account: overhead,
+      placement: (payer) => budget.account(placementOf(payer)),
+      notes,
+      epoch: this.#epoch,
+      peers: this.#peers,
+      slice: this.#slice,
+      shared,
+    };
     return new MeteredConnection(this.#connection, { ...defaults, ...options });
   }
 }

@@ -3,7 +3,7 @@ import { type ConnectionQueue, withQueue } from '../../src/apiserver/outbound/co
 import { IsolateLimitError } from '../../src/apiserver/tenants/isolate-errors.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { RunReads } from '../../src/controllers/reads.ts';
-import type { Run, RunConnection } from '../../src/controllers/run.ts';
+import type { PodOwner, Run, RunConnection } from '../../src/controllers/run.ts';
 import { type Slice, StepMeter, stepsOfBytes } from '../../src/controllers/step-meter.ts';
 import { EPOCH_HEADER, EpochEndedError, inEpoch } from '../../src/protocol/epoch.ts';
 import type { Batch, Keyspace, ProposeResult, Revision } from '../../src/protocol/keyspace.ts';
@@ -15,8 +15,8 @@ import {
   costOfWrite,
   READ_COST,
   type ReadResult,
-} from './costs.ts';
-import type { Account } from './write-budget.ts';
+} from './budget/costs.ts';
+import type { Account } from './budget/write-budget.ts';
 
 /** The server decodes, admits, validates and encodes a body. */
 const PASSES_PER_WRITE = 4;
@@ -29,12 +29,14 @@ const THROTTLED = {
 
 export interface RunOptions {
   account: Account;
+  /** The account that pays for placing a pod. */
+  placement: (payer: PodOwner) => Account;
   /** API calls and writes fail once the cluster has left it. */
   epoch: Revision | undefined;
   /** All calls to peers from one Durable Object share its connections, also those of the API calls that it serves. */
   peers: ConnectionQueue;
   slice: Slice;
-  shared: Pick<Run, 'views' | 'eventFilter' | 'record'>;
+  shared: Pick<Run, 'views' | 'eventFilter' | 'record' | 'placementHeldUntil'>;
   notes: (onRead: (bytes: number) => void) => Run['notes'];
   /** A read, an API call or a computation has ended. */
   onProgress?: () => void;
@@ -50,10 +52,12 @@ export class MeteredConnection implements RunConnection {
   hasWritten = false;
   readonly #base: LoopConnection;
   readonly #options: RunOptions;
+  /** The item's own connection. */
+  readonly #root: MeteredConnection;
 
-  constructor(base: LoopConnection, options: RunOptions) {
-    [this.#base, this.#options] = [base, options];
-    const reads = new RunReads(() => base.latestRevision?.());
+  constructor(base: LoopConnection, options: RunOptions, parent?: MeteredConnection) {
+    [this.#base, this.#options, this.#root] = [base, options, parent ?? this];
+    const reads = parent?.run.reads ?? new RunReads(() => base.latestRevision?.());
     const meter = new StepMeter((steps) => this.#computed(steps), options.slice);
     const notes = options.notes((bytes) => meter.count(stepsOfBytes(bytes)));
     this.run = { ...options.shared, notes, failed: false, reads, meter };
@@ -79,6 +83,10 @@ export class MeteredConnection implements RunConnection {
   readonly api: RunConnection['api'] = (request) => this.#send(request);
   readonly outbound: RunConnection['outbound'] = (request) =>
     withQueue(this.#options.peers, () => this.#base.outbound(request));
+
+  onBehalfOf(payer: PodOwner): RunConnection {
+    return new MeteredConnection(this.#base, { ...this.#options, account: this.#options.placement(payer) }, this);
+  }
 
   #computed(steps: number): void {
     this.#options.account.charge(steps * COST_PER_STEP);
@@ -113,12 +121,12 @@ export class MeteredConnection implements RunConnection {
     if (method === 'DELETE') this.run.reads.requireConfirmed();
     if (isWrite && !account.allowsWrite(method === 'POST')) return Response.json(THROTTLED, { status: 429 });
     const bytes = Number(headers.get('content-length'));
-    account.charge(isWrite ? costOfWrite(bytes) : READ_COST);
+    account.charge(isWrite ? costOfWrite(bytes) : READ_COST, method === 'POST');
     await this.run.meter.spend(STEPS_PER_CALL + PASSES_PER_WRITE * stepsOfBytes(bytes));
     if (epoch !== undefined) headers.set(EPOCH_HEADER, String(epoch));
     try {
       const response = await withQueue(peers, () => this.#base.api(request));
-      this.hasWritten ||= isWrite && response.ok && !EVENT_PATH.test(request.url);
+      this.#root.hasWritten ||= isWrite && response.ok && !EVENT_PATH.test(request.url);
       return response;
     } catch (error) {
       account.charge(ABORTED_CALL_COST);

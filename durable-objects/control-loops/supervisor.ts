@@ -4,12 +4,14 @@ import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Row } from '../../src/controllers/work-queue.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { Attempts, attemptKey } from './attempts.ts';
+import { consumerOf } from './budget/consumers.ts';
+import { WAKE_COST } from './budget/costs.ts';
+import { Overhead } from './budget/overhead.ts';
+import { WriteBudget } from './budget/write-budget.ts';
 import { ClusterRuns } from './cluster-runs.ts';
-import { WAKE_COST } from './costs.ts';
 import { keyOfRow, SetAside } from './set-aside.ts';
 import type { StoredState } from './stored-state.ts';
 import type { TrialQueue } from './trial-queue.ts';
-import { priorityOf, WriteBudget } from './write-budget.ts';
 
 /** What precedes the items of a pass: reading the outbox, and loading the policy and the settings. */
 const LOAD = attemptKey('load');
@@ -17,6 +19,8 @@ const REPORT = attemptKey('report');
 const REPORT_RETRY_MS = 60_000;
 /** `default` and `system` may have nobody to restart their loops. */
 const BUILT_IN_STOP_MS = 600_000;
+/** The pause after a wake-up that found only held work. Timers are exempt. */
+const FUTILE_PAUSE_MS = 1_000;
 
 interface Stored {
   /** When all work was stopped. */
@@ -31,12 +35,12 @@ interface Stored {
 export class Supervisor {
   readonly attempts: Attempts;
   readonly budget: WriteBudget;
+  readonly overhead = new Overhead();
   readonly clusterRuns: ClusterRuns;
   readonly #connection: LoopConnection;
   readonly #setAside: SetAside;
   readonly #stored: Stored;
-  /** Lets one run read a limit that may have been raised. */
-  #mayProbe = false;
+  #pausedUntil = 0;
 
   constructor(state: StoredState, connection: LoopConnection, trials: TrialQueue) {
     this.#connection = connection;
@@ -65,21 +69,18 @@ export class Supervisor {
 
   /** Setting work aside and holding it back go by which rows there are. */
   get allowsUnconfirmedReads(): boolean {
-    return this.#setAside.isEmpty && this.budget.throttledAt === undefined;
+    return this.#setAside.isEmpty && !this.budget.isThrottled;
   }
 
-  /** Begins a run, unless it has to wait: then returns until when. Tasks that have started may finish on a spent budget. */
-  async begin(hasTasks: boolean): Promise<number | undefined> {
-    const { attempts, budget } = this;
+  /** Begins a run, unless it has to wait: then returns until when. */
+  async begin(nextDue: number): Promise<number | undefined> {
+    const { attempts } = this;
     if (this.#stored.stoppedAt !== undefined && this.#stoppedUntil <= this.#now) this.#restart();
     if (attempts.isHopeless(LOAD) || (attempts.exhausted && !this.#servesClusters))
       this.#stored.stoppedAt ??= this.#now;
-    const funded = hasTasks || this.#mayProbe || this.#servesClusters ? 0 : budget.readyAt('essential');
-    if (funded > 0) budget.setThrottled(true);
-    const until = Math.max(this.#stoppedUntil, attempts.notBefore, funded);
+    const until = Math.max(this.#stoppedUntil, attempts.notBefore, Math.min(this.#pausedUntil, nextDue));
     if (until > this.#now) return until;
-    this.#mayProbe = false;
-    budget.charge('essential', WAKE_COST);
+    this.overhead.charge(WAKE_COST);
     return undefined;
   }
 
@@ -102,20 +103,30 @@ export class Supervisor {
   }
 
   /** When the budget lets the row's item start; 0 if it does now. `failed`: its last run may have been refused a write. */
-  heldUntil({ loop }: Row, failed = false): number {
-    const priority = priorityOf(loop);
-    const until = this.budget.readyAt(failed && priority === 'cleanup' ? 'ordinary' : priority);
-    if (until > 0) this.budget.setThrottled(true);
-    return until;
+  heldUntil(row: Row, failed = false): number {
+    return this.budget.limit === Infinity ? 0 : this.budget.hold(consumerOf(row), failed);
+  }
+
+  /** Whether the budget holds work back, and nothing else has run since the loops were last idle. */
+  get isFutile(): boolean {
+    return this.budget.isThrottled && !this.overhead.hasPayers && !this.#servesClusters;
+  }
+
+  /** Nothing is due. Returns whether the run must end, whatever notifications have arrived. */
+  idle(): boolean {
+    const { isFutile } = this;
+    if (isFutile) this.#pausedUntil = this.#now + FUTILE_PAUSE_MS;
+    this.overhead.settle();
+    return isFutile;
   }
 
   /** After a change of the Cluster's spec. Returns whether there is anything to try again. */
   async retry(generation: number): Promise<boolean> {
     const isHealthy = JSON.stringify(this.#health) === '{}' && this.#stored.reported === undefined;
-    if ((isHealthy && this.budget.readyAt('ordinary') === 0) || generation === this.#stored.generation) return false;
+    if (isHealthy || generation === this.#stored.generation) return false;
     this.#restart();
     this.#setAside.releaseAll();
-    this.#mayProbe = true;
+    this.#pausedUntil = 0;
     // The report is repeated for the new generation.
     Object.assign(this.#stored, { generation, reported: '' });
     await this.attempts.rest();
@@ -124,6 +135,7 @@ export class Supervisor {
 
   /** Ends a run, and returns when another is needed. Never throws. */
   async end(): Promise<number> {
+    this.overhead.settle();
     try {
       await this.#report().finally(() => this.attempts.rest());
       return Infinity;
@@ -143,7 +155,7 @@ export class Supervisor {
     return {
       setAside: this.#setAside.isEmpty ? undefined : this.#setAside.names,
       stopped: this.#stored.stoppedAt === undefined ? undefined : stopped,
-      throttledAt: this.budget.throttledAt,
+      throttledAt: this.budget.isThrottled ? this.budget.limit : undefined,
     };
   }
 

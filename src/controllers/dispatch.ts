@@ -5,7 +5,7 @@ import { runsLoop } from '../apiserver/config/active-loops.ts';
 import { runsWorkloads } from '../apiserver/config/fields/workloads.ts';
 import type { Config } from '../apiserver/config/index.ts';
 import { CONTROL_LOOPS, type ControlLoop, QUEUES, type Queue } from '../protocol/control-loops.ts';
-import { parseControllerWork } from '../protocol/controller-work.ts';
+import { parseControllerWork, URGENT } from '../protocol/controller-work.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { repairAddress } from './address-repair.ts';
@@ -111,6 +111,7 @@ async function run(controller: Controller, item: string, connection: RunConnecti
 /** None for the rows of Clusters, which have their own scheduler. */
 export function rowOf({ id, loop, item }: WorkItem & { id: number }): Row[] {
   const work = parseControllerWork({ loop, item });
+  if (work?.notBefore === URGENT) return [{ id, loop: work.controller, item: work.subject, at: 0, isUrgent: true }];
   if (work !== undefined) return [{ id, loop: work.controller, item: work.subject, at: work.notBefore }];
   return loop === 'cluster' ? [] : [{ id, loop, item }];
 }

@@ -5,6 +5,12 @@ import type { RunReads } from './reads.ts';
 import type { StepMeter } from './step-meter.ts';
 import type { ViewCache } from './view-cache.ts';
 
+/** The owner of a pod, or the pod itself. */
+export interface PodOwner {
+  namespace: string;
+  name: string;
+}
+
 /** What the work queue gives to one run of an item. */
 export interface Run {
   /** Set it if a write was rejected. The item is then retried with backoff, whatever its handler returns. */
@@ -14,6 +20,8 @@ export interface Run {
   reads: RunReads;
   views: ViewCache;
   eventFilter: EventFilter;
+  /** 0 if the workload can pay for placing a pod, or else when to ask again. */
+  placementHeldUntil(payer: PodOwner): number;
   /** Writes an event, usually after this has returned. `write` must not reject. */
   record(name: string, write: () => Promise<void>): Promise<void>;
 }
@@ -25,4 +33,6 @@ export interface RunConnection
     'config' | 'keyspace' | 'api' | 'customResources' | 'aggregated' | 'now' | 'outbound' | 'metrics'
   > {
   readonly run: Run;
+  /** For the scheduler: charges a pod's workload instead of the item. */
+  onBehalfOf(payer: PodOwner): RunConnection;
 }

@@ -24,6 +24,8 @@ export interface Row {
   item: string;
   /** The time before which the handler must not run. */
   at?: number;
+  /** See `urgentWork`. */
+  isUrgent?: boolean;
 }
 
 /** An item of work. Its newest row stays in the outbox until a run that started after it has finished the item. */
@@ -83,10 +85,6 @@ export class WorkQueue {
     return [...this.#finished];
   }
 
-  get hasTasks(): boolean {
-    return [...this.#entries.values()].some(({ task }) => task !== undefined);
-  }
-
   delays(now: number): StoredDelay[] {
     const waiting = [...this.#entries.values()].filter(({ due, tries }) => due > now || tries > 0);
     const current = waiting.map(({ id, due, wakeAt, tries, waits }): StoredDelay => {
@@ -111,6 +109,7 @@ export class WorkQueue {
         // An unconfirmed read may show a row again that has been removed, so the newer one stays.
         this.#finished.add(Math.min(entry.id, row.id));
         entry.id = Math.max(entry.id, row.id);
+        entry.isUrgent ||= row.isUrgent;
         runAgain(entry, now);
       }
     }
@@ -128,7 +127,8 @@ export class WorkQueue {
     const lastRun = this.#stored.has(row.id) ? 0 : undefined;
     const retry = tries > 0 ? { due, wakeAt } : undefined;
     const state = { due, wakeAt, tries, waits, retry, lastRun, notBefore: 0, task: undefined, dirty: false };
-    this.#entries.set(keyOf(row), { ...row, ...state, notified: false, spins: 0 });
+    const isUrgent = row.isUrgent && !this.#stored.has(row.id);
+    this.#entries.set(keyOf(row), { ...row, ...state, isUrgent, notified: false, spins: 0 });
   }
 
   /** These rows have been removed from the outbox. */

@@ -17,6 +17,13 @@ export function controllerWork(controller: Controller, subject = '', notBefore =
   return { loop: 'garbage-collector', item: `${controller}@${Math.ceil(notBefore / 1000)}:${subject}` };
 }
 
+/** A time long past, so that released loops run such a row like any other. */
+export const URGENT = 1_000;
+
+/** For a workload that has lost a pod. Replacing it may use the allowance for failover. */
+export const urgentWork = (controller: Controller, subject: string): WorkItem =>
+  controllerWork(controller, subject, URGENT);
+
 /** Undefined for the work of other loops. */
 export function parseControllerWork({ loop, item }: Pick<WorkItem, 'loop' | 'item'>): ControllerItem | undefined {
   const match = loop === 'garbage-collector' ? /^([a-z-]+)@(\d+):(.*)$/s.exec(item) : null;

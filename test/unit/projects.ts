@@ -9,13 +9,16 @@ import { join } from 'node:path';
 const SCENARIOS: Readonly<Record<string, string>> = {
   apiserver: 'releases-side-by-side app/inherited-keys audit/limits discovery/openapi-large proxy/streams',
   'apiserver/management': 'backup/ kubeconfig-secret/ snapshots/ versions/ credentials login rotation sign-in',
-  'apiserver/management/lifecycle': 'operations/ bootstrap controller limits quotas stored-expressions suspension',
+  'apiserver/management/lifecycle':
+    'operations/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
   'apiserver/management/settings': 'protections',
   'apiserver/management/usage': 'api',
   'apiserver/tenants/encryption': 'migration root-key',
   cli: 'program terminal',
-  controllers: 'certificate-identities certificate-signer large-collections server-objects set-aside write-limit',
-  'controllers/workloads': 'apps-trouble autoscaler cron-jobs growth jobs node-trouble releases',
+  controllers:
+    'denials/ certificate-identities certificate-signer large-collections server-objects set-aside write-limit',
+  'controllers/workloads':
+    'apps-trouble autoscaler cron-jobs failover-under-limit growth jobs node-trouble ordinary-cluster releases',
   deployment: 'eviction',
   'durable-objects/keyspace': 'damage label-index list-costs storage watch-dispatch',
   'durable-objects/raft': 'simulation',

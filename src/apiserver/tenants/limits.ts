@@ -22,7 +22,7 @@ export const DEFAULTS: Limits = {
   requestsPerSecond: 200,
   watches: 4_000,
   policySize: 16 << 20,
-  controllerWritesPerHour: 5_000,
+  controllerWritesPerHour: 30_000,
   simulatedNodes: 100,
   snapshotStorage: SNAPSHOT_STORAGE_FACTOR * 2 ** 30,
   snapshotsPerDay: 288,

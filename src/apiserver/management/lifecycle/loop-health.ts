@@ -30,8 +30,8 @@ function throttledCondition({ throttledAt }: LoopHealth): Condition {
   const type = CONTROLLERS_THROTTLED;
   if (throttledAt === undefined) return { type, status: 'False', reason: 'WithinLimit', message: '' };
   const message =
-    `The controllers have used up spec.limits.controllerWritesPerHour (${throttledAt}) and work in batches. ` +
-    'Delete what keeps them busy, such as frequent CronJobs or large workloads, or ask the operator to raise the limit.';
+    `The controllers have used up spec.limits.controllerWritesPerHour (${throttledAt}) and the busiest work in batches. ` +
+    'A Warning event in the cluster names the top consumer. Reduce that work, or ask the operator to raise the limit.';
   return { type, status: 'True', reason: 'ClusterLimitExceeded', message };
 }
 

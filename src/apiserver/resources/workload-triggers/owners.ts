@@ -1,10 +1,13 @@
 /** Wakes the controller of a workload when the workload, or something that it controls or could adopt, is written. */
+
+import { at, condition } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { WorkloadQueue } from '../../../protocol/control-loops.ts';
-import { controllerWork as work } from '../../../protocol/controller-work.ts';
+import { urgentWork, controllerWork as work } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
-import { edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
+import { became, edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
+import { isDeleting, isTerminal } from '../controlled.ts';
 import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
 /** The queue of each kind of owner, and the service account of its controller. */
@@ -24,13 +27,26 @@ function itself({ object, writer }: WorkloadChange): Triggered {
   return [writer !== controllerUser(account) && work(queue, inNamespace(object))];
 }
 
-function ownerOf(object: KubeObject | undefined): Triggered[number] {
-  const reference = object && controllerOf(object);
-  const owner = reference && OWNERS.get(groupKindOf(reference));
-  return owner && work(owner.queue, inNamespace(object!, reference!.name));
+/** Whether a pod was taken from its owner, which may wait with the replacement until it has stopped or is gone. */
+function isLost(change: WorkloadChange, queue: WorkloadQueue): boolean {
+  const { object, gone, now } = change;
+  if (object.kind !== 'Pod' || now === undefined) return false;
+  if (gone && (queue === 'statefulset' || queue === 'daemonset')) return true;
+  const isRemoved = gone ? !isDeleting(object) : became(change, isDeleting);
+  if (isRemoved) return !isTerminal(object);
+  const isDisrupted = condition(at(object, 'status', 'conditions'), 'DisruptionTarget')?.status === 'True';
+  return became(change, isTerminal) && (isDisrupted || (queue !== 'job' && !isDeleting(object)));
 }
 
-const owners = ({ object, old }: WorkloadChange): Triggered => [ownerOf(object), ownerOf(old)];
+function ownerOf(change: WorkloadChange, object: KubeObject | undefined): Triggered[number] {
+  const reference = object && controllerOf(object);
+  const owner = reference && OWNERS.get(groupKindOf(reference));
+  if (owner === undefined) return undefined;
+  const isUrgent = change.writer !== controllerUser(owner.account) && isLost(change, owner.queue);
+  return (isUrgent ? urgentWork : work)(owner.queue, inNamespace(object!, reference!.name));
+}
+
+const owners = (change: WorkloadChange): Triggered => [ownerOf(change, change.object), ownerOf(change, change.old)];
 
 function adoptable(change: WorkloadChange): Triggered {
   const { object } = change;

@@ -1,11 +1,12 @@
 /** The scheduler: plans the pending pods in memory, and writes the decisions in batches. */
 import { SCHEDULER_USER } from '../../../apiserver/authn/loopback.ts';
 import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
-import { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../cluster.ts';
 import type { Caller } from '../../connection.ts';
 import type { Controllers } from '../../controller.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
 import { observe } from './observe.ts';
+import { Payers } from './payers.ts';
 import { plan } from './plan.ts';
 import { Progress } from './progress.ts';
 import { WriteBatch } from './write-batch.ts';
@@ -28,14 +29,14 @@ async function confirmBefore(cluster: Cluster, batch: WriteBatch): Promise<void>
 }
 
 /** Returns whether the pods have to be planned again at once. */
-async function placePods(cluster: Cluster, progress: Progress): Promise<boolean> {
+async function placePods(cluster: Cluster, progress: Progress, payers: Payers): Promise<boolean> {
   const holds = progress.holds(cluster.now);
   const { snapshot, pending } = await observe(cluster, holds, progress.shapes);
   progress.review(pending);
   const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
-  const batch = new WriteBatch(new Cluster(cluster.connection, async () => undefined, CALLER), progress);
+  const batch = new WriteBatch(cluster, progress);
   let batches = 0;
-  for await (const decision of plan(snapshot, active, cluster.meter)) {
+  for await (const decision of plan(snapshot, active, cluster.meter, (pod) => payers.clientFor(pod)?.meter)) {
     if (holds.has(decision.pod.uid) && (decision.type === 'wait' || decision.type === 'preempt')) continue;
     if (!needsWrite(decision)) {
       progress.record(decision, 'written', cluster.now);
@@ -45,7 +46,9 @@ async function placePods(cluster: Cluster, progress: Progress): Promise<boolean>
     if (decision.type === 'preempt' && batch.hasPlacements) await batch.flush();
     if (batch.isOutdated) break;
     if (decision.type === 'preempt') await confirmBefore(cluster, batch);
-    batch.add(decision);
+    const client = payers.clientFor(decision.pod);
+    if (client !== undefined) batch.add(decision, client);
+    else batch.isOutdated ||= decision.type !== 'wait';
     if (batch.size < BATCH) continue;
     await batch.flush();
     if (++batches >= BATCHES_PER_RUN) return true;
@@ -59,10 +62,11 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
   const progress = await Progress.of(cluster);
   progress.isWoken = false;
   const startedAt = cluster.now;
-  if (await placePods(cluster, progress)) await cluster.enqueue([schedulerWork()]);
+  const payers = new Payers(cluster.connection, CALLER);
+  if (await placePods(cluster, progress, payers)) await cluster.enqueue([schedulerWork()]);
   await progress.save(cluster);
   if (progress.hasFailures) cluster.fail();
-  const retry = Math.max(0, progress.nextRetry(startedAt) - cluster.now);
+  const retry = Math.max(0, Math.min(progress.nextRetry(startedAt), payers.heldUntil) - cluster.now);
   return againIn(Math.min(retry, progress.isWriting ? BACKSTOP_MS : Infinity));
 }
 

@@ -117,11 +117,15 @@ async function decide(snapshot: Snapshot, pod: PendingPod, meter: StepMeter, too
   return { type: 'wait', pod, message: choice.message };
 }
 
-/** One decision for each pod. A pod waits only once no other can be placed, since that one may be what it needs. */
+/**
+ * One decision for each pod that `meterOf` has a meter for. A pod waits only once no other can be placed, since that one
+ * may be what it needs.
+ */
 export async function* plan(
   snapshot: Snapshot,
   pending: readonly PendingPod[],
   meter: StepMeter,
+  meterOf: (pod: PendingPod) => StepMeter | undefined = () => meter,
 ): AsyncGenerator<Decision> {
   const tooCostly = new Set<Shape>();
   let queue = pending.toSorted(inQueueOrder);
@@ -132,8 +136,10 @@ export async function* plan(
     const failed = new Map<Shape, Decision>();
     let isStale = false;
     for (const pod of queue) {
+      const own = meterOf(pod);
+      if (own === undefined) continue;
       const before = pod.nominated;
-      const decision = (before === '' && failed.get(pod.shape)) || (await decide(snapshot, pod, meter, tooCostly));
+      const decision = (before === '' && failed.get(pod.shape)) || (await decide(snapshot, pod, own, tooCostly));
       if (decision.type !== 'wait' || pod.nominated !== before) {
         failed.clear();
         isStale ||= waiting.length > 0;

@@ -23,7 +23,6 @@ export class WriteBatch {
   /** Set once a write has been slow. The run then waits for no other. */
   #isDetached = false;
 
-  /** `cluster` must not pause. */
   constructor(cluster: Cluster, progress: Progress) {
     [this.#cluster, this.#progress] = [cluster, progress];
   }
@@ -37,11 +36,11 @@ export class WriteBatch {
   }
 
   /** Drops the decision if too many writes are in progress. Their end requests another run. */
-  add(decision: Decision): void {
+  add(decision: Decision, client: Cluster): void {
     if (!this.#progress.begin(decision)) return;
     if (this.size === 0) this.#startedAt = this.#cluster.now;
     if (decision.type === 'bind' || decision.type === 'await-volumes') this.#placements++;
-    this.#writes.push(this.#write(decision));
+    this.#writes.push(this.#write(decision, client));
   }
 
   /** Waits for the writes, but not for a slow one. */
@@ -55,8 +54,8 @@ export class WriteBatch {
     }
   }
 
-  async #write(decision: Decision): Promise<void> {
-    const [cluster, progress] = [this.#cluster, this.#progress];
+  async #write(decision: Decision, cluster: Cluster): Promise<void> {
+    const progress = this.#progress;
     const result = await carryOut(cluster, decision, progress);
     progress.record(decision, result, cluster.now);
     progress.end(decision);
