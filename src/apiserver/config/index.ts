@@ -163,8 +163,10 @@ export class ConfigError extends Error {
   readonly field: string | undefined;
 
   constructor(path: string | null, reason: string) {
-    super(`configuration: ${path === null ? '' : `${path}: `}${reason}`);
-    this.field = /^(\w+)(?:\.|$)/.exec(path ?? '')?.[1];
+    // Checks across fields have no path of their own, and put it before the reason.
+    const located = path === null ? reason : `${path}: ${reason}`;
+    super(`configuration: ${located}`);
+    this.field = /^(\w+)[.:]/.exec(located)?.[1];
   }
 }
 
