@@ -1,4 +1,5 @@
 /** The part of an isolate's memory budget that open watches take while idle, in the Worker and in replicas. */
+import { LRUCache } from 'lru-cache';
 import { type Account, FairShares } from './fair-shares.ts';
 import { isolateMemory, type MemoryBudget, type Reservation } from './memory-budget.ts';
 
@@ -10,8 +11,6 @@ const LEASE_MS = 150_000;
 interface WatchClient {
   tenant: string;
   account: Account;
-  /** Resolved when the watch must end. */
-  preempted: PromiseWithResolvers<void>;
 }
 
 /** Identifies a holder without keeping it alive. */
@@ -26,12 +25,18 @@ export class WatchLease {
   /** Set on a client's watch, which others can preempt. */
   readonly client: WatchClient | undefined;
 
+  isPreempted = false;
+  /** Runs in another request, so it must do no I/O. */
+  onPreempted: (() => void) | undefined;
+
   constructor(owner = '', group?: string, client?: WatchClient) {
     this.client = client;
     this.owner = owner;
     this.group = group;
   }
 }
+
+type LeaseNames = [owner: string, group: string, client: WatchClient];
 
 interface Held {
   count: number;
@@ -46,6 +51,7 @@ export class WatchQuota {
   readonly #owners = new Map<string, Held>();
   /** By `count/OWNER` and `bytes/TENANT`. */
   readonly #shares = new Map<string, FairShares<WatchLease>>();
+  readonly #names = new LRUCache<string, LeaseNames>({ max: 128 });
   #bytes = 0;
 
   constructor(budget: MemoryBudget) {
@@ -57,6 +63,13 @@ export class WatchQuota {
   disable(): void {
     this.#limit = Infinity;
     this.#memory.release();
+  }
+
+  /** A client's leases share their names, because thousands can be open. */
+  leaseFor(...names: LeaseNames): WatchLease {
+    const key = JSON.stringify(names);
+    if (!this.#names.has(key)) this.#names.set(key, names);
+    return new WatchLease(...this.#names.get(key)!);
   }
 
   heldBy(owner: string): Readonly<Held> {
@@ -80,7 +93,8 @@ export class WatchQuota {
     if (victim === undefined) return 0;
     const freed = victim.bytes;
     this.renew(victim, 0);
-    victim.client?.preempted.resolve();
+    victim.isPreempted = true;
+    victim.onPreempted?.();
     return freed;
   }
 

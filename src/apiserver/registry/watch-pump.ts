@@ -1,6 +1,7 @@
 /** Moves events from a keyspace stream to the client, with backpressure, bookmarks and a time limit. */
 
 import type { WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
+import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
 import type { SharedAnswer } from '../context/fan-out.ts';
@@ -84,13 +85,13 @@ export class WatchPump {
   }
 
   async #run(transport: WatchTransport): Promise<void> {
-    const { stream, signal, timeoutMs, lease } = this.#options;
+    const { stream, signal, timeoutMs } = this.#options;
     this.#transport = transport;
     this.#schedule(timeoutMs);
     this.#unregister = shutdown.onEndWatches(() => this.#stop());
     // Not by way of the stream: what another request has woken goes on no more once this one is cut off.
     signal.addEventListener('abort', () => this.#disconnected());
-    void lease.client?.preempted.promise.then(() => this.#stop());
+    this.#stopWhenPreempted();
     if (signal.aborted) this.#stop();
     // The events go to a callback, because this function would retain them while it waits for the client.
     const forward = this.#forward.bind(this);
@@ -100,6 +101,14 @@ export class WatchPump {
       // The client or the replica is gone; a client resumes from its last revision.
     }
     this.#stop();
+  }
+
+  #stopWhenPreempted(): void {
+    const { lease } = this.#options;
+    const { promise, resolve } = settledElsewhere();
+    void promise.then(this.#stop.bind(this));
+    if (lease.isPreempted) resolve();
+    else lease.onPreempted = resolve;
   }
 
   async #closeTransport(): Promise<void> {

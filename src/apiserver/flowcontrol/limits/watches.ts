@@ -1,7 +1,6 @@
 import { ANONYMOUS, type TenantUid, type UserInfo } from '../../../machinery/api/identity.ts';
 import { MemoryExhaustedError } from '../../../util/memory-budget.ts';
-import { settledElsewhere } from '../../../util/settled-elsewhere.ts';
-import { WatchLease, watchQuota } from '../../../util/watch-quota.ts';
+import { type WatchLease, watchQuota } from '../../../util/watch-quota.ts';
 import type { Restrictions } from '../../config/restrictions.ts';
 import { accountOf } from '../../tenants/client-account.ts';
 import { shareExceeded, watchesExceeded } from './errors.ts';
@@ -33,8 +32,8 @@ export function leaseWatch(
   bytes: number,
 ): WatchLease {
   const holder = user.name === ANONYMOUS ? `${tenant}/anonymous` : holderOf(tenant, user, config);
-  const client = { tenant, account: accountOf(user), preempted: settledElsewhere() };
-  const lease = new WatchLease(holder ?? tenant, `group/${groupOf(tenant, user, config)}`, client);
+  const client = { tenant, account: accountOf(user) };
+  const lease = watchQuota.leaseFor(holder ?? tenant, `group/${groupOf(tenant, user, config)}`, client);
   const limits = holder === undefined ? undefined : config.limits;
   let freed = 0;
   if (limits !== undefined && watchQuota.heldBy(lease.owner).count >= limits.watches) {
