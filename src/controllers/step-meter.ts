@@ -8,6 +8,8 @@ export const SLICE_STEPS = 2_000_000;
 const SHARE_STEPS = SLICE_STEPS / 10;
 /** What resuming a computation costs. */
 const YIELD_STEPS = 10;
+/** No slice comes near it, and V8 keeps it as a small integer. */
+const UNLIMITED = 1e9;
 
 /**
  * A computation without I/O. It yields the steps of the work that follows, and can be interrupted there. The functions that
@@ -88,8 +90,8 @@ export class StepMeter {
     while (!next.done) {
       while (this.#mustWait(next.value)) await this.#wait();
       const room = Math.max(SLICE_STEPS - this.#slice.steps, this.#share.steps);
-      const meter = { steps: Number.MAX_SAFE_INTEGER };
-      const spent = (): number => Number.MAX_SAFE_INTEGER - meter.steps;
+      const meter = { steps: UNLIMITED };
+      const spent = (): number => UNLIMITED - meter.steps;
       try {
         metered(meter, () => {
           for (; !next.done && spent() < room; next = resume()) meter.steps -= YIELD_STEPS + next.value;

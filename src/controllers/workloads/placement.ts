@@ -82,7 +82,7 @@ export function untoleratedTaints(
   const all = objects(at(node, 'spec', 'taints'));
   spend(20 * all.length);
   const taints = all.filter(({ effect }) => effects.includes(text(effect)));
-  if (taints.length === 0) return taints;
+  if (taints.length === 0 || spec.tolerations === undefined) return taints;
   const tolerationOf = tolerationFinder(objects(spec.tolerations), features);
   return taints.filter((taint) => tolerationOf(taint) === undefined);
 }

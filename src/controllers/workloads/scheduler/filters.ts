@@ -5,14 +5,21 @@ import { spend } from '../../../util/work-meter.ts';
 import { findSliced } from '../../step-meter.ts';
 import { selectsNode, tolerationFinder, untoleratedTaints } from '../placement.ts';
 import { podAffinityFilter } from './pod-affinity.ts';
-import { type Filter, increase, type Rejection, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
+import {
+  type Check,
+  type Filter,
+  increase,
+  type Rejection,
+  resolvable,
+  type Snapshot,
+  unresolvable,
+} from './snapshot.ts';
 import { spreadFilter } from './spreading.ts';
 import { type Node, type PendingPod, REQUIRED, type Shape } from './summaries.ts';
 import { volumeFilter } from './volume-filters.ts';
 
 const CORDON = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' };
 const ANY_ADDRESS = '0.0.0.0';
-const CLUSTER_FILTERS = [volumeFilter, spreadFilter, podAffinityFilter];
 
 /** The only nodes that the required affinity allows by name; undefined if it allows any. */
 export function namedNodes({ spec }: Shape): Set<string> | undefined {
@@ -45,7 +52,7 @@ function portFilter({ hostPorts }: Shape): Filter {
     return own !== undefined && (address === ANY_ADDRESS || own.has(ANY_ADDRESS) || own.has(address));
   };
   return function* ({ pods }) {
-    const holder = wanted.size > 0 && (yield* findSliced(pods, ({ shape }) => shape.hostPorts.some(collides)));
+    const holder = yield* findSliced(pods, ({ shape }) => shape.hostPorts.some(collides));
     return holder ? resolvable("node(s) didn't have free ports for the requested pod ports") : undefined;
   };
 }
@@ -67,21 +74,38 @@ const checkFeatures = ({ features }: Shape, node: Node): Rejection | undefined =
     ? undefined
     : unresolvable("node(s) didn't match Pod's required features");
 
-/** The filters that look at the whole cluster are built only once a node gets that far. */
+/** A pod's filters. Each is built only once a node gets that far. */
+interface Filters {
+  named: Set<string> | undefined;
+  ports?: Filter;
+  volumes?: Filter;
+  spread?: Check;
+  affinity?: Check;
+}
+
+function* applyFilters(snapshot: Snapshot, shape: Shape, own: Filters, node: Node): ReturnType<Filter> {
+  yield 100 + 20 * shape.requests.size + node.features.length;
+  if (own.named?.has(node.name) === false) return unresolvable("node(s) didn't satisfy plugin(s) [NodeAffinity]");
+  let rejection = checkNode(snapshot, shape, node);
+  if (rejection === undefined && shape.hostPorts.length > 0) {
+    own.ports ??= portFilter(shape);
+    rejection = yield* own.ports(node);
+  }
+  rejection ??= checkResources(shape, node);
+  if (rejection === undefined && shape.claims.length + shape.disks.length > 0) {
+    own.volumes ??= yield* volumeFilter(snapshot, shape);
+    rejection = yield* own.volumes(node);
+  }
+  if (rejection !== undefined) return rejection;
+  own.spread ??= yield* spreadFilter(snapshot, shape);
+  own.affinity ??= yield* podAffinityFilter(snapshot, shape);
+  return own.spread(node) ?? own.affinity(node) ?? checkFeatures(shape, node);
+}
+
 function plainFilter(snapshot: Snapshot, { shape }: PendingPod): Filter {
   spend(shape.bytes);
-  const [named, ports] = [namedNodes(shape), portFilter(shape)];
-  const built: Filter[] = [];
-  return function* (node) {
-    yield 60 + 20 * shape.requests.size + node.features.length;
-    if (named?.has(node.name) === false) return unresolvable("node(s) didn't satisfy plugin(s) [NodeAffinity]");
-    let rejection = checkNode(snapshot, shape, node) ?? (yield* ports(node)) ?? checkResources(shape, node);
-    for (let i = 0; i < CLUSTER_FILTERS.length && rejection === undefined; i++) {
-      built[i] ??= yield* CLUSTER_FILTERS[i]!(snapshot, shape);
-      rejection = yield* built[i]!(node);
-    }
-    return rejection ?? checkFeatures(shape, node);
-  };
+  const own: Filters = { named: namedNodes(shape) };
+  return (node) => applyFilters(snapshot, shape, own, node);
 }
 
 /** A pod must fit both with and without the pods of at least its priority that are nominated for the node. */

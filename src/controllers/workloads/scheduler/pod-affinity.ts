@@ -2,7 +2,7 @@
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import { spend } from '../../../util/work-meter.ts';
 import { filterSliced, type Sliced } from '../../step-meter.ts';
-import { type Filter, increase, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
+import { type Check, increase, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import type { AffinityTerm, Node, Shape } from './summaries.ts';
 
 function matches(snapshot: Snapshot, term: AffinityTerm, { namespace, labels }: Shape): boolean {
@@ -56,7 +56,7 @@ function* placedDomains(snapshot: Snapshot, shape: Shape, test: (term: AffinityT
 
 const forbids = ({ anti, weight }: AffinityTerm): boolean => anti && weight === 0;
 
-export function* podAffinityFilter(snapshot: Snapshot, shape: Shape): Sliced<Filter> {
+export function* podAffinityFilter(snapshot: Snapshot, shape: Shape): Sliced<Check> {
   const required = yield* filterSliced(shape.terms, ({ anti, weight }) => !anti && weight === 0);
   const keys = [...new Set(required.map(({ topologyKey }) => topologyKey))];
   const attracting: PodCounts = keys.length > 0 ? yield* matchingAll(snapshot, required) : new Map();
@@ -69,8 +69,8 @@ export function* podAffinityFilter(snapshot: Snapshot, shape: Shape): Sliced<Fil
   const isFirst = wanted.size === 0 && required.every((term) => matches(snapshot, term, shape));
   const avoided = yield* ownDomains(snapshot, shape.terms.filter(forbids));
   const avoiding = yield* placedDomains(snapshot, shape, forbids);
-  return function* (node) {
-    yield 10 * keys.length;
+  return (node) => {
+    spend(10 * keys.length);
     const { labels } = node;
     if (!keys.every((key) => (isFirst ? Object.hasOwn(labels, key) : wanted.get(key)?.has(labels[key]))))
       return unresolvable("node(s) didn't match pod affinity rules");
@@ -85,6 +85,7 @@ export function* podAffinityScores(snapshot: Snapshot, shape: Shape, nodes: read
   const preferred = shape.terms.filter(({ weight }) => weight > 0);
   const own = yield* ownDomains(snapshot, preferred);
   const placed = yield* placedDomains(snapshot, shape, (term) => !forbids(term));
+  if (own.size + placed.size === 0) return nodes.map(() => 0);
   const sums: number[] = [];
   for (const node of nodes) {
     yield 0;

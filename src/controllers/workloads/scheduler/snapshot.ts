@@ -17,6 +17,9 @@ export interface Rejection {
 /** Valid until the snapshot changes. */
 export type Filter = (node: Node) => Sliced<Rejection | undefined>;
 
+/** A filter that needs no more than one pass over the pod and the node. */
+export type Check = (node: Node) => Rejection | undefined;
+
 export const resolvable = (...reasons: string[]): Rejection => ({ reasons, resolvable: true });
 export const unresolvable = (...reasons: string[]): Rejection => ({ reasons, resolvable: false });
 

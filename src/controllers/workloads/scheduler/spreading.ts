@@ -5,7 +5,7 @@ import { isObject, type JsonObject, type JsonValue } from '../../../machinery/ap
 import { spend } from '../../../util/work-meter.ts';
 import { filterSliced, type Sliced } from '../../step-meter.ts';
 import { selectsNode, untoleratedTaints } from '../placement.ts';
-import { type Filter, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
+import { type Check, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import type { Node, Shape } from './summaries.ts';
 
 const HOSTNAME = 'kubernetes.io/hostname';
@@ -84,7 +84,7 @@ function* podsByDomain(
   return domains;
 }
 
-export function* spreadFilter(snapshot: Snapshot, shape: Shape): Sliced<Filter> {
+export function* spreadFilter(snapshot: Snapshot, shape: Shape): Sliced<Check> {
   yield 5 * size(shape.spec.topologySpreadConstraints);
   const constraints = constraintsOf(shape, 'DoNotSchedule');
   const eligible = constraints.length > 0 ? yield* eligibleNodes(snapshot, shape, constraints) : [];
@@ -95,9 +95,9 @@ export function* spreadFilter(snapshot: Snapshot, shape: Shape): Sliced<Filter> 
     const itself = Number(matchesLabelSelector(selectorOf(constraint, shape), shape.labels));
     limits.push({ constraint, domains, most: least + int(constraint.maxSkew) - itself });
   }
-  return function* (node) {
+  return (node) => {
+    spend(20 * limits.length);
     for (const { constraint, domains, most } of limits) {
-      yield 10;
       if (!hasKeys(node, [constraint])) return unresolvable(`${MISMATCH} (missing required label)`);
       if ((domains.get(domainOf(node, constraint)) ?? 0) > most) return resolvable(MISMATCH);
     }
