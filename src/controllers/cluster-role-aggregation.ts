@@ -13,6 +13,7 @@ import { pathOf, unlessMissing } from './connection.ts';
 import type { Outcome } from './outcome.ts';
 import type { Sliced } from './step-meter.ts';
 import { readView } from './views.ts';
+import { retryLater } from './write.ts';
 
 /** Roles may aggregate aggregated roles (view into edit into admin): so many turns at most. */
 const MAX_TURNS = 10;
@@ -22,9 +23,11 @@ const clusterRoles = (): Resource => builtinRow('rbac.authorization.k8s.io/v1', 
 interface Role {
   name: string;
   labels: Readonly<Record<string, string>>;
-  aggregates: boolean;
+  selectors: JsonObject[];
   bytes: number;
 }
+
+type Selecting = Pick<Role, 'name' | 'selectors'>;
 
 /** By storage key. */
 type Roles = ReadonlyMap<string, Role>;
@@ -34,17 +37,17 @@ const selectorsOf = (role: KubeObject): JsonObject[] => objects(at(role, 'aggreg
 const summarize = (role: KubeObject): Role => ({
   name: role.metadata.name ?? '',
   labels: role.metadata.labels ?? {},
-  aggregates: selectorsOf(role).length > 0,
+  selectors: selectorsOf(role),
   bytes: JSON.stringify(role).length,
 });
 
 /** The keys of the selected roles in the order of their first selector, in batches of a page's size. */
-function* selectedKeys(role: KubeObject, roles: Roles): Sliced<string[][]> {
+function* selectedKeys(role: Selecting, roles: Roles): Sliced<string[][]> {
   yield 20 * roles.size;
-  const unselected = new Map([...roles].filter(([, { name }]) => name !== role.metadata.name));
+  const unselected = new Map([...roles].filter(([, { name }]) => name !== role.name));
   const batches: string[][] = [];
   let room = 0;
-  for (const selector of selectorsOf(role)) {
+  for (const selector of role.selectors) {
     for (const [key, { labels, bytes }] of unselected) {
       yield 0;
       if (!matchesLabelSelector(selector, labels)) continue;
@@ -61,7 +64,7 @@ function* selectedKeys(role: KubeObject, roles: Roles): Sliced<string[][]> {
 }
 
 /** The distinct rules. It stops once they exceed a request's size, so that the write is rejected as all of them would be. */
-async function selectedRules(cluster: Cluster, role: KubeObject, roles: Roles): Promise<JsonValue[]> {
+async function selectedRules(cluster: Cluster, role: Selecting, roles: Roles): Promise<JsonValue[]> {
   const rules = new Map<string, JsonValue>();
   let bytes = 0;
   for (const keys of await cluster.meter.run(selectedKeys(role, roles))) {
@@ -77,26 +80,44 @@ async function selectedRules(cluster: Cluster, role: KubeObject, roles: Roles): 
   return [...rules.values()];
 }
 
+function* isInCycle(role: Selecting, roles: Roles): Sliced<boolean> {
+  const reached = new Set([role]);
+  for (const from of reached)
+    for (const key of (yield* selectedKeys(from, roles)).flat()) {
+      const to = roles.get(key)!;
+      if (to.name === role.name) return true;
+      if (to.selectors.length > 0) reached.add(to);
+    }
+  return false;
+}
+
+function isReordering(distinct: readonly JsonValue[], before: readonly JsonValue[]): boolean {
+  const known = new Set(before.map((rule) => JSON.stringify(rule)));
+  return distinct.length === before.length && distinct.every((rule) => known.has(JSON.stringify(rule)));
+}
+
 /** Returns whether the role changed. */
 async function aggregate(cluster: Cluster, name: string, roles: Roles): Promise<boolean> {
   const role = await cluster.get(clusterRoles(), '', name);
   if (role === undefined) return false;
   const selectors = selectorsOf(role);
   if (selectors.length === 0 || selectors.some((selector) => requirementsOf(selector) === undefined)) return false;
-  const rules = await selectedRules(cluster, role, roles);
+  const rules = await selectedRules(cluster, { name, selectors }, roles);
   if (deepEqual(rules, list(role.rules))) return false;
+  // Roles that select each other can pass different orders around forever.
+  if (isReordering(rules, list(role.rules)) && (await cluster.meter.run(isInCycle({ name, selectors }, roles))))
+    return false;
   const applied = { apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', metadata: { name }, rules };
   const path = `${pathOf(clusterRoles(), '', name)}?fieldManager=${AGGREGATION_MANAGER}&force=true`;
-  await unlessMissing(cluster.api.apply(path, applied));
-  return true;
+  return unlessMissing(cluster.api.apply(path, applied)).then(() => true, retryLater(cluster, `ClusterRole ${name}`));
 }
 
 export async function aggregateClusterRoles(cluster: Cluster): Promise<Outcome> {
   for (let turn = 0; turn < MAX_TURNS; turn++) {
     const roles = await readView(cluster, { name: 'aggregation', resource: clusterRoles(), filter: {}, summarize });
     let changed = false;
-    for (const { name, aggregates } of roles.values())
-      if (aggregates && (await aggregate(cluster, name, roles))) changed = true;
+    for (const { name, selectors } of roles.values())
+      if (selectors.length > 0 && (await aggregate(cluster, name, roles))) changed = true;
     if (!changed) return 'done';
   }
   return 'later';

@@ -119,8 +119,26 @@ test('Endpoints whose ports multiply their addresses get a warning in place of s
   });
 });
 
+const ROLES = '/apis/rbac.authorization.k8s.io/v1/clusterroles';
+
+test('roles that aggregate each other come to rest', async () => {
+  const cluster = await workloadCluster();
+  const labels = Object.fromEntries(
+    ['admin', 'edit', 'view'].map((role) => [`rbac.authorization.k8s.io/aggregate-to-${role}`, 'true']),
+  );
+  await cluster.api.create(ROLES, {
+    metadata: { name: 'grown', labels },
+    rules: [{ nonResourceURLs: ['/a'], verbs: ['get'] }],
+    aggregationRule: { clusterRoleSelectors: [{}] },
+  });
+  let writes = 0;
+  cluster.intercept = () => (++writes > 20 ? 'too many writes' : undefined);
+  await cluster.idle();
+  const [all, view] = await Promise.all(['grown', 'view'].map((name) => cluster.find(`${ROLES}/${name}`)));
+  expect(view.rules).toHaveLength(all.rules.length);
+});
+
 test('an aggregated role has each rule once, in the order of its selectors', async () => {
-  const ROLES = '/apis/rbac.authorization.k8s.io/v1/clusterroles';
   const cluster = await workloadCluster();
   const [x, y, z] = times(3, (i) => ({ verbs: ['get'], apiGroups: [''], resources: [`r${i}`] }));
   const reordered = Object.fromEntries(Object.entries(y!).reverse());
