@@ -10,8 +10,10 @@ import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { PATCH_VERSIONS, releaseOf } from '../machinery/api/releases.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { parseTree, stringifyJson } from '../machinery/codec/json.ts';
+import { MAX_BODY_BYTES } from '../machinery/codec/limits.ts';
 import type { Keyspace, Outbox, Revision } from '../protocol/keyspace.ts';
 import { errorOfResponse, failedAs } from './api-error.ts';
+import { type StepMeter, stepsOfBytes } from './step-meter.ts';
 
 export interface SizeReports {
   /** Sets the size in the tenant's Cluster object. False if there is none. */
@@ -80,12 +82,14 @@ export function pathOf(
   return `${root}${scope}/${resource.resource}${object}${subresource === '' ? '' : `/${subresource}`}`;
 }
 
+type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepMeter } };
+
 /** A client of the API in this process; throws an `ApiError` for every answer but 2xx. */
 export class ApiClient {
-  readonly #connection: Pick<LoopConnection, 'config' | 'api'>;
+  readonly #connection: ApiAccess;
   readonly #identity: Record<string, string>;
 
-  constructor(connection: Pick<LoopConnection, 'config' | 'api'>, { agent, user }: Caller = {}) {
+  constructor(connection: ApiAccess, { agent, user }: Caller = {}) {
     this.#connection = connection;
     this.#identity = {
       'User-Agent': userAgent(connection, agent),
@@ -107,32 +111,48 @@ export class ApiClient {
     throw await errorOfResponse(method, response);
   }
 
+  readonly #parse = async (response: Response): Promise<KubeObject> => {
+    const text = await response.text();
+    await this.#connection.run?.meter.spend(stepsOfBytes(text.length));
+    return parseTree(text) as KubeObject;
+  };
+
+  /** A small patch or a deletion costs as much as the object in its response. */
+  readonly #discard = async ({ body }: Response): Promise<void> => {
+    let bytes = 0;
+    for await (const chunk of body ?? []) {
+      bytes += chunk.length;
+      if (bytes > MAX_BODY_BYTES) break;
+    }
+    await this.#connection.run?.meter.spend(stepsOfBytes(bytes));
+  };
+
   get(path: string): Promise<KubeObject> {
-    return this.#send('GET', path).then(parseBody);
+    return this.#send('GET', path).then(this.#parse);
   }
   /** Asks for metadata only, which not every server offers. */
   listMetadata(path: string): Promise<KubeObject> {
     const accept = 'application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json';
-    return this.#send('GET', path, undefined, { Accept: accept }).then(parseBody);
+    return this.#send('GET', path, undefined, { Accept: accept }).then(this.#parse);
   }
   create(path: string, object: JsonObject): Promise<KubeObject> {
-    return this.#send('POST', path, object).then(parseBody);
+    return this.#send('POST', path, object).then(this.#parse);
   }
   update(path: string, object: JsonObject): Promise<KubeObject> {
-    return this.#send('PUT', path, object).then(parseBody);
+    return this.#send('PUT', path, object).then(this.#parse);
   }
   mergePatch(path: string, patch: JsonObject): Promise<void> {
-    return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(discardBody);
+    return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(this.#discard);
   }
   /** As {@link mergePatch}, and returns the result. */
   patched(path: string, patch: JsonObject): Promise<KubeObject> {
-    return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(parseBody);
+    return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(this.#parse);
   }
   apply(path: string, object: JsonObject): Promise<void> {
-    return this.#send('PATCH', path, object, { 'Content-Type': 'application/apply-patch+yaml' }).then(discardBody);
+    return this.#send('PATCH', path, object, { 'Content-Type': 'application/apply-patch+yaml' }).then(this.#discard);
   }
   delete(path: string, options: JsonObject): Promise<void> {
-    return this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }).then(discardBody);
+    return this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }).then(this.#discard);
   }
 
   /** Deletes the page that follows a key, of a collection or of a definition's objects. Returns the next such key. */
@@ -145,9 +165,6 @@ export class ApiClient {
 }
 
 const DELETE_OPTIONS = { kind: 'DeleteOptions', apiVersion: 'v1' };
-
-const parseBody = async (response: Response): Promise<KubeObject> => parseTree(await response.text()) as KubeObject;
-const discardBody = async (response: Response): Promise<void> => response.body?.cancel();
 
 /** The value, or undefined if the object is gone. */
 export function unlessMissing<T>(value: Promise<T>): Promise<T | undefined> {

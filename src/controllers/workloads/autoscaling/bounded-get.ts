@@ -10,6 +10,7 @@ import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts'
 import { ApiError } from '../../api-error.ts';
 import { userAgent } from '../../connection.ts';
 import type { RunConnection } from '../../run.ts';
+import { type StepMeter, stepsOfBytes } from '../../step-meter.ts';
 
 export const TIMEOUT_MS = 10_000;
 const MAX_BYTES = 3 << 20;
@@ -26,7 +27,7 @@ export const genericError = (code: number, subject: string): ApiError =>
   new ApiError(code, `${GENERIC[code] ?? `the server responded with the status code ${code}`} (get ${subject})`);
 
 /** Undefined for a body that is no JSON. */
-async function readJson(response: Response, signal: AbortSignal): Promise<JsonValue | undefined> {
+async function readJson(response: Response, signal: AbortSignal, meter: StepMeter): Promise<JsonValue | undefined> {
   const reader = response.body?.getReader();
   if (reader === undefined) return undefined;
   const cancel = (): void => void reader.cancel().catch(() => undefined);
@@ -42,6 +43,7 @@ async function readJson(response: Response, signal: AbortSignal): Promise<JsonVa
       if (bytes > UNRESERVED_BYTES) memory ??= await isolateMemory.reserve(2 * MAX_BYTES, { kind: 'upload', signal });
       body += decoder.decode(chunk.value, { stream: true });
     }
+    await meter.spend(stepsOfBytes(bytes));
     return parseJson(body).value;
   } catch (error) {
     if (error instanceof JsonSyntaxError) return undefined;
@@ -59,7 +61,7 @@ async function get(connection: RunConnection, path: string, subject: string, sig
     [CONTROLLER_HEADER]: controllerUser(AUTOSCALER_ACCOUNT),
   };
   const response = await connection.api(new Request(`https://loopback${path}`, { headers, signal }));
-  const body = await readJson(response, signal).catch((error: Error) => {
+  const body = await readJson(response, signal, connection.run.meter).catch((error: Error) => {
     throw new ApiError(502, `${error.message} (get ${subject})`);
   });
   if (response.ok && body !== undefined) return body;
