@@ -115,6 +115,7 @@ export const repeated = (n: number, item: (i: number) => string, separator = ','
 /** The `i`th of distinct values that are as valid as `sample`. */
 function variant(sample: unknown, i: number): unknown {
   if (typeof sample === 'number') return 10_000 + (i % 55_000);
+  if (sample instanceof Object && 'name' in sample) return { ...sample, name: variant(sample.name, i) };
   if (typeof sample !== 'string') return sample;
   if (/^\d+\.\d+\.\d+\.\d+/.test(sample)) {
     const address = `10.${100 + ((i >> 16) % 100)}.${(i >> 8) & 255}.${i & 255}`;

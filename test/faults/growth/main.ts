@@ -1,18 +1,21 @@
 /**
  * The growth search finds requests whose cost outgrows their size. It grows one string, list, map or depth of a valid
  * request tenfold at a time, up to the request limit. The server is the in-memory deployment of the unit tests, in a
- * child process; control loops, Raft and workerd do not run.
+ * child process; Raft and workerd do not run.
  *
  * It reports a request that takes more than 1 s of CPU time or holds more than 48 MiB, and one where ten times the
  * input costs more than 35 times as much (and at least 150 ms or 24 MiB). CEL expressions are programs, so only the
  * first rule applies to them. A suspect is repeated and the lowest measurement counts. The CPU thresholds rise on a
  * slow machine.
  *
+ * The family `controllers` stores a grown list or map beside related objects (scenes.ts), and runs all controllers for a
+ * simulated minute. The limit of 1 s then applies to their longest stretch without yielding, and the ratio to their total.
+ *
  * A case is named `PLACE | FILLER | ROUTE`. Places come from the type tables and valid objects from the transcripts, so
  * a new field or kind needs no change here, unless the run asks for an entry in seeds.ts. Alpha and beta versions are
  * left out. After fixing a report, add its case to regressions.ts.
  *
- * - `--short` runs a sample, which `--seed S` chooses. All cases take about 90 minutes.
+ * - `--short` runs a sample, which `--seed S` chooses. All cases take a few hours.
  * - `--family F`, `--filter TEXT` and `--case NAME` select cases; `--list` prints their names.
  * - `--part K/N` runs every Nth case, and `--from N` resumes a run.
  * - `--max-bytes N` and `--hasty` give a faster first look; `--verbose` prints every measurement.
@@ -27,10 +30,20 @@ import type { Cost, Step } from './protocol.ts';
 import { sample } from './random.ts';
 import { REGRESSIONS } from './regressions.ts';
 import { type Case, grow, MIB, sizeOf } from './search.ts';
-import { OWN_CHECKOUT, Subject } from './subject.ts';
+import { OWN_CHECKOUT, Subject, WITH_CONTROLLERS } from './subject.ts';
 
 /** Cases of each family in the short form. */
-const SHORT: Record<string, number> = { objects: 16, strings: 200, http: 40, syntax: 6, cel: 20, settings: 40 };
+const SHORT: Record<string, number> = {
+  objects: 16,
+  strings: 200,
+  http: 40,
+  syntax: 6,
+  cel: 20,
+  settings: 40,
+  controllers: 2,
+};
+/** In the short form, for cases with controllers. */
+const SHORT_BYTES = 120_000;
 
 const { values: flags } = parseArgs({
   options: {
@@ -54,9 +67,12 @@ const placeOf = ({ id }: Case): string => id.split(' | ')[0]!;
 
 function printTrial(n: number, steps: readonly Step[], costs: readonly Cost[]): void {
   console.log(`  n=${n}, ${sizeOf(steps)} bytes`);
-  for (const [i, { status, cpuMs, bytes, error = '' }] of costs.entries()) {
+  for (const [i, { status, cpuMs, bytes, stallMs, error = '' }] of costs.entries()) {
+    const stall = stallMs === undefined ? '' : ` (${stallMs.toFixed(0)} without yielding)`;
     const message = /"message": ?"(.*)/.exec(error)?.[1] ?? error;
-    console.log(`    ${steps[i]!.name}: ${status}, ${cpuMs.toFixed(1)} ms, ${(bytes / MIB).toFixed(1)} MiB ${message}`);
+    console.log(
+      `    ${steps[i]!.name}: ${status}, ${cpuMs.toFixed(1)} ms${stall}, ${(bytes / MIB).toFixed(1)} MiB ${message}`,
+    );
   }
 }
 
@@ -77,7 +93,14 @@ function select(families: Record<string, Case[]>): Case[] {
 async function main(): Promise<void> {
   const checkout = resolve(flags.checkout ?? OWN_CHECKOUT);
   using subject = await Subject.build(checkout);
-  const { families, seeds } = await plan(await subject.facts(), checkout, flags.seed);
+  const settles = flags.family?.includes('controllers') ?? true;
+  using controlled = settles ? await Subject.build(checkout, WITH_CONTROLLERS) : undefined;
+  const { families, seeds, scenes } = await plan(
+    await subject.facts(),
+    checkout,
+    flags.seed,
+    await controlled?.selectedLabels(),
+  );
   const cases = select(families);
   if (flags.list) return console.log(cases.map(({ id }) => id).join('\n'));
   const outcome = result();
@@ -92,6 +115,10 @@ async function main(): Promise<void> {
     const [cost] = await subject.trial([step], 60_000);
     if (cost!.status >= 300) fail(`the seed of ${step.name} is refused: ${cost!.error}`);
   }
+  for (const steps of scenes) {
+    const last = (await controlled?.trial(steps, 60_000))?.at(-1);
+    if (last !== undefined && last.status >= 300) fail(`an object of scenes.ts is rejected: ${last.error}`);
+  }
   const options = {
     hasty: flags.hasty,
     maxBytes: Number(flags['max-bytes']),
@@ -105,7 +132,8 @@ async function main(): Promise<void> {
     // The other fillers of a string mostly find the same fault again.
     if (grown.screened && reported.has(placeOf(grown))) continue;
     if (flags.verbose) console.log(grown.id);
-    const findings = await grow(subject, grown, options);
+    const maxBytes = Math.min(options.maxBytes, flags.short && grown.settles ? SHORT_BYTES : Infinity);
+    const findings = await grow(grown.settles ? controlled! : subject, grown, { ...options, maxBytes });
     if (findings.length === 0) {
       outcome.passed++;
       continue;

@@ -72,7 +72,13 @@ const membersOf = (value: unknown): [string | 0, unknown][] =>
   Array.isArray(value) ? value.map((item) => [0, item]) : isJson(value) ? Object.entries(value) : [];
 
 const typeName = ({ $ref = '' }: Schema): string => $ref.slice($ref.lastIndexOf('.') + 1);
-const sizeOf = (value: unknown): number => JSON.stringify(value).length;
+const sizes = new Map<unknown, number>();
+
+/** Cached, because the samples are sorted by it many times. */
+function sizeOf(value: unknown): number {
+  if (!sizes.has(value)) sizes.set(value, JSON.stringify(value).length);
+  return sizes.get(value)!;
+}
 
 /** The schema that a document without one suggests. */
 export function schemaOf(value: unknown): Schema {
@@ -85,7 +91,7 @@ export function schemaOf(value: unknown): Schema {
 }
 
 /** The value at a path; in a list, that of the first item which has one. */
-function valueAt(value: unknown, [step, ...rest]: Path): unknown {
+export function valueAt(value: unknown, [step, ...rest]: Path): unknown {
   if (step === undefined) return value ?? undefined;
   if (step !== 0) return isJson(value) ? valueAt(value[step], rest) : undefined;
   return Array.isArray(value)
@@ -120,7 +126,7 @@ export class Places {
   }
 
   /** The places that no earlier call has returned. `seeds` are valid objects, the preferred one first. */
-  *of(name: string, schema: Schema, seeds: readonly Json[]): Generator<Place> {
+  *of(name: string, schema: Schema, seeds: readonly Json[], visited: Set<string> = this.#visited): Generator<Place> {
     const root = nodeOf(schema, name);
     const queue: [Path, Node, Node[]][] = [[[], root, []]];
     for (const [path, node, above] of queue) {
@@ -134,11 +140,28 @@ export class Places {
         const [open = '', close = ''] = JSON.stringify(this.#put(node, {}, path.slice(start))).split(`"${MARK}"`);
         yield place('depth', depthFillers(open, JSON.stringify(this.#sample(node)), close), path.slice(0, start));
       }
-      if (this.#visited.has(node.key)) continue;
-      this.#visited.add(node.key);
+      if (visited.has(node.key)) continue;
+      visited.add(node.key);
       const found = this.#fillers(node, path);
       if (found !== undefined && path.length > 0) yield place(...found);
       for (const step of this.#steps(node)) queue.push([[...path, step], child(node, step)!, [...above, node]]);
+    }
+  }
+
+  /** The lists and maps that an object has, outer ones first. Its own items are the samples. */
+  *within(name: string, schema: Schema, object: Json): Generator<Place> {
+    const root = nodeOf(schema, name);
+    const queue: [Path, Node, unknown][] = [[[], root, object]];
+    for (const [path, node, value] of queue) {
+      const members = membersOf(Array.isArray(value) ? value.slice(0, 1) : value);
+      if (members[0] === undefined) continue;
+      const [[key, first], document] = [members[0], this.#marked(root, [object], path)];
+      if (key === 0) {
+        // An enumerated value can only be repeated.
+        const fillers = listFillers(...this.#item(node, first)).slice(node.schema.items!.enum ? 1 : 0);
+        yield { path, shape: 'list', fillers, document };
+      } else if (!node.schema.properties) yield { path, shape: 'map', fillers: mapFillers(key, first), document };
+      for (const [step, member] of members) queue.push([[...path, step], child(node, step)!, member]);
     }
   }
 
@@ -195,9 +218,9 @@ export class Places {
   }
 
   /** A sample item of a list, and the fields that make it distinct. */
-  #item(list: Node): [sample: unknown, keys: string[]] {
+  #item(list: Node, given?: unknown): [sample: unknown, keys: string[]] {
     const node = child(list, 0)!;
-    const sample = this.#sample(node);
+    const sample = given ?? this.#sample(node);
     const { properties = {} } = node.schema;
     if (!isJson(sample)) return [sample, []];
     const isFree = (key: string): boolean => properties[key] !== undefined && properties[key].enum === undefined;

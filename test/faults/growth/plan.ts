@@ -1,5 +1,6 @@
 /** All cases, by family. */
 import { celCases } from './cases/cel.ts';
+import { controllerCases, sceneSeeds } from './cases/controllers.ts';
 import { headerCases, queryCases } from './cases/http.ts';
 import { objectCases, subresourceCases } from './cases/objects.ts';
 import { schemaCases } from './cases/schemas.ts';
@@ -8,7 +9,7 @@ import { syntaxCases } from './cases/syntax.ts';
 import { readCorpus } from './corpus.ts';
 import { readKinds } from './kinds.ts';
 import { Places } from './places.ts';
-import type { Facts, Step } from './protocol.ts';
+import type { Facts, Labels, Step } from './protocol.ts';
 import { write } from './routes.ts';
 import type { Case } from './search.ts';
 import { SETTINGS_SEEDS } from './seeds.ts';
@@ -17,9 +18,11 @@ export interface Plan {
   families: Record<string, Case[]>;
   /** Must be accepted, or the cases that grow them would only exercise an early refusal. */
   seeds: Step[];
+  /** The same for the target with controllers. */
+  scenes: Step[][];
 }
 
-export async function plan(facts: Facts, checkout: string, seed: string): Promise<Plan> {
+export async function plan(facts: Facts, checkout: string, seed: string, selected: Labels = {}): Promise<Plan> {
   const corpus = await readCorpus();
   const places = new Places();
   const kinds = readKinds(corpus, facts, places);
@@ -36,7 +39,9 @@ export async function plan(facts: Facts, checkout: string, seed: string): Promis
       syntax: syntaxCases(),
       cel: [...celCases(facts.functions)],
       settings: [...settingsCases(facts.settings, places), ...snapshotFileCases(places)],
+      controllers: [...controllerCases(kinds, places, selected)],
     },
+    scenes: sceneSeeds(kinds),
     seeds: [
       ...kinds.map(({ id, collection, seeds }) => write(id, 'POST', collection, seeds[0])),
       ...SETTINGS_SEEDS.map((settings): Step => {

@@ -9,9 +9,9 @@ export interface Step {
   name: string;
   /**
    * By default an HTTP request. `settings` stores the body as the cluster's settings, `entry` stores it as a restore
-   * stores an object line, and `upload` sends its lines as a snapshot file.
+   * stores an object line, and `upload` sends its lines as a snapshot file. `settle` runs the controllers.
    */
-  action?: 'settings' | 'entry' | 'upload';
+  action?: 'settings' | 'entry' | 'upload' | 'settle';
   method?: string;
   path?: string;
   headers?: Record<string, string>;
@@ -30,6 +30,10 @@ export interface Cost {
   status: number;
   cpuMs: number;
   bytes: number;
+  /** Of `settle`: the most CPU time between two turns of the event loop. */
+  stallMs?: number;
+  /** Of `settle`: the controllers were still at work when their time was up. */
+  isUnfinished?: boolean;
   /** The start of an error response. */
   error?: string;
   /** The functions that took most time. */
@@ -40,7 +44,10 @@ export type Command =
   | { type: 'step'; step: Step; mode: Mode; stopAfterMs: number }
   | { type: 'reset' }
   | { type: 'calibrate' }
-  | { type: 'facts' };
+  | { type: 'facts' }
+  | { type: 'selectedLabels' };
+
+export type Labels = Record<string, string>;
 
 export interface CelSignature {
   id: string;
@@ -65,6 +72,8 @@ export interface Target {
   /** Undoes all writes. */
   reset(): Promise<void>;
   facts?(): Facts;
+  /** What the selectors in a new cluster's objects ask for. */
+  selectedLabels?(): Promise<Labels>;
 }
 
 export const TOKENS = { admin: 'growth-admin', user: 'growth-user' } as const;

@@ -7,4 +7,5 @@ export const REGRESSIONS: readonly string[] = [
   'settings .authorization.authorizers[].webhook.timeout | ""+"33s"*n+"3s!" | store',
   'settings .authorization.abacPolicy | "{\\"apiVersion\\":\\"abac.a..."+"a: b\\n"*n+"!" | store',
   'v1 Pod .metadata.managedFields | distinct | snapshot',
+  'rbac.authorization.k8s.io/v1 ClusterRole grown .rules | distinct | settle alone',
 ];

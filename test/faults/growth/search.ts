@@ -35,6 +35,8 @@ export interface Case {
   screened?: boolean;
   /** The input is a program, whose work need not be linear. Only the limits apply. */
   isProgram?: boolean;
+  /** It needs the target with controllers. That holds all they write, so memory counts only if it runs out. */
+  settles?: boolean;
 }
 
 export interface Finding {
@@ -85,9 +87,10 @@ function judge(
   growth: number,
   limit: number,
   floor: number,
+  peak = cost,
 ): Finding['kind'] | undefined {
   if (cost > floor && cost > EXCESS * growth * before) return 'faster than the input';
-  return cost > limit ? 'over the limit' : undefined;
+  return peak > limit ? 'over the limit' : undefined;
 }
 
 /** Measures step `index` of a rung again. A suspicion becomes a finding only if every repetition bears it out. */
@@ -109,8 +112,9 @@ class Suspect {
   async cpu(hasty: boolean): Promise<Finding | undefined> {
     const first = this.#rung.costs[this.#index]!;
     const before = this.#below?.costs[this.#index]?.cpuMs ?? Infinity;
+    let stall = first.stallMs ?? Infinity;
     const verdict = (ms: number, slowness: number): Finding['kind'] | undefined =>
-      judge(ms, before, this.#growth, CPU_LIMIT_MS * slowness, CPU_FLOOR_MS * slowness);
+      judge(ms, before, this.#growth, CPU_LIMIT_MS * slowness, CPU_FLOOR_MS * slowness, Math.min(ms, stall));
     if (verdict(first.cpuMs, 1) === undefined) return undefined;
     const slowness = hasty ? 1 : Math.max(1, (await this.#subject.calibrate()) / REFERENCE_MS);
     let [least, hotSpot] = [first.status === 0 && !hasty ? Infinity : first.cpuMs, first.hotSpot];
@@ -119,11 +123,13 @@ class Suspect {
       if (verdict(least, slowness) === undefined) return undefined;
       const again = await this.#repeat(this.#rung, mode, slowness);
       least = Math.min(least, again.cpuMs);
+      stall = Math.min(stall, again.stallMs ?? Infinity);
       hotSpot = again.hotSpot || hotSpot;
       if (again.status === 0) break;
     }
     const kind = verdict(least, slowness);
     const shown = (ms: number): string => `${ms.toFixed(0)} ms${ms >= STOP_AFTER_MS * slowness ? ' or more' : ''}`;
+    if (stall < Infinity) hotSpot = `${stall.toFixed(0)} ms without yielding; ${hotSpot}`;
     return kind && this.#finding('CPU', kind, shown, before, least, hotSpot);
   }
 
@@ -189,14 +195,31 @@ export async function grow(subject: Subject, grown: Case, options: Options = {})
     if (sizeOf(steps) > (grown.limit ?? BODY_LIMIT)) break;
     const rung = { n, steps, costs: await subject.trial(steps, STOP_AFTER_MS) };
     options.onTrial?.(n, steps, rung.costs);
+    if (
+      below === undefined &&
+      rung.costs.at(-1)!.isUnfinished &&
+      (await subject.trial(grown.steps(2), STOP_AFTER_MS)).at(-1)!.isUnfinished
+    )
+      return [
+        {
+          resource: 'CPU',
+          kind: 'over the limit',
+          step: 'settle',
+          detail: 'the controllers do not settle, even for n=2',
+        },
+      ];
     for (const index of rung.costs.keys()) {
       const suspect = new Suspect(subject, rung, grown.isProgram ? undefined : below, index);
       const cpu = await suspect.cpu(hasty);
-      const memory = hasty && cpu ? undefined : await suspect.memory(hasty);
+      const skipsMemory = (hasty && cpu) || (grown.settles && rung.costs[index]!.status !== 0);
+      const memory = skipsMemory ? undefined : await suspect.memory(hasty);
       const findings = [cpu, memory].filter((finding) => finding !== undefined);
       if (findings.length > 0) return findings;
     }
     if (grown.screened && isFlat(rung, below)) break;
+    const { status, isUnfinished } = rung.costs.at(-1)!;
+    // No controller would see a larger object either.
+    if (isUnfinished || (grown.settles && status === 422)) break;
     below = rung;
   }
   return [];

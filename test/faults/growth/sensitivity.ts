@@ -1,6 +1,6 @@
 /**
- * Shows that the search finds the known faults of commit f110e01. It is told only which place to grow, to save the hours
- * of a whole run; the inputs are its own. Needs the git history.
+ * Shows that the search finds the known faults of earlier commits. It is told only which place or kind to grow, to save the
+ * hours of a whole run; the inputs are its own. Needs the git history.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
@@ -8,12 +8,12 @@ import { join } from 'node:path';
 import { finish, result } from '../../runner/result.ts';
 import { plan } from './plan.ts';
 import { type Case, type Finding, grow } from './search.ts';
-import { OWN_CHECKOUT, Subject } from './subject.ts';
-
-const COMMIT = 'f110e01';
+import { OWN_CHECKOUT, Subject, WITH_CONTROLLERS } from './subject.ts';
 
 /** `source` must be among the files in which the time went. */
-const FAULTS: [name: string, place: RegExp, resource: Finding['resource'], source: string][] = [
+type Fault = [name: string, place: RegExp, resource: Finding['resource'], source: string];
+
+const REQUEST_FAULTS: Fault[] = [
   ['trimming the Accept header', /^header accept \|/, 'CPU', 'request/negotiate.ts'],
   ['the pattern of quantities', / Cluster \.spec\.limits\.storage /, 'CPU', 'api/quantity.ts'],
   ['the pattern of durations', / CronJob \.spec\.schedule /, 'CPU', 'cel/library/time.ts'],
@@ -24,6 +24,16 @@ const FAULTS: [name: string, place: RegExp, resource: Finding['resource'], sourc
   ['CEL calls on sets', /^cel list_sets_contains/, 'CPU', 'cel/'],
   ['CEL ranges', /^cel lists_range/, 'memory', 'cel/'],
   ['compiled patterns', /^schema \.pattern \|/, 'memory', 'extensions/'],
+];
+
+const CONTROLLER_FAULTS: Fault[] = [
+  ['aggregating ClusterRoles', / ClusterRole /, 'CPU', 'controllers/cluster-role-aggregation.ts'],
+  ['tolerations and taints', /\.taints and .*\.tolerations /, 'CPU', 'workloads/placement.ts'],
+];
+
+const COMMITS = [
+  { commit: 'f110e01', support: 'test/snapshots', faults: REQUEST_FAULTS, settles: false },
+  { commit: '282d5846', support: 'test/unit/controllers', faults: CONTROLLER_FAULTS, settles: true },
 ];
 
 async function firstMatch(subject: Subject, cases: Case[], resource: string, source: string): Promise<boolean> {
@@ -42,20 +52,29 @@ async function firstMatch(subject: Subject, cases: Case[], resource: string, sou
 // Its imports resolve upward to this checkout's packages.
 const cache = join(OWN_CHECKOUT, 'node_modules/.cache');
 mkdirSync(cache, { recursive: true });
-const checkout = mkdtempSync(join(cache, 'gunwale-growth-'));
-try {
-  const paths = ['package.json', 'src', 'durable-objects', 'migrations', 'test/support', 'test/snapshots'];
-  const archive = execFileSync('git', ['archive', COMMIT, ...paths], { cwd: OWN_CHECKOUT, maxBuffer: Infinity });
-  execFileSync('tar', ['-xmf', '-'], { cwd: checkout, input: archive });
-  using subject = await Subject.build(checkout);
-  const cases = Object.values((await plan(await subject.facts(), checkout, '1')).families).flat();
-  const chosen = FAULTS.filter(([name]) => new RegExp(process.argv[2] ?? '').test(name));
-  const failures: string[] = [];
-  for (const [name, place, resource, source] of chosen) {
-    const inPlace = cases.filter(({ id }) => place.test(id));
-    if (!(await firstMatch(subject, inPlace, resource, source))) failures.push(`did not find ${name}`);
+const failures: string[] = [];
+let passed = 0;
+for (const { commit, support, faults, settles } of COMMITS) {
+  const chosen = faults.filter(([name]) => new RegExp(process.argv[2] ?? '').test(name));
+  if (chosen.length === 0) continue;
+  const checkout = mkdtempSync(join(cache, 'gunwale-growth-'));
+  try {
+    const paths = ['package.json', 'src', 'durable-objects', 'migrations', 'test/support', support];
+    const archive = execFileSync('git', ['archive', commit, ...paths], { cwd: OWN_CHECKOUT, maxBuffer: Infinity });
+    execFileSync('tar', ['-xmf', '-'], { cwd: checkout, input: archive });
+    using subject = await Subject.build(checkout);
+    using controlled = settles ? await Subject.build(checkout, WITH_CONTROLLERS) : undefined;
+    const { families } = await plan(await subject.facts(), checkout, '1', await controlled?.selectedLabels());
+    const cases = Object.values(families)
+      .flat()
+      .filter((one) => Boolean(one.settles) === settles);
+    for (const [name, place, resource, source] of chosen) {
+      const inPlace = cases.filter(({ id }) => place.test(id));
+      if (await firstMatch(controlled ?? subject, inPlace, resource, source)) passed++;
+      else failures.push(`did not find ${name}`);
+    }
+  } finally {
+    rmSync(checkout, { recursive: true, force: true });
   }
-  finish(result({ passed: chosen.length - failures.length, failures }));
-} finally {
-  rmSync(checkout, { recursive: true, force: true });
 }
+finish(result({ passed, failures }));

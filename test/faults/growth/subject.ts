@@ -4,10 +4,11 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, relative, resolve } from 'node:path';
 import { build, type Plugin } from 'esbuild';
-import type { Command, Cost, Facts, Mode, Step } from './protocol.ts';
+import type { Command, Cost, Facts, Labels, Mode, Step } from './protocol.ts';
 
 const HERE = import.meta.dirname;
 export const OWN_CHECKOUT: string = join(HERE, '../../..');
+export const WITH_CONTROLLERS: string = join(HERE, 'child/controllers.ts');
 const HEAP_MIB = 1024;
 /** The process is replaced when this much remains after a trial. */
 const STALE_BYTES = 500 << 20;
@@ -28,6 +29,7 @@ const releasedPath = (path: string): string =>
 const redirect = (checkout: string): Plugin => ({
   name: 'checkout',
   setup(bundler) {
+    bundler.onResolve({ filter: /^vitest$/ }, () => ({ path: import.meta.resolve('vitest'), external: true }));
     bundler.onResolve({ filter: /^\.\./ }, ({ importer, resolveDir, path: specifier }) => {
       const file = resolve(resolveDir, specifier);
       if (!importer.startsWith(HERE) || file.startsWith(HERE)) return undefined;
@@ -76,7 +78,8 @@ export class Subject implements Disposable {
       const mode = step === steps.at(-1) ? lastMode : 'screen';
       const cost = await this.#step({ type: 'step', step, mode, stopAfterMs });
       costs.push(cost);
-      if (cost.status === 0) return costs;
+      if (cost.isUnfinished) this.#stop();
+      if (cost.status === 0 || cost.isUnfinished) return costs;
       if (cost.status >= 300 && !step.optional) break;
     }
     if ((await this.#send<number>({ type: 'reset' })) > STALE_BYTES) this.#stop();
@@ -89,6 +92,10 @@ export class Subject implements Disposable {
 
   facts(): Promise<Facts> {
     return this.#send({ type: 'facts' });
+  }
+
+  selectedLabels(): Promise<Labels> {
+    return this.#send({ type: 'selectedLabels' });
   }
 
   [Symbol.dispose](): void {

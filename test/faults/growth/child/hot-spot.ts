@@ -14,7 +14,10 @@ function sourcesOf(bundle: string): string[] {
     });
 }
 
-/** The project's functions with most samples. Time in libraries and built-ins counts for the caller. */
+/** Their caller says more about a fault. */
+const HELPERS = /^src\/machinery\/api\/(object|fields)\.ts$/;
+
+/** The project's functions with most samples. Time in libraries, built-ins and {@link HELPERS} counts for the caller. */
 export function hotSpot({ nodes }: Profiler.Profile, bundle: string): string {
   const sources = sourcesOf(bundle);
   const byId = new Map(nodes.map((node) => [node.id, node]));
@@ -23,7 +26,7 @@ export function hotSpot({ nodes }: Profiler.Profile, bundle: string): string {
   let total = 0;
   for (const [{ callFrame, hitCount = 0, children = [] }, caller] of pending) {
     const source = callFrame.url.endsWith('.mjs') ? (sources[callFrame.lineNumber] ?? '') : '';
-    const own = /^(src|durable-objects)\/|planted/.test(source);
+    const own = /^(src|durable-objects)\/|planted/.test(source) && !HELPERS.test(source);
     const name = own ? `${source} ${callFrame.functionName}`.trim() : caller;
     if (name !== '') {
       samples.set(name, (samples.get(name) ?? 0) + hitCount);

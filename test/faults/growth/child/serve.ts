@@ -7,6 +7,9 @@ import { hotSpot } from './hot-spot.ts';
 
 type Run = ReturnType<Target['prepare']>;
 
+/** Controllers that keep yielding get this many times the CPU time of a request. */
+const SETTLE_FACTOR = 5;
+
 const [, bundle = '', watchdog = ''] = process.argv;
 const deadline = new Int32Array(new SharedArrayBuffer(4));
 
@@ -79,14 +82,32 @@ function clearDeadline(): Promise<never> | undefined {
   return Atomics.exchange(deadline, 0, 0) === 0 ? new Promise(() => undefined) : undefined;
 }
 
+/** The deadline holds for each stretch of work between two turns of the event loop. */
+async function inSlices(run: Run, stopAfterMs: number): Promise<Omit<Cost, 'cpuMs' | 'bytes'>> {
+  const start = cpuMs();
+  let [last, stallMs] = [start, 0];
+  const unfinished = Promise.withResolvers<Pick<Cost, 'status' | 'isUnfinished'>>();
+  const turn = (): void => {
+    const [now, due] = [cpuMs(), Atomics.load(deadline, 0)];
+    [last, stallMs] = [now, Math.max(stallMs, now - last)];
+    if (due > 0) Atomics.compareExchange(deadline, 0, due, now + stopAfterMs);
+    if (now - start > SETTLE_FACTOR * stopAfterMs) unfinished.resolve({ status: 200, isUnfinished: true });
+  };
+  const timer = setInterval(turn, 0);
+  const outcome = await Promise.race([run(), unfinished.promise]).finally(() => clearInterval(timer));
+  turn();
+  return { ...outcome, stallMs };
+}
+
 async function execute(target: Target, command: Command): Promise<unknown> {
   if (command.type === 'calibrate') return calibrate();
   if (command.type === 'facts') return target.facts?.();
+  if (command.type === 'selectedLabels') return target.selectedLabels?.();
   if (command.type === 'reset') return target.reset().then(usedBytes);
   const run = target.prepare(command.step);
   return modes[command.mode](() => {
     Atomics.store(deadline, 0, cpuMs() + command.stopAfterMs);
-    return run().finally(clearDeadline);
+    return (command.step.action === 'settle' ? inSlices(run, command.stopAfterMs) : run()).finally(clearDeadline);
   });
 }
 

@@ -119,7 +119,7 @@ function prepareRequest(step: Step): () => Promise<Outcome> {
 
 const MAX_TYPED_DEPTH = 500;
 
-const actions: Record<NonNullable<Step['action']>, (body: string) => Promise<unknown>> = {
+const actions: Record<Exclude<Step['action'], 'settle' | undefined>, (body: string) => Promise<unknown>> = {
   async settings(body) {
     const settings = JSON.parse(body);
     const error = tenantSettingsError(settings);
@@ -141,6 +141,7 @@ const actions: Record<NonNullable<Step['action']>, (body: string) => Promise<unk
 function prepare(step: Step): () => Promise<Outcome> {
   const { action, body } = step;
   if (action === undefined) return prepareRequest(step);
+  if (action === 'settle') throw new Error('this target has no controllers');
   return () =>
     actions[action](body as string).then(
       () => ({ status: 200 }),
