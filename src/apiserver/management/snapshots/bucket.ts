@@ -5,7 +5,7 @@ import { badRequest, notFound } from '../../../machinery/status/status.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
-import { type TransferMeter } from '../usage/transfers.ts';
+import type { TransferMeter } from '../usage/transfers.ts';
 import { decrypted } from './envelope.ts';
 import { SnapshotError } from './format.ts';
 
