@@ -1,4 +1,4 @@
-import { tooManyRequests } from '../../machinery/status/status.ts';
+import { internalError, tooManyRequests } from '../../machinery/status/status.ts';
 import type { Batch, Keyspace, ProposeResult } from '../../protocol/keyspace.ts';
 import { charge } from '../admission/chain.ts';
 import { pluginsOf } from '../admission/plugins.ts';
@@ -6,6 +6,7 @@ import type { Attributes, Charge } from '../context/context.ts';
 
 /** Milliseconds for which a write tries to be charged while others are. */
 const DEADLINE_MS = 10_000;
+const TIMED_OUT = 'resource quota evaluation timed out';
 
 /**
  * Commits a batch with what the write costs (quota). Where others were charged meanwhile only the charge is decided
@@ -23,7 +24,11 @@ export async function proposeCharged(
       charges.length === 0 ? keyspace.propose(batch) : proposeWith(charges, keyspace, batch),
     );
     if (outcome !== undefined && !isOfCharge(outcome, batch)) return outcome;
-    if (Date.now() > deadline) throw tooManyRequests('resource quota evaluation timed out, please try again', 1);
+    if (Date.now() <= deadline) continue;
+    // Upstream responds with 500 for a ResourceQuota, which charges only namespaced objects.
+    throw attributes.resource.namespaced
+      ? internalError(TIMED_OUT)
+      : tooManyRequests(`${TIMED_OUT}, please try again`, 1);
   }
 }
 
