@@ -106,6 +106,7 @@ export class ControlLoopsObject {
       const supervisor = new Supervisor(state, connection, trials);
       const warnings = new BudgetWarnings(state, supervisor.budget, (account) => this.#client(supervisor, { account }));
       supervisor.budget.onUse = () => warnings.check(this.#now());
+      if (supervisor.budget.hasObsoleteHolds) this.#queue.wake(this.#now());
       return supervisor;
     });
     this.#clusters =

@@ -16,7 +16,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'apiserver/tenants/encryption': 'migration root-key',
   cli: 'program terminal',
   controllers:
-    'denials/ certificate-identities certificate-signer large-collections server-objects set-aside write-limit',
+    'denials/ certificate-identities certificate-signer computation large-collections server-objects set-aside write-limit',
   'controllers/workloads':
     'apps-trouble autoscaler cron-jobs failover-under-limit growth jobs node-trouble ordinary-cluster releases',
   deployment: 'eviction',

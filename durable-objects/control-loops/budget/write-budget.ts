@@ -56,10 +56,11 @@ export interface Account {
   allowsWrite(creates: boolean): boolean;
 }
 
-/** Release 0.2.0 reads and writes `rate`, `at` and the totals of `main` and `reserve`. */
+/** Release 0.2.0 reads and writes `rate`, `at`, `throttled` and the totals of `main` and `reserve`. */
 interface Stored extends Partial<Record<Name, StoredUsage>> {
   rate: number;
   at: number;
+  throttled?: boolean;
   throttledUntil?: number;
   retryAt?: typeof RETRY_MS;
   replacing?: [workload: string, until: number][];
@@ -77,6 +78,8 @@ function byName<T>(of: (name: Name) => T): Record<Name, T> {
 export class WriteBudget {
   /** Called after each charge and each hold. */
   onUse: (() => void) | undefined;
+  /** Release 0.2.0 was holding all work, so the stored delays no longer apply. */
+  readonly hasObsoleteHolds: boolean;
   readonly #state: StoredState;
   readonly #now: () => number;
   readonly #buckets: Record<Name, FairBucket>;
@@ -92,6 +95,7 @@ export class WriteBudget {
     [this.#state, this.#now] = [state, now];
     const stored = state.part('budget', () => this.#stored());
     this.#buckets = byName((name) => new FairBucket(stored?.[name]));
+    this.hasObsoleteHolds = stored?.throttled === true;
     this.#replacing = new Map(stored?.replacing);
     this.#limit = stored?.rate ?? Infinity;
     this.#refilledAt = stored?.at ?? 0;
