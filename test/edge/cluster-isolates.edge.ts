@@ -78,6 +78,7 @@ it('lets an isolate reach only its own objects', async () => {
   const foreign = [
     ...[beta.uid, 'system', 'default', `${alpha.uid}x`].flatMap(targetsOf),
     { binding: 'REPLICA', name: 'system/main/1' },
+    { binding: 'LOOPS', name: alpha.uid, path: '/reconcile?name=alpha' },
     { binding: 'SNAPSHOTS', name: alpha.uid },
     { binding: 'PROCESS_STATS' },
   ];

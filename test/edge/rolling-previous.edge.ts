@@ -4,7 +4,7 @@ import { RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
 import { expectNothingLost, lead, watchLoad } from './rolling-support.ts';
-import { createCluster } from './tenant-support.ts';
+import { createCluster, deleteCluster, updateCluster } from './tenant-support.ts';
 import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
 
 let rig: Rig;
@@ -41,5 +41,19 @@ it('creates a cluster that both versions of the Worker serve', async () => {
   for (const isolate of [0, 1]) {
     const created = await cluster.json(CONFIG_MAPS, { body: { metadata: { name: `c${isolate}` } }, isolate });
     expect(await cluster.json(`${CONFIG_MAPS}/c${isolate}`, { isolate: 1 - isolate })).toEqual(created);
+  }
+});
+
+it('manages clusters whose objects have another version than the dispatcher', async () => {
+  const { uid } = await createCluster(rig, 'newer', { jurisdiction: 'eu', replicas: 1 });
+  await rig.switchVersion(uid, 'current');
+  await updateCluster(rig, 'newer', { suspended: true });
+  await rig.switchVersion('system', 'current');
+  await updateCluster(rig, 'default', { limits: { watches: 500 } });
+  for (const spec of [{}, { jurisdiction: 'eu' } as const]) {
+    const older = await createCluster(rig, 'older', { ...spec, replicas: 1 });
+    await updateCluster(rig, 'older', { suspended: true });
+    expect((await older.fetch(CONFIG_MAPS)).status).toBe(503);
+    await deleteCluster(rig, 'older');
   }
 });

@@ -54,7 +54,7 @@ const PLANTED_TAKEOVER = `
         ? fetch(target.url)
         : target.rpc
           ? own.GATEWAY.callReplica(target, 'status', new Uint8Array())
-          : own.GATEWAY.fetch('http://object/stats', { headers: { 'gunwale-target': order } });
+          : own.GATEWAY.fetch('http://object' + (target.path ?? '/stats'), { headers: { 'gunwale-target': order } });
       return new Response(await attempt.then(() => 'reached', (error) => error.message));
     }
 `;

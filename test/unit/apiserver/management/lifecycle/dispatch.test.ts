@@ -1,5 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { controlLoopsClass } from '../../../../../durable-objects/control-loops/entry.ts';
 import { makeAuthority } from '../../../../../src/apiserver/tenants/pki.ts';
+import { loopConnection } from '../../../../../src/deployment/objects.ts';
 import { Host } from '../../../controllers/hosted.ts';
 import { CLUSTERS } from './support.ts';
 
@@ -46,6 +48,28 @@ test('an object runs the controller for no other cluster, also if an earlier rel
   expect(await host.condition('a', 'Reconciled')).toMatchObject({ observedGeneration: 1 });
   expect(await (await a.fetch('http://loops/reconcile?name=a')).json()).toEqual({ dueAt: null, failed: false });
   expect(await host.condition('a', 'Reconciled')).toMatchObject(APPLIED);
+});
+
+test('the run that erases its own object stores nothing afterwards', async () => {
+  await host.create('a', {});
+  const { deployment } = host.management;
+  const { uid } = (await deployment.find('a'))!.ref;
+  const calls: unknown[] = [];
+  const storage = new Proxy({}, { get: (_, method) => async () => void calls.push(method) });
+  const ControlLoops = controlLoopsClass(
+    () => loopConnection(deployment, uid),
+    async () => deployment,
+  );
+  const object = new ControlLoops({ id: { name: uid }, storage, waitUntil: vi.fn() } as never, {});
+  const call = async (path: string) => void (await (await object.fetch(new Request(`http://loops/${path}`))).text());
+  vi.spyOn(deployment, 'purge').mockImplementation(() => call('purge'));
+  await host.management.call('DELETE', `${CLUSTERS}/a`);
+  await call('own/reconcile?name=a&stop=1');
+  expect([(await host.management.get('a')).code, calls.includes('put'), calls.at(-1)]).toEqual([
+    404,
+    true,
+    'deleteAll',
+  ]);
 });
 
 test('the object of an erased cluster stores nothing while a finalizer remains', async () => {
