@@ -121,7 +121,9 @@ it('saves changed clusters to R2 in parts, keeps the newest, and restores one', 
 
   await rig.resetCounts();
   const calls = async () =>
-    (await rig.trace({})).filter(({ from, to }) => from.startsWith('system') && to.startsWith(source.uid));
+    (await rig.trace({})).filter(
+      ({ from, to }) => (from === source.uid || from.startsWith('system')) && to.startsWith(source.uid),
+    );
   await expect
     .poll(async () => (await calls()).filter(({ operation }) => operation === 'peekget').length, EVENTUALLY)
     .toBeGreaterThan(1);
