@@ -7,7 +7,8 @@ import { join } from 'node:path';
  * and long searches, or start many processes. The main files of most controllers stay.
  */
 const SCENARIOS: Readonly<Record<string, string>> = {
-  apiserver: 'releases-side-by-side app/inherited-keys audit/limits discovery/openapi-large proxy/streams',
+  apiserver:
+    'releases-side-by-side app/inherited-keys audit/limits discovery/openapi-large flowcontrol/shares proxy/streams registry/delete-at-limit',
   'apiserver/management': 'backup/ kubeconfig-secret/ snapshots/ versions/ credentials login rotation sign-in',
   'apiserver/management/lifecycle':
     'operations/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
