@@ -139,7 +139,7 @@ export class WatchQuota {
     }
     this.#bytes += sign * bytes;
     for (const name of group === undefined ? [owner] : [owner, group]) {
-      const held = this.heldBy(name);
+      const held = this.#owners.get(name) ?? { count: 0, bytes: 0 };
       if (held.count + sign === 0) this.#owners.delete(name);
       else this.#owners.set(name, { count: held.count + sign, bytes: held.bytes + sign * bytes });
     }

@@ -39,6 +39,7 @@ export class WatchPump {
   /** Cancels the watches that decide when this one ends. */
   #conditions: AbortController | undefined;
   #unregister: (() => void) | undefined;
+  readonly #end = this.#stop.bind(this);
 
   constructor(options: PumpOptions) {
     this.#options = options;
@@ -49,7 +50,7 @@ export class WatchPump {
     const { readable, writable } = new IdentityTransformStream();
     const transport = new (compress ? GzipTransport : HttpTransport)(writable, shared);
     if (shared !== undefined) this.#options.stream.offer?.((events) => this.#share(transport, events));
-    void this.#run(transport);
+    this.#run(transport);
     const headers = { 'Content-Type': contentType, 'Cache-Control': 'no-cache, private, no-transform' };
     const all = [...Object.entries(headers), ...(shared ? [[...shared.header]] : [])];
     return new Response(readable, compress ? gzipInit(all) : { headers: all });
@@ -60,7 +61,7 @@ export class WatchPump {
     server.accept();
     server.addEventListener('close', () => this.#disconnected());
     server.addEventListener('error', () => this.#disconnected());
-    void this.#run(new WebSocketTransport(server, text));
+    this.#run(new WebSocketTransport(server, text));
     const headers = { ...(protocol !== undefined && { 'Sec-WebSocket-Protocol': protocol }) };
     return new Response(null, { status: 101, webSocket: client, headers });
   }
@@ -84,29 +85,35 @@ export class WatchPump {
     wait(this.#conditions.signal).then(stop, stop);
   }
 
-  async #run(transport: WatchTransport): Promise<void> {
-    const { stream, signal, timeoutMs } = this.#options;
+  #run(transport: WatchTransport): void {
+    const { signal, timeoutMs } = this.#options;
     this.#transport = transport;
     this.#schedule(timeoutMs);
-    this.#unregister = shutdown.onEndWatches(() => this.#stop());
+    this.#unregister = shutdown.onEndWatches(this.#end);
     // Not by way of the stream: what another request has woken goes on no more once this one is cut off.
     signal.addEventListener('abort', () => this.#disconnected());
     this.#stopWhenPreempted();
     if (signal.aborted) this.#stop();
-    // The events go to a callback, because this function would retain them while it waits for the client.
-    const forward = this.#forward.bind(this);
+    this.#pump([]);
+  }
+
+  /** Forwards the events and asks for more. A loop in an async function would take more memory for each idle watch. */
+  #pump(events: WatchEvent[] | undefined): void {
     try {
-      while (!this.#done && !this.#isOver()) await stream.next().then(forward);
+      const written = events?.length === 0 ? undefined : this.#forward(events);
+      if (written !== undefined) written.then(this.#pump.bind(this, []), this.#end);
+      else if (this.#done || this.#isOver()) this.#stop();
+      else this.#options.stream.next().then(this.#pump.bind(this), this.#end);
     } catch {
       // The client or the replica is gone; a client resumes from its last revision.
+      this.#stop();
     }
-    this.#stop();
   }
 
   #stopWhenPreempted(): void {
     const { lease } = this.#options;
     const { promise, resolve } = settledElsewhere();
-    void promise.then(this.#stop.bind(this));
+    void promise.then(this.#end);
     if (lease.isPreempted) resolve();
     else lease.onPreempted = resolve;
   }
