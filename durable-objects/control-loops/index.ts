@@ -1,31 +1,24 @@
 import { ClusterScheduler } from '../../src/apiserver/management/lifecycle/scheduler.ts';
-import { ConnectionQueue } from '../../src/apiserver/outbound/connection-queue.ts';
-import { Cluster } from '../../src/controllers/cluster.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { handleRow, rowOf } from '../../src/controllers/dispatch.ts';
-import { EventFilter } from '../../src/controllers/event-filter.ts';
-import { Notes } from '../../src/controllers/notes.ts';
 import { resultOf } from '../../src/controllers/outcome.ts';
-import { Slice } from '../../src/controllers/step-meter.ts';
 import { type Job, STALL_MS, StepPool } from '../../src/controllers/step-pool.ts';
 import { Task } from '../../src/controllers/task.ts';
-import { ViewCache } from '../../src/controllers/view-cache.ts';
 import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/work-queue.ts';
 import { QUEUES } from '../../src/protocol/control-loops.ts';
-import { FIRST_EPOCH } from '../../src/protocol/epoch.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
 import { Acknowledgements } from './acknowledgements.ts';
 import { LoopAlarm } from './alarm.ts';
 import { attemptKey } from './attempts.ts';
-import { consumerOf, placementOf } from './budget/consumers.ts';
+import { consumerOf } from './budget/consumers.ts';
 import { COST_PER_OUTBOX_ROW, READ_COST } from './budget/costs.ts';
 import { BudgetWarnings } from './budget/warnings.ts';
 import type { Account } from './budget/write-budget.ts';
 import { EventSink } from './event-sink.ts';
 import { QueueMeter } from './queue-meter.ts';
-import { MeteredConnection, type RunOptions } from './run-connection.ts';
+import { RunFactory } from './run-factory.ts';
 import { keyOfRow } from './set-aside.ts';
 import { SizeReporter } from './size-reporter.ts';
 import { StoredState } from './stored-state.ts';
@@ -42,8 +35,6 @@ const STEPS_PER_CLUSTER = 10;
 const BACKSTOP = 30_000;
 /** Items that one write records as started. All of them are suspect after a crash. */
 const RECORDED_ITEMS = 64;
-/** So that the items that wait for one hanging webhook leave connections for other peers, and for the replicas. */
-const RESERVED_CONNECTIONS = 2;
 /** How far the outbox is searched for other work while the budget holds some back. */
 const MAX_HELD_ROWS = 50_000;
 /** Rows that only repeat held items are removed in batches of this size. */
@@ -53,15 +44,13 @@ const MAX_REPEATED_ROWS = 200;
  * The controllers of one tenant that a cluster is broken without, as a Durable Object that is awake only while there
  * is work. The leader writes work into the outbox in the same apply as its cause and pokes this object; an alarm takes
  * up what has to wait, and is the backstop for a poke or a process that was lost. It stores the alarm, the size
- * that it last reported, the delays of its queue, its controllers' {@link Notes} and the state of its {@link Supervisor}.
+ * that it last reported, the delays of its queue, its controllers' notes and the state of its {@link Supervisor}.
  */
 export class ControlLoopsObject {
   readonly #ctx: DurableObjectState;
   readonly #connection: LoopConnection;
   #queue = new WorkQueue();
-  #views = new ViewCache();
-  /** In which the queue's rows were read. */
-  #epoch = FIRST_EPOCH.revision;
+  readonly #runs: RunFactory;
   readonly #meter = new QueueMeter(() => this.#now());
   /** Only in `system`. */
   readonly #clusters: ClusterScheduler | undefined;
@@ -70,9 +59,6 @@ export class ControlLoopsObject {
   readonly #supervisor: Promise<Supervisor>;
   readonly #alarm: LoopAlarm;
   readonly #acknowledgements = new Acknowledgements();
-  readonly #peers = new ConnectionQueue(RESERVED_CONNECTIONS);
-  readonly #slice = new Slice();
-  readonly #eventFilter = new EventFilter();
   readonly #events = new EventSink(() => this.#wake?.());
   readonly #pool = new StepPool({
     now: () => this.#now(),
@@ -94,6 +80,7 @@ export class ControlLoopsObject {
   ) {
     this.#ctx = ctx;
     this.#connection = connection;
+    this.#runs = new RunFactory(connection, ctx.storage, this.#events, () => !this.#purged);
     const { deployment, sizeReports } = connection;
     this.#state = StoredState.open(ctx.storage);
     this.#alarm = new LoopAlarm(
@@ -104,7 +91,9 @@ export class ControlLoopsObject {
     this.#supervisor = this.#state.then((state) => {
       this.#restoreQueue(state);
       const supervisor = new Supervisor(state, connection, trials);
-      const warnings = new BudgetWarnings(state, supervisor.budget, (account) => this.#client(supervisor, { account }));
+      const warnings = new BudgetWarnings(state, supervisor.budget, (account) =>
+        this.#runs.client(supervisor, { account }),
+      );
       supervisor.budget.onUse = () => warnings.check(this.#now());
       if (supervisor.budget.hasObsoleteHolds) this.#queue.wake(this.#now());
       return supervisor;
@@ -127,9 +116,11 @@ export class ControlLoopsObject {
   #restoreQueue(state: StoredState): void {
     const stored = state.part('queue', (): { epoch: Revision; delays: StoredDelay[] } | undefined => {
       const delays = this.#queue.delays(this.#now());
-      return delays.length > 0 ? { epoch: this.#epoch, delays } : undefined;
+      return delays.length > 0 ? { epoch: this.#runs.epoch, delays } : undefined;
     });
-    if (stored !== undefined) [this.#epoch, this.#queue] = [stored.epoch, new WorkQueue(stored.delays)];
+    if (stored === undefined) return;
+    this.#runs.enter(stored.epoch);
+    this.#queue = new WorkQueue(stored.delays);
   }
 
   /** `/purge`, `/stats`, `/report-sizes`, `/retry`, or a poke, which gets its response before the work is done. */
@@ -289,7 +280,7 @@ export class ControlLoopsObject {
     ]);
     const rows = read.filter(({ id }) => !removed.has(id));
     // The epoch is not known yet.
-    const cluster = this.#client(supervisor, { epoch: undefined });
+    const cluster = this.#runs.client(supervisor, { epoch: undefined });
     if (await supervisor.review(cluster, rows)) return [];
     if (rows.length === 0) budget.endThrottling();
     const queue = this.#queue;
@@ -297,10 +288,11 @@ export class ControlLoopsObject {
     const entries = queue.due(this.#now()).filter((entry) => !queue.isRunning(entry));
     if (entries.length === 0 && !acknowledges()) return undefined;
     await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
-    const epoch = (await this.#connection.refresh?.()) ?? this.#epoch;
-    if (epoch !== this.#epoch) {
+    const epoch = (await this.#connection.refresh?.()) ?? this.#runs.epoch;
+    if (epoch !== this.#runs.epoch) {
       // The rows, and the tasks and delays that belong to them, may be from before a restore.
-      [this.#epoch, this.#queue, this.#views] = [epoch, new WorkQueue(), new ViewCache()];
+      this.#runs.enter(epoch);
+      this.#queue = new WorkQueue();
       return [];
     }
     if (!isConfirmed) this.#acknowledge(supervisor).catch((error) => logPlatformError('control loops', error));
@@ -339,7 +331,7 @@ export class ControlLoopsObject {
   }
 
   #acknowledge(supervisor: Supervisor): Promise<void> {
-    return this.#acknowledgements.flush(this.#queue, this.#connect(supervisor, {}).keyspace);
+    return this.#acknowledgements.flush(this.#queue, this.#runs.connect(supervisor, {}).keyspace);
   }
 
   #jobOf(supervisor: Supervisor, entry: Entry, upcoming: () => string[]): Job {
@@ -368,41 +360,16 @@ export class ControlLoopsObject {
   }
 
   #taskOf(supervisor: Supervisor, entry: Entry, account: Account, isSuspect: boolean): Task {
-    const epoch = this.#epoch;
+    const { epoch } = this.#runs;
     const onAborted = (): void => supervisor.attempts.noteAborted(keyOfRow(entry));
     return new Task(async (pauseTask, onProgress) => {
       // A suspect writes its events itself, since one of them may be what never finishes.
-      const connection = this.#connect(supervisor, { account, epoch, onProgress, onAborted }, isSuspect);
+      const connection = this.#runs.connect(supervisor, { account, epoch, onProgress, onAborted }, isSuspect);
       const pause = (): Promise<void> => pauseTask().then(() => connection.run.reads.resumed());
       const result = await this.#meter.run(entry, connection.metrics, () => handleRow(entry, connection, pause));
       entry.spins = result.again <= 0 && !connection.hasWritten ? entry.spins + 1 : 0;
       return result;
     });
-  }
-
-  #client(supervisor: Supervisor, options: Partial<RunOptions>): Cluster {
-    return new Cluster(this.#connect(supervisor, options), async () => undefined);
-  }
-
-  #connect({ budget, overhead }: Supervisor, options: Partial<RunOptions>, awaitsEvents = false): MeteredConnection {
-    const shared: RunOptions['shared'] = {
-      views: this.#views,
-      placementHeldUntil: (payer) => (budget.limit === Infinity ? 0 : budget.hold(placementOf(payer))),
-      eventFilter: this.#eventFilter,
-      record: async (name, write) => (awaitsEvents ? write() : this.#events.add(name, write)),
-    };
-    const notes: RunOptions['notes'] = (onRead) =>
-      new Notes(this.#ctx.storage, options.epoch ?? this.#epoch, () => !this.#purged, onRead);
-    const defaults: RunOptions = {
-      account: overhead,
-      placement: (payer) => budget.account(placementOf(payer)),
-      notes,
-      epoch: this.#epoch,
-      peers: this.#peers,
-      slice: this.#slice,
-      shared,
-    };
-    return new MeteredConnection(this.#connection, { ...defaults, ...options });
   }
 }
 

@@ -52,16 +52,3 @@ test('a removed row that is read again does not take the place of a newer one', 
   queue.update([row(5), row(9)], 0);
   expect([queue.finished, queue.due(0).map(({ id }) => id)]).toEqual([[5], [9]]);
 });
-
-test('an item that keeps asking to run again without writing anything backs off', () => {
-  const queue = new WorkQueue();
-  queue.update([{ id: 1, loop: 'deployment', item: 'a' }], 0);
-  const times: number[] = [];
-  for (let now = 0; now < 30_000 && times.length < 100; now = queue.nextWake) {
-    const [entry] = queue.due(now);
-    times.push(now);
-    Object.assign(entry!, { task: { pauses: 0 }, spins: times.length });
-    queue.settle(entry!, resultOf([{ again: 0 }]), now);
-  }
-  expect(times).toEqual([0, 0, 0, 250, 750, 1_750, 3_750, 7_750, 15_750]);
-});

@@ -1,0 +1,68 @@
+import { ConnectionQueue } from '../../src/apiserver/outbound/connection-queue.ts';
+import { Cluster } from '../../src/controllers/cluster.ts';
+import type { LoopConnection } from '../../src/controllers/connection.ts';
+import { EventFilter } from '../../src/controllers/event-filter.ts';
+import { Notes } from '../../src/controllers/notes.ts';
+import { Slice } from '../../src/controllers/step-meter.ts';
+import { ViewCache } from '../../src/controllers/view-cache.ts';
+import { FIRST_EPOCH } from '../../src/protocol/epoch.ts';
+import type { Revision } from '../../src/protocol/keyspace.ts';
+import { placementOf } from './budget/consumers.ts';
+import type { EventSink } from './event-sink.ts';
+import { MeteredConnection, type RunOptions } from './run-connection.ts';
+import type { Supervisor } from './supervisor.ts';
+
+/** So that the items that wait for one hanging webhook leave connections for other peers, and for the replicas. */
+const RESERVED_CONNECTIONS = 2;
+
+/** Holds what the runs of one ControlLoops object share, and connects each of them. */
+export class RunFactory {
+  readonly #connection: LoopConnection;
+  readonly #storage: DurableObjectStorage;
+  readonly #events: EventSink;
+  readonly #mayStore: () => boolean;
+  readonly #peers = new ConnectionQueue(RESERVED_CONNECTIONS);
+  readonly #slice = new Slice();
+  readonly #eventFilter = new EventFilter();
+  #views = new ViewCache();
+  #epoch = FIRST_EPOCH.revision;
+
+  constructor(connection: LoopConnection, storage: DurableObjectStorage, events: EventSink, mayStore: () => boolean) {
+    [this.#connection, this.#storage, this.#events, this.#mayStore] = [connection, storage, events, mayStore];
+  }
+
+  /** In which the queue's rows were read. */
+  get epoch(): Revision {
+    return this.#epoch;
+  }
+
+  enter(epoch: Revision): void {
+    [this.#epoch, this.#views] = [epoch, new ViewCache()];
+  }
+
+  /** For the runtime's own reads and writes. */
+  client(supervisor: Supervisor, options: Partial<RunOptions>): Cluster {
+    return new Cluster(this.connect(supervisor, options), async () => undefined);
+  }
+
+  connect({ budget, overhead }: Supervisor, options: Partial<RunOptions>, awaitsEvents = false): MeteredConnection {
+    const shared: RunOptions['shared'] = {
+      views: this.#views,
+      placementHeldUntil: (payer) => (budget.limit === Infinity ? 0 : budget.hold(placementOf(payer))),
+      eventFilter: this.#eventFilter,
+      record: async (name, write) => (awaitsEvents ? write() : this.#events.add(name, write)),
+    };
+    const notes: RunOptions['notes'] = (onRead) =>
+      new Notes(this.#storage, options.epoch ?? this.#epoch, this.#mayStore, onRead);
+    const defaults: RunOptions = {
+      account: overhead,
+      placement: (payer) => budget.account(placementOf(payer)),
+      notes,
+      epoch: this.#epoch,
+      peers: this.#peers,
+      slice: this.#slice,
+      shared,
+    };
+    return new MeteredConnection(this.#connection, { ...defaults, ...options });
+  }
+}
