@@ -103,7 +103,7 @@ export class ControlLoopsObject {
       new ClusterScheduler(
         deployment,
         () => this.#poke(),
-        async (_, __, target) => (await this.#supervisor).clusterRuns.dispatch(deployment, target),
+        async (target) => (await this.#supervisor).clusterRuns.dispatch(deployment, target),
       );
     this.#size = sizeReports && new SizeReporter(ctx.storage, sizeReports);
   }

@@ -87,9 +87,9 @@ async function read<T>(
 ): Promise<ReadonlyMap<string, T>> {
   const cache = cluster.connection.run.views;
   const id = JSON.stringify([name, query]);
-  const base = (cache?.get(id, version) ?? snapshotOf(0, [])) as Snapshot<T>;
+  const base = (cache.get(id, version) ?? snapshotOf(0, [])) as Snapshot<T>;
   const next = await refresh(cluster, query, base, summarize, version.length);
-  cache?.offer(id, version, next);
+  cache.offer(id, version, next);
   await cluster.meter.spend(Math.ceil(next.bytes / CACHED_BYTES_PER_STEP));
   return next.summaries;
 }

@@ -6,7 +6,7 @@ import { Buffer } from 'node:buffer';
 import { shardSize } from '../../keyspace/size.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { jsonText } from '../../machinery/codec/json.ts';
-import type { Condition, StoredRecord } from '../../protocol/keyspace.ts';
+import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { type Account, FairShares } from '../../util/fair-shares.ts';
 import { isSuperuser } from '../authz/index.ts';
 import type { Attributes, Charge, Plugin, RequestContext } from '../context/context.ts';
@@ -17,6 +17,7 @@ import type { Deployment } from '../tenants/tenant.ts';
 import { eachRecord } from './lifecycle/objects.ts';
 import { ownerId } from './lifecycle/owners.ts';
 import { mayEscalate } from './lifecycle/privileges.ts';
+import { unchanged } from './quotas/records.ts';
 import { putJson } from './snapshots/writer.ts';
 
 const RESERVE_KEY = '/gunwale/storage-reserve';
@@ -67,11 +68,7 @@ function reserveCharge(
   const own = ledger.find(([other]) => other.join('/') === account.join('/'));
   if (own === undefined) ledger.push([account, bytes]);
   else own[1] += bytes;
-  const key = RESERVE_KEY;
-  const condition: Condition = record
-    ? { type: 'revision', key, revision: record.modRevision }
-    : { type: 'absent', key };
-  return { conditions: [condition], operations: [putJson(key, ledger)] };
+  return { conditions: [unchanged(RESERVE_KEY, record)], operations: [putJson(RESERVE_KEY, ledger)] };
 }
 
 async function charge({ env, system }: Deployment, attributes: Attributes): Promise<Charge | undefined> {

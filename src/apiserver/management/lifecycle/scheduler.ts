@@ -43,7 +43,7 @@ interface Run extends Slot {
   dueAt?: number | undefined;
 }
 
-type Dispatch = (deployment: Deployment, name: string, target: RunTarget) => Promise<RunResult>;
+type Dispatch = (target: RunTarget) => Promise<RunResult>;
 
 /**
  * Dispatches runs for changed and due clusters. A cluster has one run at a time, except that a stop supersedes the run in
@@ -243,7 +243,7 @@ export class ClusterScheduler {
 
   async #resultFor(target: RunTarget | undefined): Promise<RunResult> {
     if (target === undefined) return { dueAt: Infinity };
-    return this.#dispatch(this.#deployment, target.name, target).catch((error: unknown) => {
+    return this.#dispatch(target).catch((error: unknown) => {
       logPlatformError('cluster controller', error);
       return { dueAt: target.stop === 'deletion' ? Infinity : target.expiresAt, failed: true };
     });

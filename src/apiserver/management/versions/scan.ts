@@ -1,4 +1,6 @@
 /** Reads the built-in objects that a change of version concerns, a page at a time. */
+
+import { yieldToOthers } from '../../../keyspace/pages.ts';
 import { visitPage } from '../../../keyspace/single-page.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import {
@@ -46,7 +48,7 @@ export async function* scanObjects(keyspace: Keyspace, { isWanted, visit, since 
         bytes += record.value.length;
         if (bytes < BYTES_PER_TASK) continue;
         bytes = 0;
-        await new Promise((resolve) => setTimeout(resolve, 0));
+        await yieldToOthers();
       }
     });
     if (after !== undefined) after = skipUnwanted(after, wants);

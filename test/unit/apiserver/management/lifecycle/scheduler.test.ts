@@ -25,7 +25,7 @@ class Dispatcher {
       () => {
         this.#wantsPoll = true;
       },
-      (_, name, { stop }) => {
+      ({ name, stop }) => {
         this.started.push(stop ? `${stop} ${name}` : name);
         return new Promise((resolve) => this.#ends.push(() => resolve({ dueAt: Infinity })));
       },

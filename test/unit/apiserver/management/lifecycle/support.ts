@@ -62,7 +62,7 @@ export class Management {
     this.scheduler = new ClusterScheduler(
       this.deployment,
       () => undefined,
-      (deployment, name, target) => reconcileCluster(deployment, name, this.steps, isStopOnly(target)),
+      (target) => reconcileCluster(this.deployment, target.name, this.steps, isStopOnly(target)),
     );
   }
 

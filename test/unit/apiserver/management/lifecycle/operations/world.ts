@@ -63,7 +63,7 @@ export class World {
     management.scheduler = new ClusterScheduler(
       management.deployment,
       () => undefined,
-      (_, name) => this.#reconcile(name),
+      ({ name }) => this.#reconcile(name),
     );
   }
 
