@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { SLICE_STEPS, Slice, type Sliced, StepMeter } from '../../../src/controllers/step-meter.ts';
 import { planMirroredSlices } from '../../../src/controllers/workloads/network/mirrored-slices.ts';
 import { repack } from '../../../src/controllers/workloads/network/subsets.ts';
@@ -15,7 +15,8 @@ import {
 import type { JsonObject } from '../../../src/machinery/api/object.ts';
 import { spend, WorkExceeded } from '../../../src/util/work-meter.ts';
 import { finished } from '../../support/sliced.ts';
-import { PODS } from './objects.ts';
+import { NODES, PODS } from './objects.ts';
+import { addNode, fateOf, schedule } from './workloads/scheduler-support.ts';
 import { template, workloadCluster } from './workloads/support.ts';
 
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));
@@ -68,6 +69,32 @@ test('a pod that exceeds the work limit says so, and the next one is placed', as
     { type: 'wait', message: expect.stringContaining('constraints takes more than 500000000 steps') },
   ]);
   expect(meter.steps).toBeLessThan(520_000_000);
+});
+
+test('a pod at the work limit is not evaluated beside every later pod, but is placed once it is cheaper', async () => {
+  const { run } = StepMeter.prototype;
+  let exceeded = 0;
+  const lowered = vi.spyOn(StepMeter.prototype, 'run').mockImplementation(function (this: StepMeter, work, limit) {
+    return run.call(this, work, limit && SLICE_STEPS / 2).catch((error) => {
+      exceeded++;
+      throw error;
+    });
+  });
+  onTestFinished(() => lowered.mockRestore());
+  const cluster = await workloadCluster({ nodeMonitorGracePeriodSeconds: 100_000 });
+  const nodes = times(100, (i) => `n${i}`);
+  for (const name of nodes) await addNode(cluster, name);
+  const nodeSelectorTerms = [{ matchExpressions: [{ key: 'a', operator: 'NotIn', values: times(50_000, () => 'b') }] }];
+  const affinity = { nodeAffinity: { [REQUIRED]: { nodeSelectorTerms } } };
+  expect(await schedule(cluster, 'costly', { affinity })).toContain('constraints takes more than');
+  for (const name of ['a', 'b']) {
+    expect(nodes).toContain(await schedule(cluster, name));
+    await cluster.restart();
+  }
+  expect(exceeded).toBe(1);
+  for (const name of nodes.slice(1)) await cluster.api.delete(`${NODES}/${name}`, {});
+  await cluster.pass(5 * 60_000 + 1_000);
+  expect(await fateOf(cluster, 'costly')).toBe('n0');
 });
 
 test('the work limit leaves the pods of a node as they were', async () => {

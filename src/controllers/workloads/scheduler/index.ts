@@ -1,14 +1,16 @@
 /** The scheduler: plans the pending pods in memory, and writes the decisions in batches. */
+
 import { SCHEDULER_USER } from '../../../apiserver/authn/loopback.ts';
 import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import type { Cluster } from '../../cluster.ts';
 import type { Caller } from '../../connection.ts';
 import type { Controllers } from '../../controller.ts';
 import { againIn, type Outcome } from '../../outcome.ts';
+import { CostlyPods } from './costly-pods.ts';
 import { observe } from './observe.ts';
 import { Payers } from './payers.ts';
-import { plan } from './plan.ts';
-import { Progress } from './progress.ts';
+import { type Decision, plan } from './plan.ts';
+import { type Hold, Progress } from './progress.ts';
 import { WriteBatch } from './write-batch.ts';
 import { needsWrite } from './writes.ts';
 
@@ -29,14 +31,16 @@ async function confirmBefore(cluster: Cluster, batch: WriteBatch): Promise<void>
 }
 
 /** Returns whether the pods have to be planned again at once. */
-async function placePods(cluster: Cluster, progress: Progress, payers: Payers): Promise<boolean> {
-  const holds = progress.holds(cluster.now);
-  const { snapshot, pending } = await observe(cluster, holds, progress.shapes);
-  progress.review(pending);
-  const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
+async function carryOut(
+  cluster: Cluster,
+  decisions: AsyncIterable<Decision>,
+  holds: ReadonlyMap<string, Hold>,
+  progress: Progress,
+  payers: Payers,
+): Promise<boolean> {
   const batch = new WriteBatch(cluster, progress);
   let batches = 0;
-  for await (const decision of plan(snapshot, active, cluster.meter, (pod) => payers.clientFor(pod)?.meter)) {
+  for await (const decision of decisions) {
     if (holds.has(decision.pod.uid) && (decision.type === 'wait' || decision.type === 'preempt')) continue;
     if (!needsWrite(decision)) {
       progress.record(decision, 'written', cluster.now);
@@ -63,10 +67,17 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
   progress.isWoken = false;
   const startedAt = cluster.now;
   const payers = new Payers(cluster.connection, CALLER);
-  if (await placePods(cluster, progress, payers)) await cluster.enqueue([schedulerWork()]);
+  const holds = progress.holds(cluster.now);
+  const { snapshot, pending } = await observe(cluster, holds, progress.shapes);
+  progress.review(pending);
+  const costly = await CostlyPods.load(cluster, pending);
+  const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
+  const decisions = plan(snapshot, active, cluster.meter, (pod) => payers.clientFor(pod)?.meter, costly.shapes);
+  if (await carryOut(cluster, decisions, holds, progress, payers)) await cluster.enqueue([schedulerWork()]);
+  await costly.save(cluster);
   await progress.save(cluster);
   if (progress.hasFailures) cluster.fail();
-  const retry = Math.max(0, Math.min(progress.nextRetry(startedAt), payers.heldUntil) - cluster.now);
+  const retry = Math.max(0, Math.min(progress.nextRetry(startedAt), payers.heldUntil, costly.nextRetry) - cluster.now);
   return againIn(Math.min(retry, progress.isWriting ? BACKSTOP_MS : Infinity));
 }
 

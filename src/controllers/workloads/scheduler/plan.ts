@@ -126,8 +126,8 @@ export async function* plan(
   pending: readonly PendingPod[],
   meter: StepMeter,
   meterOf: (pod: PendingPod) => StepMeter | undefined = () => meter,
+  tooCostly: Set<Shape> = new Set(),
 ): AsyncGenerator<Decision> {
-  const tooCostly = new Set<Shape>();
   let queue = pending.toSorted(inQueueOrder);
   while (queue.length > 0) {
     await meter.spend(100 * queue.length);
