@@ -45,6 +45,8 @@ it('refuses growth as kube-apiserver does', async () => {
 });
 
 it('serves reads and updates of the same size, also after a restart', async () => {
+  // Up to half of the database was the log, which a quiet group drops.
+  await rig.provision({ storageQuotaBytes: QUOTA / 2 });
   await rig.restart();
   expect([await code(MAPS), await code('/readyz'), await patch({ data: { a: '2' } })]).toEqual([200, 200, 200]);
   expect(await createOther()).toBe(500);
