@@ -222,7 +222,7 @@ export class ControlLoopsObject {
 
   /** Returns when there is more to do. */
   async #work(supervisor: Supervisor): Promise<number> {
-    const notBefore = await supervisor.begin(this.#nextDue);
+    const notBefore = supervisor.begin(this.#nextDue);
     if (notBefore !== undefined) {
       this.#poked = false;
       return notBefore;

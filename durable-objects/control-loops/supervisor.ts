@@ -73,7 +73,7 @@ export class Supervisor {
   }
 
   /** Begins a run, unless it has to wait: then returns until when. */
-  async begin(nextDue: number): Promise<number | undefined> {
+  begin(nextDue: number): number | undefined {
     const { attempts } = this;
     if (this.#stored.stoppedAt !== undefined && this.#stoppedUntil <= this.#now) this.#restart();
     if (attempts.isHopeless(LOAD) || (attempts.exhausted && !this.#servesClusters))

@@ -28,8 +28,8 @@ export const DEFAULTS: Limits = {
   snapshotsPerDay: 288,
   auditBytesPerHour: 256 << 20,
 };
-const NAMES = Object.keys(DEFAULTS) as (keyof Limits)[];
-const UNLIMITED: Limits = { ...DEFAULTS, ...Object.fromEntries(NAMES.map((name) => [name, Infinity])) };
+export const LIMIT_NAMES = Object.keys(DEFAULTS) as (keyof Limits)[];
+const UNLIMITED: Limits = { ...DEFAULTS, ...Object.fromEntries(LIMIT_NAMES.map((name) => [name, Infinity])) };
 const RANGES: Record<keyof Limits, [least: number, most: number, expected: string]> = {
   storage: [MIN_QUOTA_BYTES, MAX_QUOTA_BYTES, 'a quantity from 4Mi to 8Gi'],
   requestsPerSecond: [1, 1_000_000, 'an integer from 1 to 1000000'],
@@ -64,7 +64,7 @@ export function amountOf(value: string | number): number {
 
 function resolve(given: ClusterLimits | undefined, defaults: Limits): Limits {
   const limits = { ...defaults };
-  for (const name of NAMES) limits[name] = amountOf(given?.[name] ?? defaults[name]);
+  for (const name of LIMIT_NAMES) limits[name] = amountOf(given?.[name] ?? defaults[name]);
   if (given?.snapshotStorage === undefined && defaults.snapshotStorage < Infinity)
     limits.snapshotStorage = SNAPSHOT_STORAGE_FACTOR * limits.storage;
   return limits;
@@ -103,7 +103,7 @@ export function restrict(
     simulatedNodes: Math.min(config.simulatedNodes, limits.simulatedNodes),
     workloadControllers: config.workloadControllers || config.simulatedNodes > limits.simulatedNodes,
     storageQuotaBytes: Math.min(config.storageQuotaBytes, limitsPerUser ? Infinity : limits.storage),
-    ...((limitsPerUser || NAMES.some((name) => limits[name] !== Infinity)) && { limits }),
+    ...((limitsPerUser || LIMIT_NAMES.some((name) => limits[name] !== Infinity)) && { limits }),
     ...(limitsPerUser && { limitsPerUser }),
     ...(spec.owner !== undefined && { owner: spec.owner }),
     ...(allow && { egress: { tenant: config.tenant.uid, allow } }),
@@ -118,12 +118,12 @@ export function raisesLimits(
   defaultsAfter: Limits = DEFAULTS,
 ): boolean {
   const [from, to] = [resolve(before, defaultsBefore), resolve(after, defaultsAfter)];
-  return NAMES.some((name) => to[name] > from[name]);
+  return LIMIT_NAMES.some((name) => to[name] > from[name]);
 }
 
 export function restrictionErrors({ limits, egress }: RestrictionSpec): StatusCause[] {
   const errors: StatusCause[] = [];
-  for (const name of NAMES) {
+  for (const name of LIMIT_NAMES) {
     const [amount, [least, most, expected]] = [amountOf(limits?.[name] ?? DEFAULTS[name]), RANGES[name]];
     if (!Number.isInteger(amount) || amount < least || amount > most)
       errors.push(causes.invalid(`spec.limits.${name}`, limits?.[name], `must be ${expected}`));

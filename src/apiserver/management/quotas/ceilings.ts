@@ -1,11 +1,9 @@
 /** Upper bounds on `spec.limits` that come from a quota or from a copy's source. */
 import type { ClusterLimits } from '../../tenants/cluster-resource.ts';
-import { amountOf, DEFAULTS, limitsOf } from '../../tenants/limits.ts';
+import { amountOf, LIMIT_NAMES, limitsOf } from '../../tenants/limits.ts';
 import type { OwnerQuota } from '../../tenants/owner-quota.ts';
 
 export type LimitName = keyof ClusterLimits;
-
-export const LIMIT_NAMES = Object.keys(DEFAULTS) as LimitName[];
 
 /** The part of `ceiling` that is below the limits in force. */
 export function exceeded(limits: ClusterLimits = {}, ceiling: ClusterLimits = {}): ClusterLimits {

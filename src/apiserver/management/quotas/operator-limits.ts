@@ -10,12 +10,12 @@ import {
   OWNER_LABEL,
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
-import { formatBytes, limitsOf } from '../../tenants/limits.ts';
+import { formatBytes, LIMIT_NAMES, limitsOf } from '../../tenants/limits.ts';
 import { formatLimits, type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
 import { isServer } from '../lifecycle/owners.ts';
 import { mayEscalate, requireEscalate } from '../lifecycle/privileges.ts';
 import { differs } from '../lifecycle/validation.ts';
-import { exceeded, LIMIT_NAMES, type LimitName, lowest, quotaTitle } from './ceilings.ts';
+import { exceeded, type LimitName, lowest, quotaTitle } from './ceilings.ts';
 import { ownedBy } from './records.ts';
 
 /** Names in `spec.limits`, separated by commas. Only the server sets it. */
