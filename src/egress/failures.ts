@@ -1,4 +1,5 @@
 import type { EgressTarget } from '../apiserver/outbound/egress-protocol.ts';
+import { RESET } from '../apiserver/outbound/types.ts';
 import { NameMismatchError } from './agents.ts';
 
 const UNKNOWN_AUTHORITY: ReadonlySet<string> = new Set([
@@ -24,6 +25,7 @@ const unverified = (why: string) => `tls: failed to verify certificate: x509: ${
 export function failureOf(error: Error, target: EgressTarget): string {
   const {
     code = '',
+    syscall,
     address,
     port,
     localAddress,
@@ -43,10 +45,9 @@ export function failureOf(error: Error, target: EgressTarget): string {
     return `dial tcp ${host.includes(':') ? `[${host}]` : host}:${port ?? portOf(target)}: ${why}`;
   }
   if (code === 'ECONNRESET') {
-    const isClosed = error.message === 'socket hang up' || error.message.includes('before secure TLS');
-    return isClosed
-      ? 'EOF'
-      : `read tcp ${localAddress ?? ''}->${hostOf(target)}:${portOf(target)}: read: connection reset by peer`;
+    // Node.js gives this code to an orderly close too.
+    const isClosed = syscall === undefined;
+    return isClosed ? 'EOF' : `read tcp ${localAddress ?? ''}->${hostOf(target)}:${portOf(target)}: read: ${RESET}`;
   }
   if (code.startsWith('ERR_SSL_')) return tlsFailure(code);
   if (code.startsWith('HPE_')) return `net/http: HTTP/1.x transport connection broken: malformed HTTP response`;

@@ -8,7 +8,7 @@ import { readGiven } from './files.ts';
 const POLL_MS = 500;
 
 export interface Reload<T> {
-  /** Reads its files through `readGiven`. An error should name the file at fault. */
+  /** Reads its files through `readGiven`. */
   compute(): T;
   /** Files that keep their first version. */
   fixed: readonly unknown[];
@@ -27,6 +27,13 @@ function stampOf(path: string): string | undefined {
   } catch (error) {
     return (error as NodeJS.ErrnoException).code;
   }
+}
+
+/** All files, then each alone, then pairs, because a certificate is only valid with its key. */
+function groupsToTry(paths: string[]): string[][] {
+  const pairs = paths.flatMap((first, index) => paths.slice(index + 1).map((second) => [first, second]));
+  const smaller = [...paths.map((path) => [path]), ...pairs].filter((group) => group.length < paths.length);
+  return paths.length === 0 ? [] : [paths, ...smaller];
 }
 
 export class FileReloader<T> {
@@ -59,39 +66,41 @@ export class FileReloader<T> {
     if (reloaded.length > 0) listener.say(`Reloaded ${reloaded.join(', ')}.`);
   }
 
-  /** Returns the files that were taken. One that an error names keeps its previous version, and the others go ahead. */
+  /** Returns the files that were taken. An invalid one keeps its previous version, and the others go ahead. */
   async reload({ apply, say }: ReloadListener<T>): Promise<string[]> {
     const changed: FileVersions = new Map();
-    const reported = new Set<string>();
-    const reject = (paths: string[], { message }: Error): void => {
-      const line = `Not reloaded, the previous version stays in use: ${paths.join(', ')}. ${message}`;
-      const occasion = JSON.stringify([line, ...paths.map((path) => changed.get(path))]);
-      if (!this.#reported.has(occasion)) say(line);
-      reported.add(occasion);
-      for (const path of paths) changed.delete(path);
-    };
+    const errors = new Map<string, Error>();
     for (const [path, used] of this.#inUse) {
       if (this.#reload.fixed.includes(path) || stampOf(path) === undefined) continue;
       try {
         const text = readGiven('file', path);
         if (text !== used) changed.set(path, text);
       } catch (error) {
-        reject([path], error as Error);
+        errors.set(path, error as Error);
       }
     }
-    while (changed.size > 0) {
-      const versions = new Map([...this.#inUse, ...changed]);
+    const taken: string[] = [];
+    for (const group of groupsToTry([...changed.keys()])) {
+      if (group.some((path) => taken.includes(path))) continue;
+      const versions = new Map([...this.#inUse, ...[...changed].filter(([path]) => group.includes(path))]);
       try {
         const value = withVersions(versions, this.#reload.compute);
         await apply(value, this.value);
         [this.value, this.#inUse] = [value, versions];
-        break;
+        taken.push(...group);
+        for (const path of group) errors.delete(path);
       } catch (error) {
-        const named = [...changed.keys()].filter((path) => (error as Error).message.includes(path));
-        reject(named.length > 0 ? named : [...changed.keys()], error as Error);
+        if (group.length === 1) errors.set(group[0]!, error as Error);
       }
     }
+    const reported = new Set<string>();
+    for (const [path, { message }] of errors) {
+      const line = `Not reloaded, the previous version stays in use: ${path}. ${message}`;
+      const occasion = JSON.stringify([line, changed.get(path)]);
+      if (!this.#reported.has(occasion)) say(line);
+      reported.add(occasion);
+    }
     this.#reported = reported;
-    return [...changed.keys()];
+    return taken;
   }
 }

@@ -147,6 +147,7 @@ describe('request.cf', () => {
 describe('wrong bindings', () => {
   it.each([
     [{}, 'has no root key'],
+    [{}, '"reason":"RootKeyMissing"'],
     [{ GUNWALE_ROOT_KEY: 'hunter2' }, 'is not a root key'],
     [{ GUNWALE_ROOT_KEY: generateRootKey() }, 'has no GUNWALE_PLACEMENT'],
     [{ GUNWALE_CONFIG: 'hunter2' }, 'GUNWALE_CONFIG is not a JSON object'],

@@ -33,9 +33,7 @@ class Refusal extends ReviewError {
 }
 
 const isRetryable = (error: unknown): boolean =>
-  error instanceof Refusal
-    ? error.again
-    : error instanceof OutboundError && error.reason.endsWith('connection reset by peer');
+  error instanceof Refusal ? error.again : error instanceof OutboundError && error.isReset;
 
 /** Statuses of answers after which client-go tries again. */
 export const isTransient = (status: number): boolean => TRANSIENT.has(status);

@@ -61,6 +61,10 @@ export class OutboundError extends Error {
   get isTimeout(): boolean {
     return this.reason === DEADLINE;
   }
+
+  get isReset(): boolean {
+    return this.reason.endsWith(RESET);
+  }
 }
 
 export const OFFLINE = 'the cluster is offline and calls no address';
@@ -68,3 +72,5 @@ export const OFFLINE = 'the cluster is offline and calls no address';
 /** Go's words for a time limit that has passed, and for a request given up. */
 export const DEADLINE = 'context deadline exceeded';
 export const CANCELED = 'context canceled';
+/** Part of the egress protocol: released services and agents report a reset by ending the reason with it. */
+export const RESET = 'connection reset by peer';

@@ -84,7 +84,10 @@ describe('stored clusters', () => {
 
   test("one tenant's settings record does not open as another's", async () => {
     const [record] = (await a.keyspace().get([SETTINGS_KEY], { type: 'linearizable' })).records;
-    await expect(decryptSettings(record!.value, manager.environment.rootKey!)).rejects.toThrow('not the root key');
+    await expect(decryptSettings(record!.value, manager.environment.rootKey!)).rejects.toMatchObject({
+      message: expect.stringContaining('not the root key'),
+      status: { details: { causes: [{ reason: 'RootKeyMismatch' }] } },
+    });
   });
 
   test('a continue token works only where it was issued', async () => {

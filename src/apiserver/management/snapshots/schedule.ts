@@ -23,7 +23,6 @@ const DEFAULT_RETAIN = 7;
 
 const CONDITION = 'SnapshotsLimited';
 const VERIFIED = 'SnapshotVerified';
-/** The job's name. While it is pending, the condition `Reconciled` has it. */
 const PRUNING = 'checking a snapshot before older ones are removed';
 
 type Plan = { retain: number; limits: Limits; isExplicit: boolean; countedSince?: string };
@@ -60,8 +59,8 @@ export const scheduledSnapshots: ReconcileStep = async (managed) => {
   };
   const unsaved = async (dueAt: number): Promise<StepResult> => {
     // An explicit limit may have been lowered, and an unchanged cluster would never save again.
-    const isPruning = conditionOf(managed.cluster, 'Reconciled')?.message.includes(PRUNING) === true;
-    const changed = plan.isExplicit && (status?.observedGeneration !== metadata.generation || isPruning);
+    const isUnfinished = conditionOf(managed.cluster, 'Reconciled')?.status === 'False';
+    const changed = plan.isExplicit && (status?.observedGeneration !== metadata.generation || isUnfinished);
     const full: Limitation | undefined = earlier && ['StorageLimit', earlier.message];
     if (!changed) return reported(managed, { dueAt }, full ?? slowed);
     const lowered = { ...plan, retain: Infinity };

@@ -1,7 +1,8 @@
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { request as httpRequest } from 'node:http';
 import { createServer, type Server } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -149,6 +150,16 @@ describe('failures in the words of net/http', () => {
 
   test('the peer hangs up', async () => {
     expect(await why(post('/dead'))).toContain('": EOF');
+  });
+
+  test.each([
+    ['resetAndDestroy', true],
+    ['end', false],
+  ] as const)('tells a reset from an orderly close: %s', async (close, isReset) => {
+    const server = createTcpServer((socket) => socket.once('data', () => socket[close]()));
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+    await expect(outbound(post('/', { url })).finally(() => server.close())).rejects.toMatchObject({ isReset });
   });
 
   test('any certificate where that is asked for', async () => {

@@ -103,6 +103,17 @@ test("a mounted Secret's swapped link is followed", async () => {
   expect(served(watched)).toBe('CN=second');
 });
 
+test('a certificate and its key are taken beside a bad file that changed with them', async () => {
+  const watched = await watch(`${SERVING} --client-ca-file=DIR/clients`, { clients: first.cert });
+  const files = { 'a.crt': second.cert, 'a.key': second.key, clients: first.cert.replace(/\n.{64}/, '') };
+  for (const [name, text] of Object.entries(files)) writeFileSync(watched.path(name), text);
+  expect(await watched.poll()).toEqual([
+    expect.stringMatching(/^Not reloaded.*: clients\. /),
+    'Reloaded a.crt, a.key.',
+  ]);
+  expect([served(watched), watched.setup().settings.clientCA]).toEqual(['CN=second', first.cert]);
+});
+
 test('a bad version is named once, holds up no other file, and counts when its key follows', async () => {
   const watched = await watch(`${SERVING} --client-ca-file=DIR/clients`, { clients: first.cert });
   const { path, poll, setup } = watched;

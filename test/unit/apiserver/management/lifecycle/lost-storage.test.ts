@@ -107,7 +107,7 @@ it('reports the loss once for many requests, sets no timer, and clears it when t
   const kept = vi.spyOn(management.deployment, 'keep');
   for (let request = 0; request < 5; request++) {
     const { status, body } = await management.call('GET', '/clusters/a/api/v1/namespaces', undefined, 't');
-    expect([status, body.message]).toEqual([500, MISSING]);
+    expect([status, body.message, body.details.causes[0].reason]).toEqual([500, MISSING, 'StorageLost']);
   }
   expect(kept).toHaveBeenCalledTimes(1);
   await kept.mock.calls[0]![0];

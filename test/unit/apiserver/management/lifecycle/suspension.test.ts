@@ -11,7 +11,13 @@ import { adminToken, CLUSTERS, Management, manifest } from './support.ts';
 vi.mock('../../../../../src/apiserver/policy/custom-resources.ts', { spy: true });
 
 const MAPS = '/clusters/a/api/v1/namespaces/default/configmaps';
-const SUSPENDED = { status: 503, body: { message: expect.stringContaining('cluster "a" is suspended') } };
+const SUSPENDED = {
+  status: 503,
+  body: {
+    message: expect.stringContaining('cluster "a" is suspended'),
+    details: { causes: [{ reason: 'ClusterSuspended' }] },
+  },
+};
 
 let m: Management;
 let tenant: Tenant;
