@@ -42,6 +42,7 @@ const FEATURES = [
   'aborted-lists',
   'bookmarks',
   'command',
+  'controller-limits',
   'credentials',
   'encryption',
   'limit-rules',
