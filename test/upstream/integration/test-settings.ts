@@ -28,6 +28,9 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'daemonset TestDaemonSetWithNodeSelectorLaunchesPods',
       'daemonset TestSimpleDaemonSetLaunchesPods',
       'daemonset TestSimpleDaemonSetRestartsPodsOnTerminalPhase',
+      // Their update of a new Job must arrive before the controller's first status.
+      'job TestMutablePodResourcesForSuspendedJobsNotYetStarted',
+      'job TestMutableSchedulingDirectivesForSuspendedJobsNotYetStarted',
       // It tries to schedule a pod once, 200 ms after a request whose response the attempt needs.
       'scheduler/preemption TestAsyncPreemption',
     ],
