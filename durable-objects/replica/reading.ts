@@ -7,6 +7,8 @@ import { Refusal } from './refusal.ts';
 import { Turns } from './turns.ts';
 
 const FUTURE_WAIT_MS = 3_000;
+/** A replica that has no proof this recent of being current asks a quorum, even for a relaxed read. */
+const MAX_STALE_MS = 30_000;
 
 /** When the state may be read, and whose turn it is to read what is to be changed. */
 export class Reading {
@@ -17,6 +19,8 @@ export class Reading {
   readonly pendingWrites = new PendingWrites();
   /** Whether a leader's own commit has shown how far this replica had answered before it was restarted. */
   #current = false;
+  /** When the last read arrived that a quorum has confirmed. */
+  #confirmedAt = -Infinity;
 
   constructor(core: Core) {
     this.#core = core;
@@ -38,17 +42,31 @@ export class Reading {
   async readable(consistency: Consistency, suspect: number): Promise<void> {
     const { node, log } = this.#core;
     this.#core.touch(this.#core.now());
-    if (consistency.type === 'any' && this.#current) return;
+    if (consistency.type === 'any' && this.#isFresh) return;
     await this.#core.findLeader(suspect);
     const unconfirmed = isUnconfirmed(consistency);
     if (unconfirmed && !node.isLeader) throw new Refusal('notLeader');
     // A new leader may not have applied what the last one acknowledged.
     if (unconfirmed && log.term(node.applied) === node.term) return;
-    if (unconfirmed || consistency.type === 'linearizable' || !this.#current) await this.linearizable();
+    if (
+      unconfirmed ||
+      consistency.type === 'linearizable' ||
+      !(consistency.type === 'exact' ? this.#current : this.#isFresh)
+    ) {
+      const arrivedAt = this.#core.now();
+      await this.linearizable();
+      this.#confirmedAt = arrivedAt;
+    }
     if (consistency.type !== 'notOlderThan' && consistency.type !== 'exact') return;
     await this.reached(consistency.revision);
     const { compacted } = this.#core.state().scalars;
     if (consistency.type === 'exact' && consistency.revision < compacted) throw new Refusal('compacted', compacted);
+  }
+
+  /** An applied entry proves that every write acknowledged before its time is applied too. */
+  get #isFresh(): boolean {
+    const isRecent = (time: number): boolean => Math.abs(this.#core.now() - time) < MAX_STALE_MS;
+    return this.#current && (isRecent(this.#confirmedAt) || isRecent(this.#core.state().scalars.time));
   }
 
   /** Resolves once everything committed before the call is applied. */

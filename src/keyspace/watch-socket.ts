@@ -31,6 +31,8 @@ export interface SocketListener {
   received(frame: Uint8Array): void;
   /** Not called after {@link WatchSocket.close}. */
   lost(): void;
+  /** Called at each check of the socket. */
+  verify(socket: WatchSocket): void;
 }
 
 /** Resolves once replica `id` has started the watch. */
@@ -151,6 +153,7 @@ export class WatchSocket {
     const verdict = this.#liveness.check(this.#now());
     if (verdict === 'ping') this.send(PING);
     else if (verdict === 'lost') this.#lost();
+    this.#listener?.verify(this);
   }
 
   #lost(status: Status = 'unavailable', revision = 0): void {

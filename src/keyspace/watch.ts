@@ -9,6 +9,7 @@ import {
 import { isOverloaded } from '../protocol/platform-errors.ts';
 import { decodeFrame, encodeControl, WATCH_WINDOW, type WatchStart } from '../protocol/watch.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
+import { Freshness } from './freshness.ts';
 import { locateReplicas } from './nearest.ts';
 import type { Route } from './route.ts';
 import { findGroup, lossOf } from './search.ts';
@@ -55,6 +56,9 @@ class ReplicaWatch implements WatchStream, SocketListener {
   #socket: WatchSocket | undefined;
   /** Bytes that the reader was given and the replica has no credit for yet. */
   #owed = 0;
+  /** The replica that was dialled last, and when. */
+  #replica = 0;
+  #dialledAt = 0;
   #ended = false;
   #wantsProgress = false;
   #wakeReader: (() => void) | undefined;
@@ -112,20 +116,28 @@ class ReplicaWatch implements WatchStream, SocketListener {
     this.#wakeReader?.();
   }
 
+  /** A resumed watch needs a quorum, so a replica that is cut off cannot serve it again. */
+  verify(socket: WatchSocket): void {
+    const route = this.#route;
+    const leave = (isStale: boolean): void => {
+      if (!isStale || this.#socket !== socket) return;
+      route.failed(this.#replica, this.#surroundings.now());
+      this.lost();
+    };
+    Freshness.of(route)
+      .isStale(route, this.#surroundings, this.#replica, this.#dialledAt)
+      .then(leave, () => leave(true));
+  }
+
   /** Dials replicas until one serves the watch. */
   async connect(deadline: number): Promise<void> {
     const { now, random, sleep } = this.#surroundings;
     if (this.#route.multiRegion) await locateReplicas(this.#route, now);
     let order = this.#route.spread(now(), random);
     for (let failures = 0; !this.#ended; failures++) {
+      [this.#replica, this.#dialledAt] = [order[failures % order.length]!, now()];
       try {
-        await dialWatch(
-          this.#route,
-          order[failures % order.length]!,
-          { ...this.#request, start: this.#start },
-          this,
-          now,
-        );
+        await dialWatch(this.#route, this.#replica, { ...this.#request, start: this.#start }, this, now);
         return;
       } catch (error) {
         if (isOverloaded(error) || (error instanceof DialError && error.status === 'overloaded')) {
@@ -172,7 +184,8 @@ class ReplicaWatch implements WatchStream, SocketListener {
     this.lost();
     if (this.#inbox.hasGap) await this.#inbox.expect();
     this.#inbox.hasGap = false;
-    await this.connect(this.#surroundings.now() + RESUME_MS);
+    const now = this.#surroundings.now();
+    await this.connect(Math.min(now + RESUME_MS, Freshness.of(this.#route).searchDeadline(now)));
   }
 
   #giveCredit(): void {

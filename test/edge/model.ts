@@ -13,7 +13,10 @@ export const LIMITS = {
 
 /** Fails the calls that match. An omitted `from` or `to` matches every party. */
 export interface Fault {
-  kind: 'overloaded' | 'retryable';
+  /** A `silent` fault loses calls and messages without an error. */
+  kind: 'overloaded' | 'retryable' | 'silent';
+  /** Matches only what enters or leaves this region. */
+  region?: Location;
   from?: string;
   to?: string;
   /** Fails only so many attempts from each isolate, and no socket. */

@@ -6,6 +6,7 @@ import { isolate } from './isolate.ts';
 const FAULT_MESSAGES = {
   overloaded: 'Durable Object is overloaded. Too many requests queued.',
   retryable: 'Network connection lost.',
+  silent: 'The connection timed out.',
 };
 
 export const oneWayMs = (from: Party, to: Party): number => latencyMs(isolate.rules, from, to);
@@ -18,8 +19,11 @@ export async function travel(from: Party, to: Party): Promise<void> {
 
 export function injectedError(caller: Party, callee: Party, isCall = false): Error | undefined {
   const fault = isolate.rules.faults.find(
-    ({ from = caller.name, to = callee.name, attempts }) =>
-      from === caller.name && to === callee.name && (attempts === undefined || (isCall && attempts > 0)),
+    ({ from = caller.name, to = callee.name, attempts, region }) =>
+      (region === undefined || (caller.region === region) !== (callee.region === region)) &&
+      from === caller.name &&
+      to === callee.name &&
+      (attempts === undefined || (isCall && attempts > 0)),
   );
   if (fault?.attempts !== undefined) fault.attempts--;
   return fault && Object.assign(new Error(FAULT_MESSAGES[fault.kind]), { [fault.kind]: true });

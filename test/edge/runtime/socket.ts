@@ -19,6 +19,8 @@ export class SocketLink {
   readonly #outgoing = new DelayQueue();
   readonly #incoming = new DelayQueue();
   #ended = false;
+  /** A connection that has lost a message delivers no later one. */
+  #gap: Error | undefined;
 
   constructor(socket: WebSocket, caller: Caller, object: Party, operation: string) {
     this.#socket = socket;
@@ -59,7 +61,12 @@ export class SocketLink {
     if (this.#ended) return false;
     const bytes = sizeOf(data);
     const tooLarge = bytes > LIMITS.messageBytes;
-    const error = tooLarge ? 'Message is too large' : injectedError(this.#caller, this.#object)?.message;
+    const injected = injectedError(this.#caller, this.#object);
+    if (injected !== undefined && 'silent' in injected) {
+      this.#gap = injected;
+      return false;
+    }
+    const error = tooLarge ? 'Message is too large' : (injected ?? this.#gap)?.message;
     record({
       kind,
       from: from.name,

@@ -35,6 +35,8 @@ interface Stub {
 
 /** Cloudflare does not publish its backoff. This one uses most of the 10 s that it allows. */
 const FIRST_RETRY_MS = 500;
+/** Longer than any caller waits. */
+const SILENCE_MS = 150_000;
 
 const placed = new Map<string, PlacedObject>();
 /** Where the sockets lead that calls to objects have returned. */
@@ -125,7 +127,7 @@ async function sendWithRetries<T>({ caller, address, retry }: Stub, call: Call, 
     try {
       if (error === undefined) return await deliver(object, depth);
       // A real failure arrives as I/O, so a caller that retries at once does not block the isolate.
-      await scheduler.wait(1);
+      await scheduler.wait('silent' in error ? SILENCE_MS : 1);
     } finally {
       await travel(object, caller);
     }
