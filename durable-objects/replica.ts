@@ -22,6 +22,7 @@ import { mayPurge, rejectStranger } from './replica/fence.ts';
 import type { Host } from './replica/host.ts';
 import { IdentityStore } from './replica/identity.ts';
 import { LoopNotifier } from './replica/loop-notifier.ts';
+import { generationIn, LoopsLink } from './replica/loops-link.ts';
 import { MIGRATIONS } from './replica/migrations.ts';
 import { OPERATIONS } from './replica/operations.ts';
 import { PatientTimer } from './replica/patient-timer.ts';
@@ -56,6 +57,7 @@ interface Running {
   life: Life;
   settings: Settings;
   size: DatabaseSize | undefined;
+  loops: LoopsLink;
 }
 
 const fromJson = <T>(body: Uint8Array): T => JSON.parse(new TextDecoder().decode(body)) as T;
@@ -84,7 +86,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   readonly #writeCount = new WriteCount(this.ctx.storage.kv);
   readonly #alarm: Alarm = new Alarm(this.ctx, () => this.ctx.waitUntil(this.#notifier.onOverdue()));
   readonly #depth = new CallDepth(() => this.#alarm.immediately());
-  readonly #notifier = new LoopNotifier(this.env, () => this.#alarm.immediately(), this.#bytes);
+  readonly #notifier = new LoopNotifier(() => this.#alarm.immediately(), this.#bytes);
   /** Set until the first input that needs the group: no timer runs, so loading the object starts no election. */
   #dormant: { timerAt: number | undefined } | undefined = { timerAt: undefined };
   /** Open connections for calls. */
@@ -255,7 +257,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     if (request.forwarding && !mayPurge(this.#identity.read(), request.forwarding))
       return encodeFailure('malformed', 0);
     const known = driver === undefined ? [] : [driver.status().highestId, ...recordedIds(driver.layout.current)];
-    const tombstone = nextTombstone(this.#tombstone, request, known);
+    const generation = (driver && generationIn(driver).number) || this.#tombstone?.generation;
+    const tombstone = { ...nextTombstone(this.#tombstone, request, known), generation };
     this.#stop();
     this.#sockets.closeAll();
     this.#alarm.disable();
@@ -369,7 +372,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     );
     const transport = peerTransport(driver, peers, life, settings.together);
     const size = traitsOf(identity.tenant).limitedByDefault ? new DatabaseSize(this.#bytes) : undefined;
-    this.#running = { identity, log, peers, driver, transport, life, settings, size };
+    const loops = new LoopsLink(this.env, { ...identity, driver, together: settings.together });
+    this.#running = { identity, log, peers, driver, transport, life, settings, size, loops };
     this.#sockets.start(driver);
     driver.applyCommitted();
   }
@@ -420,7 +424,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       orphaned: () => {
         if (!life.over) this.#sockets.dismiss();
       },
-      pokeLoops: () => this.#notifier.request(tenant),
+      pokeLoops: () => this.#running && this.#notifier.request(this.#running.loops),
+      hasTimers: tenant === 'system',
       fail: (error: unknown) => this.#fail(error, life),
     };
   }
@@ -441,8 +446,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       const running = this.#running;
       running?.driver.tick(stalledMs);
       if (!running?.driver.isLeader) return;
-      if (running.size?.crossedStep()) this.#notifier.request(running.identity.tenant);
-      this.#notifier.remind(running.identity.tenant, () => running.driver.hasWork);
+      if (running.size?.crossedStep()) this.#notifier.request(running.loops);
+      this.#notifier.remind(running.loops, () => running.driver.hasWork);
     } catch (error) {
       this.#fail(error);
     }

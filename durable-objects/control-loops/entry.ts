@@ -31,10 +31,19 @@ export function controlLoopsClass(
 
     async fetch(request: Request): Promise<Response> {
       const { pathname, searchParams } = new URL(request.url);
+      if (pathname === '/ready') return new Response(null, { status: 204 });
       if (pathname.endsWith('/reconcile'))
         return (await this.#ownCluster()).serve(await deploymentOf(this.#env), searchParams);
-      if (pathname === '/purge') (await this.#ownCluster()).purge();
-      return (await this.#started()).fetch(request);
+      return pathname === '/purge' ? this.#purge(request) : (await this.#started()).fetch(request);
+    }
+
+    /** Does not start the loops: their state may be unreadable, and the replicas are gone. */
+    async #purge(request: Request): Promise<Response> {
+      (await this.#ownCluster()).purge();
+      const started = await this.#loops?.catch(() => undefined);
+      if (started !== undefined) return started.fetch(request);
+      await Promise.all([this.#ctx.storage.deleteAlarm(), this.#ctx.storage.deleteAll()]);
+      return new Response(null, { status: 204 });
     }
 
     async #ownCluster(): Promise<OwnCluster> {
@@ -64,6 +73,10 @@ export function controlLoopsClass(
         isolateTrials,
         true,
       );
+      // After a rebuild or a recovery, its generation can be in force again.
+      loops.onReplaced = () => {
+        this.#loops = undefined;
+      };
       await loops.loaded();
       return loops;
     }
@@ -71,14 +84,15 @@ export function controlLoopsClass(
 }
 
 /**
- * Entrypoint that a leader pokes: `http://loops/TENANTUID/poke` goes to that tenant's control loops. 404 for any other
- * path, 503 in a process that has no loops.
+ * Entrypoint that a leader pokes: `http://loops/NAME/poke` and `/NAME/ready` go to the object of that name. 404 for any
+ * other path, 503 in a process that has no loops.
  */
 export const LoopsGateway = {
   async fetch(request: Request, env: Bindings): Promise<Response> {
-    const [, tenant, action] = new URL(request.url).pathname.split('/');
-    if (tenant === undefined || tenant === '' || action !== 'poke') return new Response(null, { status: 404 });
+    const { pathname, search } = new URL(request.url);
+    const [, name, action] = pathname.split('/');
+    if (!name || (action !== 'poke' && action !== 'ready')) return new Response(null, { status: 404 });
     if (env.LOOPS === undefined) return new Response(null, { status: 503 });
-    return env.LOOPS.get(env.LOOPS.idFromName(tenant)).fetch(request.url, { method: 'POST' });
+    return env.LOOPS.get(env.LOOPS.idFromName(name)).fetch(`http://loops/${action}${search}`, { method: 'POST' });
   },
 };

@@ -7,6 +7,7 @@ import { Task } from '../../src/controllers/task.ts';
 import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/work-queue.ts';
 import { QUEUES } from '../../src/protocol/control-loops.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
+import { GENERATION_HEADER, ReplacedError } from '../../src/protocol/loops-generation.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
 import { Acknowledgements } from './acknowledgements.ts';
@@ -16,16 +17,19 @@ import { consumerOf } from './budget/consumers.ts';
 import { COST_PER_OUTBOX_ROW, READ_COST } from './budget/costs.ts';
 import { BudgetWarnings } from './budget/warnings.ts';
 import type { Account } from './budget/write-budget.ts';
+import { openState } from './checkpoint.ts';
 import { EventSink } from './event-sink.ts';
 import { QueueMeter } from './queue-meter.ts';
 import { RunFactory } from './run-factory.ts';
 import { keyOfRow } from './set-aside.ts';
 import { SizeReporter } from './size-reporter.ts';
-import { StoredState } from './stored-state.ts';
+import type { StoredState } from './stored-state.ts';
 import { Supervisor } from './supervisor.ts';
 import { TrialQueue } from './trial-queue.ts';
 
 const RETRY_MS = 5_000;
+/** Once all runs have failed for this long, notifications fail too, so that the leader replaces the object. */
+const UNHEALTHY_MS = 10_000;
 /** A run continues from an alarm after this time or this many steps: the platform limits each invocation. */
 const RUN_MS = 20_000;
 const RUN_STEPS = 500;
@@ -68,6 +72,9 @@ export class ControlLoopsObject {
   #running = false;
   #poked = false;
   #purged = false;
+  #failingSince = Infinity;
+  /** Called once the object has erased itself, because another generation is in force. */
+  onReplaced: (() => void) | undefined;
   #wake: (() => void) | undefined;
   #allowance = { until: 0, steps: 0 };
 
@@ -82,7 +89,7 @@ export class ControlLoopsObject {
     this.#connection = connection;
     this.#runs = new RunFactory(connection, ctx.storage, this.#events, () => !this.#purged);
     const { deployment, sizeReports } = connection;
-    this.#state = StoredState.open(ctx.storage);
+    this.#state = openState(ctx.storage, connection);
     this.#alarm = new LoopAlarm(
       ctx.storage,
       () => this.#now(),
@@ -94,7 +101,10 @@ export class ControlLoopsObject {
       const warnings = new BudgetWarnings(state, supervisor.budget, (account) =>
         this.#runs.client(supervisor, { account }),
       );
-      supervisor.budget.onUse = () => warnings.check(this.#now());
+      supervisor.budget.onUse = () => {
+        warnings.check(this.#now());
+        supervisor.checkpoint.writeIfDue(this.#now());
+      };
       if (supervisor.budget.hasObsoleteHolds) this.#queue.wake(this.#now());
       return supervisor;
     });
@@ -104,6 +114,7 @@ export class ControlLoopsObject {
         deployment,
         () => this.#poke(),
         async (target) => (await this.#supervisor).clusterRuns.dispatch(deployment, target),
+        connection.keyspace,
       );
     this.#size = sizeReports && new SizeReporter(ctx.storage, sizeReports);
   }
@@ -137,7 +148,8 @@ export class ControlLoopsObject {
     if (this.#size !== undefined && size > 0) this.#ctx.waitUntil(this.#size.note(size));
     this.#alarm.poll(Number(searchParams.get('poll')) || 0);
     this.#ctx.waitUntil(this.#run());
-    return new Response(null, { status: 202 });
+    const headers = { [GENERATION_HEADER]: String(this.#connection.succession?.generation ?? 0) };
+    return new Response(null, { status: this.#now() - this.#failingSince < UNHEALTHY_MS ? 202 : 503, headers });
   }
 
   async alarm(): Promise<void> {
@@ -169,6 +181,13 @@ export class ControlLoopsObject {
     await this.#alarm.disable();
     await this.#ctx.storage.deleteAll();
     return new Response(null, { status: 204 });
+  }
+
+  /** A leader of an earlier release notifies only the first generation, so the notification is passed on. */
+  async #retire({ current }: ReplacedError): Promise<void> {
+    await this.#purge();
+    this.onReplaced?.();
+    await this.#connection.succession?.notify(current);
   }
 
   #now(): number {
@@ -211,8 +230,11 @@ export class ControlLoopsObject {
     const next = await this.#work(supervisor).catch((error: unknown) => {
       logPlatformError('control loops', error);
       this.#poked = false;
-      return this.#now() + RETRY_MS;
+      this.#failingSince = Math.min(this.#failingSince, this.#now());
+      return error instanceof ReplacedError ? error : this.#now() + RETRY_MS;
     });
+    if (next instanceof ReplacedError)
+      return this.#retire(next).catch((error: unknown) => logPlatformError('retiring the control loops', error));
     const again = await supervisor.end();
     this.#running = false;
     const backstop = this.#pool.size > 0 ? this.#now() + BACKSTOP : Infinity;
@@ -320,6 +342,7 @@ export class ControlLoopsObject {
   /** Advances the due items by one step each, and waits only briefly for them. Returns whether there was anything to do. */
   async #pass(supervisor: Supervisor): Promise<boolean> {
     const due = await supervisor.load(() => this.#load(supervisor));
+    this.#failingSince = Infinity;
     if (due === undefined) return false;
     const upcoming = (index: number) => (): string[] => due.slice(index, index + RECORDED_ITEMS).map(keyOfRow);
     this.#pool.start(due.map((entry, index) => this.#jobOf(supervisor, entry, upcoming(index + 1))));

@@ -3,6 +3,7 @@ import { runResponse } from '../../src/apiserver/management/lifecycle/remote-run
 import type { RunResult } from '../../src/apiserver/management/operations.ts';
 import { CLUSTER_FINALIZER } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
+import { tenantOfName } from '../../src/protocol/loops-object.ts';
 import { Attempts } from './attempts.ts';
 import { ClusterRuns, clusterOfTenant } from './cluster-runs.ts';
 import { StoredState } from './stored-state.ts';
@@ -37,7 +38,7 @@ export class OwnCluster {
   }
 
   async #run(deployment: Deployment, name: string, stopOnly: boolean): Promise<RunResult> {
-    const cluster = await clusterOfTenant(deployment, { name, uid: this.#ctx.id.name! });
+    const cluster = await clusterOfTenant(deployment, { name, uid: tenantOfName(this.#ctx.id.name!) });
     if (cluster === undefined) return { dueAt: Infinity };
     const { deletionTimestamp, finalizers } = cluster.metadata;
     const isErased = deletionTimestamp !== undefined && !finalizers?.includes(CLUSTER_FINALIZER);

@@ -3,6 +3,7 @@ type Part = () => unknown;
 
 /** What the loops remember across hibernation and crashes. All parts share one row, because each row written is billed. */
 export class StoredState {
+  isInherited = false;
   readonly #storage: DurableObjectStorage;
   readonly #key: string;
   readonly #parts = new Map<string, Part>();
@@ -20,6 +21,19 @@ export class StoredState {
     state.#text = (await storage.get<string>(key)) ?? '{}';
     state.#stored = JSON.parse(state.#text);
     return state;
+  }
+
+  get isEmpty(): boolean {
+    return this.#text === '{}';
+  }
+
+  /** Starts from another object's parts. Call it before {@link part}. */
+  inherit(parts: Record<string, unknown>): void {
+    [this.#stored, this.isInherited] = [parts, true];
+  }
+
+  current(name: string): unknown {
+    return this.#parts.get(name)?.();
   }
 
   /** Returns the stored value. Later saves store what `current` gives. */

@@ -8,6 +8,7 @@ import { consumerOf } from './budget/consumers.ts';
 import { WAKE_COST } from './budget/costs.ts';
 import { Overhead } from './budget/overhead.ts';
 import { WriteBudget } from './budget/write-budget.ts';
+import { Checkpoint } from './checkpoint.ts';
 import { ClusterRuns } from './cluster-runs.ts';
 import { keyOfRow, SetAside } from './set-aside.ts';
 import type { StoredState } from './stored-state.ts';
@@ -35,6 +36,7 @@ interface Stored {
 export class Supervisor {
   readonly attempts: Attempts;
   readonly budget: WriteBudget;
+  readonly checkpoint: Checkpoint;
   readonly overhead = new Overhead();
   readonly clusterRuns: ClusterRuns;
   readonly #connection: LoopConnection;
@@ -48,6 +50,7 @@ export class Supervisor {
     this.#stored = state.part('supervisor', () => (isEmpty() ? undefined : this.#stored)) ?? {};
     this.attempts = new Attempts(state, trials, () => this.#now, !this.#servesClusters);
     this.budget = new WriteBudget(state, () => this.#now);
+    this.checkpoint = new Checkpoint(state, this.budget, connection.succession);
     this.clusterRuns = new ClusterRuns(state, this.attempts);
     this.#setAside = new SetAside(state, this.attempts);
   }
@@ -165,7 +168,8 @@ export class Supervisor {
     const text = JSON.stringify(health);
     if (text === (this.#stored.reported ?? '{}') || reportHealth === undefined || this.attempts.isHopeless(REPORT))
       return;
-    if ((await this.attempts.run(REPORT, () => reportHealth(health))) || text === '{}')
-      this.#stored.reported = text === '{}' ? undefined : text;
+    if (!(await this.attempts.run(REPORT, () => reportHealth(health))) && text !== '{}') return;
+    this.#stored.reported = text === '{}' ? undefined : text;
+    await this.checkpoint.write();
   }
 }

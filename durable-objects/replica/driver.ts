@@ -387,9 +387,16 @@ export class Driver {
     this.reading.settle(ready);
     this.#writeBack.applied(ready.committedEntries.length, appliedBytes);
     if (this.#node.leader !== 0) this.#search.end();
-    // The last leader may have stopped between a commit and its notification.
-    if (ready.softState?.role === 'leader' && this.state.hasWork()) this.#host.pokeLoops();
+    if (ready.softState?.role === 'leader' && this.#inheritsWork) this.#host.pokeLoops();
     if (ready.wantedSnapshot !== undefined) this.transfer.receive(ready.wantedSnapshot.from);
+  }
+
+  /** The last leader may have stopped before its notification, or the first location is lost with the loops' timers. */
+  get #inheritsWork(): boolean {
+    const { id, hasTimers, prefers } = this.#host;
+    return (
+      this.state.hasWork() || (hasTimers === true && this.#isSpread && !(this.layout.prefers(id) ?? prefers?.(id)))
+    );
   }
 
   #stateOf(storage: Storage): StateMachine {

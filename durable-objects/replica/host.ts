@@ -29,6 +29,8 @@ export interface Host {
   orphaned(): void;
   /** The leader wrote outbox rows, or found some when it took over. */
   pokeLoops(): void;
+  /** Whether the control loops wait for timers that are not in the outbox. */
+  hasTimers?: boolean;
   /** Whether a replica is in the location where the leader should be, unless the shard's layout says. Absent: any will do. */
   prefers?: (id: number) => boolean;
   /** Whether the replicas are in more than one location, given the shard's layout. Absent: they are not. */

@@ -1,9 +1,10 @@
-import type { Bindings } from '../../src/protocol/bindings.ts';
-import { loopsObject } from '../../src/protocol/loops-object.ts';
 import { isRetryable, logPlatformError } from '../../src/protocol/platform-errors.ts';
-import { within } from '../../src/protocol/within.ts';
+import type { LoopsLink } from './loops-link.ts';
 
-const TIMEOUT_MS = 10_000;
+type Link = Pick<LoopsLink, 'notify' | 'replace'>;
+
+/** The loops are replaced once several notifications have failed for this long. */
+const FAILOVER_MS = 7_000;
 /** First delay after a transient failure, and after any other. Each failure doubles it. */
 const RETRYABLE_DELAY_MS = 250;
 const DELAY_MS = 2_000;
@@ -22,20 +23,19 @@ const REMINDER_MS = 60_000;
  * handler, where a new chain of invocations starts: alarm, control loops, replica. A few may leave while it is overdue.
  */
 export class LoopNotifier {
-  readonly #env: Bindings;
   readonly #requestAlarm: () => void;
   readonly #size: (() => number) | undefined;
-  /** The tenant whose loops are to be notified. */
-  #due: string | undefined;
+  /** The loops that are to be notified. */
+  #due: Link | undefined;
   #busy = false;
   #failures = 0;
+  #failingSince = 0;
   #requestedAt = Date.now();
   #withoutAlarm = { count: 0, pollsUntil: 0 };
 
   /** `size` gives the database size, which each notification reports. */
-  constructor(env: Bindings, requestAlarm: () => void, size?: () => number) {
+  constructor(requestAlarm: () => void, size?: () => number) {
     this.#size = size;
-    this.#env = env;
     this.#requestAlarm = requestAlarm;
   }
 
@@ -44,17 +44,17 @@ export class LoopNotifier {
     return this.#busy;
   }
 
-  request(tenant: string): void {
-    this.#due = tenant;
+  request(link: Link): void {
+    this.#due = link;
     this.#requestedAt = Date.now();
     if (!this.#busy) this.#requestAlarm();
   }
 
   /** For each tick of a leader. */
-  remind(tenant: string, hasWork: () => boolean): void {
+  remind(link: Link, hasWork: () => boolean): void {
     if (Date.now() - this.#requestedAt < REMINDER_MS) return;
     this.#requestedAt = Date.now();
-    if (hasWork()) this.request(tenant);
+    if (hasWork()) this.request(link);
   }
 
   /** Never rejects. */
@@ -72,37 +72,42 @@ export class LoopNotifier {
   }
 
   async #notify(pollMs: number): Promise<void> {
-    const tenant = this.#due;
-    if (tenant === undefined || this.#busy) return;
+    const link = this.#due;
+    if (link === undefined || this.#busy) return;
     this.#due = undefined;
     this.#busy = true;
+    if (this.#failures === 0) this.#failingSince = Date.now();
     try {
-      await within(TIMEOUT_MS, this.#send(tenant, pollMs));
+      const isMisplaced = await link.notify(this.#query(pollMs));
       this.#failures = 0;
+      if (isMisplaced) await this.#replace(link, 'the controllers follow the leader');
     } catch (error) {
       logPlatformError('notifying the control loops', error);
-      await this.#backOff(tenant, error);
+      const isLost = this.#failures > 0 && Date.now() - this.#failingSince >= FAILOVER_MS;
+      if (!isLost || !(await this.#replace(link, 'the previous one has failed'))) await this.#backOff(link, error);
     }
     this.#busy = false;
     if (this.#due !== undefined) this.#requestAlarm();
   }
 
-  async #backOff(tenant: string, error: unknown): Promise<void> {
+  async #backOff(link: Link, error: unknown): Promise<void> {
     this.#failures = (this.#failures + 1) % MAX_FAILURES;
     if (this.#failures === 0) return;
     await scheduler.wait((isRetryable(error) ? RETRYABLE_DELAY_MS : DELAY_MS) * 2 ** (this.#failures - 1));
-    this.#due = tenant;
+    this.#due ??= link;
   }
 
-  async #send(tenant: string, pollMs: number): Promise<void> {
-    const loops = loopsObject(this.#env, tenant);
+  async #replace(link: Link, reason: string): Promise<boolean> {
+    const isReplaced = await link.replace(reason).catch((error: unknown) => {
+      logPlatformError('replacing the control loops', error);
+      return false;
+    });
+    if (isReplaced) [this.#failures, this.#due] = [0, this.#due ?? link];
+    return isReplaced;
+  }
+
+  #query(pollMs: number): string {
     const query = [this.#size && `size=${this.#size()}`, pollMs > 0 && `poll=${pollMs}`].filter(Boolean).join('&');
-    const poke = query === '' ? 'poke' : `poke?${query}`;
-    const response = await (loops
-      ? loops.fetch(`http://loops/${poke}`, { method: 'POST' })
-      : this.#env.LOOPS_GATEWAY?.fetch(`http://loops/${tenant}/${poke}`, { method: 'POST' }));
-    if (response === undefined) return;
-    await response.arrayBuffer();
-    if (response.status >= 400) throw new Error(`status ${response.status}`);
+    return query && `?${query}`;
   }
 }

@@ -22,6 +22,14 @@ export interface SizeReports {
   onRequest: boolean;
 }
 
+/** What passes between the generations of a cluster's controllers. */
+export interface Succession {
+  generation: number;
+  readCheckpoint(): Promise<string | undefined>;
+  writeCheckpoint(text: string): Promise<void>;
+  notify(generation: number): Promise<void>;
+}
+
 /** What the control loops need of the process that they live in. */
 export interface LoopConnection {
   config: Config;
@@ -44,6 +52,7 @@ export interface LoopConnection {
   /** Only for `system`, whose loops include the Cluster controller. */
   deployment?: Deployment;
   sizeReports?: SizeReports;
+  succession?: Succession;
   /** `default` or `system`. */
   isBuiltIn?: boolean;
   /** Call it after `outbox.work`. */

@@ -1,18 +1,16 @@
 /** From the Worker's bindings to the cluster that serves a request. */
+
 import { exports, waitUntil } from 'cloudflare:workers';
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
 import type { FanOut } from '../apiserver/context/fan-out.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
-import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
+import type { Deployment } from '../apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../controllers/connection.ts';
 import { keyspaceClient } from '../keyspace/connect.ts';
-import { purgeShard } from '../keyspace/purge.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { serviceUnavailable } from '../machinery/status/status.ts';
 import type { Bindings } from '../protocol/bindings.ts';
-import { loopsObject } from '../protocol/loops-object.ts';
-import { telemetryClient } from '../protocol/telemetry.ts';
-import { usageNamespace } from '../protocol/usage.ts';
+import { generationOfName, tenantOfName } from '../protocol/loops-object.ts';
 import { type ShutdownMessage, shutdown } from '../util/shutdown.ts';
 import { IsolateDeployment } from './deployment.ts';
 import { type Isolates, settingsSourceOf } from './environment.ts';
@@ -21,6 +19,7 @@ import { ClusterIsolates } from './isolates/loader.ts';
 import type { GatewayCalls } from './isolates/protocol.ts';
 import { clusterScript } from './isolates/script.ts';
 import { auditTarget, loopConnection } from './objects.ts';
+import { purge } from './purge.ts';
 import { errorResponse, Router } from './router.ts';
 
 /** Bindings never change while an isolate lives, except by {@link replaceRootKey} and {@link replaceConfig}. */
@@ -30,14 +29,6 @@ let fanOut: FanOut | undefined;
 /** For the local entry point, before the first request. */
 export function useFanOut(local: FanOut): void {
   fanOut = local;
-}
-
-/** The replicas go first, so that nothing notifies the control loops afterwards. */
-async function purge(env: Bindings, ref: TenantRef, lost?: readonly number[]): Promise<void> {
-  await purgeShard(env, ref, lost);
-  const response = await loopsObject(env, ref.uid)?.fetch('http://loops/purge', { method: 'POST' });
-  if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
-  await telemetryClient(env, ref.uid, ref.placement, usageNamespace(env))?.purge();
 }
 
 function isolatesOf(env: Bindings): Isolates | undefined {
@@ -102,12 +93,11 @@ export async function serve(request: ClientRequest, env: Bindings): Promise<Resp
   }
 }
 
-/** The name of each of a tenant's Durable Objects starts with its uid. */
-const tenantOfObject = ({ name }: DurableObjectId): TenantUid => name!.split('/')[0] as TenantUid;
+const tenantOfObject = ({ name }: DurableObjectId): TenantUid => tenantOfName(name!) as TenantUid;
 
 /** The control loops' in-process access to the API. */
 export function connectLoops(env: Bindings, id: DurableObjectId): LoopConnection {
-  return loopConnection(routerOf(env).deployment, tenantOfObject(id));
+  return loopConnection(routerOf(env).deployment, tenantOfObject(id), generationOfName(id.name!));
 }
 
 /** For the Cluster controller, where it runs in a cluster's own object. */

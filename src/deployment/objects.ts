@@ -10,12 +10,16 @@ import type { LoopHealth } from '../apiserver/tenants/conditions.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../controllers/connection.ts';
 import { readFrom } from '../keyspace/shared-round.ts';
-import type { KeyspaceView } from '../keyspace/view.ts';
+import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
-import type { Outbox, Revision } from '../protocol/keyspace.ts';
+import { type Batch, type Outbox, PLAIN_META, type ProposeResult, type Revision } from '../protocol/keyspace.ts';
+import { GENERATION_HEADER, inGeneration, ReplacedError, readGeneration } from '../protocol/loops-generation.ts';
+import { loopsObject } from '../protocol/loops-object.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
+
+const CHECKPOINT_KEY = '/gunwale/controllers';
 
 const findRef = async (deployment: IsolateDeployment, uid: TenantUid): Promise<TenantRef | undefined> =>
   deployment.reserved(uid)?.ref ?? deployment.directory.findByUid(uid);
@@ -28,8 +32,11 @@ async function policyOfOutbox(uid: TenantUid, keyspace: KeyspaceView): Promise<P
   return policyAsOf(uid, keyspace, policyRevision);
 }
 
-/** Every pass of the loops starts with `outbox.work`, which finds the tenant and returns nothing unless it is serving. */
-export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): LoopConnection {
+/**
+ * Every pass of the loops starts with `outbox.work`, which finds the tenant and returns nothing unless it is serving.
+ * Nothing that it writes commits once another generation has started.
+ */
+export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, generation = 0): LoopConnection {
   let ref: TenantRef | undefined;
   let refIsCurrent = false;
   let config: Config;
@@ -37,12 +44,43 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
   const isServing = async (): Promise<boolean> =>
     ref !== undefined && !(await deployment.isIsolateStopped(ref)) && (await runtime().servingServer()) !== undefined;
 
+  const isSystem = deployment.reserved(uid) === deployment.systemRuntime;
+
+  /** Only a quorum can say that this generation is not the current one. */
+  async function requireCurrent(policy: PolicyBundle): Promise<void> {
+    const current = policy.generation === generation ? generation : await readGeneration(runtime().keyspace());
+    if (current !== generation) throw new ReplacedError(current);
+  }
+
+  async function propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
+    const fence = inGeneration(generation);
+    const result = await runtime()
+      .keyspace()
+      .propose({ ...batch, conditions: [fence, ...batch.conditions] }, policyRevision);
+    if ('failed' in result && result.failed === fence)
+      throw new ReplacedError(await readGeneration(runtime().keyspace()));
+    return result;
+  }
+
+  async function readCheckpoint(): Promise<string | undefined> {
+    ref ??= await findRef(deployment, uid);
+    if (ref === undefined) return undefined;
+    // A first object has a checkpoint only if it lost its storage, which is not worth a quorum round in every new cluster.
+    const keyspace = generation === 0 ? passiveOf(runtime().keyspace()) : runtime().keyspace();
+    const [record] = (await keyspace.get([CHECKPOINT_KEY], { type: 'linearizable' })).records;
+    return record && new TextDecoder().decode(record.value);
+  }
+
   async function work(limit: number, notOlderThan?: Revision): ReturnType<Outbox['work']> {
     const found = refIsCurrent ? ref : await findRef(deployment, uid);
     if (found === undefined) return [];
     [ref, refIsCurrent] = [found, true];
     try {
-      const rows = await runtime().keyspace().work(limit, notOlderThan);
+      const [rows] = await Promise.all([
+        runtime().keyspace().work(limit, notOlderThan),
+        // The Cluster controller's work starts without `refresh`.
+        isSystem && policyOfOutbox(uid, runtime().keyspace()).then(requireCurrent),
+      ]);
       return rows.length > 0 && (await isServing()) ? rows : [];
     } catch (error) {
       refIsCurrent = false;
@@ -73,7 +111,9 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
       const server = await runtime().server(policyOfOutbox);
       if (server === undefined || server.stored?.state !== undefined) throw runtime().notServing();
       ({ config } = server);
-      return (await policyFor(uid, runtime().keyspace())).epoch.revision;
+      const policy = await policyFor(uid, runtime().keyspace());
+      await requireCurrent(policy);
+      return policy.epoch.revision;
     },
     get config() {
       return config;
@@ -85,13 +125,26 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     keyspace: {
       get: (keys, consistency) => runtime().keyspace().get(keys, consistency),
       list: (request) => runtime().keyspace().list(request),
-      propose: (batch, policyRevision) => runtime().keyspace().propose(batch, policyRevision),
+      propose,
       watch: (request, signal) => runtime().keyspace().watch(request, signal),
     },
     outbox: { work },
     // An isolate of the cluster's own makes writes that this one does not see.
     latestRevision: () => (ref && deployment.servesHere(uid) ? runtime().keyspace().latestRevision?.() : undefined),
-    api: (request) => deployment.serve(runtime(), { access: 'controller', request }),
+    api(request) {
+      request.headers.set(GENERATION_HEADER, String(generation));
+      return deployment.serve(runtime(), { access: 'controller', request });
+    },
+    succession: {
+      generation,
+      readCheckpoint,
+      async writeCheckpoint(text) {
+        const value = new TextEncoder().encode(text);
+        await propose({ conditions: [], operations: [{ type: 'put', key: CHECKPOINT_KEY, value, meta: PLAIN_META }] });
+      },
+      notify: async (other) =>
+        void (await loopsObject(deployment.env, uid, other)?.fetch('http://loops/poke', { method: 'POST' })),
+    },
     async customResources() {
       const { resources } = await currentPolicy(uid, runtime().keyspace());
       return [...resources.values()].flatMap((rows) => [...rows.values()]);
@@ -99,11 +152,11 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid): L
     aggregated: async () => [...(await currentPolicy(uid, runtime().keyspace())).aggregated.values()],
     now: () => deployment.now(),
     outbound: (request) => clusterOutbound(deployment.env, config, () => runtime().keyspace())(request),
-    ...(deployment.reserved(uid) === deployment.systemRuntime && { deployment }),
+    ...(isSystem && { deployment }),
     isBuiltIn: traitsOf(uid).trusted,
     isServing,
     reportHealth,
-    sizeReports: { send: reportSize, onRequest: !traitsOf(uid).limitedByDefault },
+    sizeReports: { send: reportSize, onRequest: generation === 0 && !traitsOf(uid).limitedByDefault },
   };
 }
 

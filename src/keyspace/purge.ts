@@ -65,9 +65,11 @@ export async function purgeFormerMembers(
 /**
  * Purges every replica that a tenant's `main` shard ever had. Ids only grow, and each replica names the highest that it knew,
  * so `ref` may be outdated. Idempotent; throws UnavailableError until all but the `lost` ones are purged.
+ * Returns the last generation of the tenant's controllers.
  */
-export async function purgeShard(env: Bindings, ref: ShardRef, lost: readonly number[] = []): Promise<void> {
+export async function purgeShard(env: Bindings, ref: ShardRef, lost: readonly number[] = []): Promise<number> {
   const route = mainRoute(env, ref);
+  let generation = 0;
   for (let purged = 0, highestId = Math.max(...ref.members); purged < highestId; ) {
     const ids = Array.from({ length: highestId - purged }, (_, index) => purged + index + 1);
     const purge = (id: number): Promise<Tombstone> =>
@@ -78,7 +80,9 @@ export async function purgeShard(env: Bindings, ref: ShardRef, lost: readonly nu
     const tombstones = await Promise.all(ids.map(purge));
     purged = highestId;
     highestId = Math.max(...tombstones.map((tombstone) => tombstone.highestId));
+    generation = Math.max(generation, ...tombstones.map((tombstone) => tombstone.generation ?? 0));
   }
+  return generation;
 }
 
 /** A lost replica may be the only one that knew of later ids. */

@@ -25,6 +25,8 @@ export function forwardingIn({ status, payload }: { status: string; payload: Uin
 export interface Tombstone {
   /** The highest replica id that it knew of, so that a repeated purge finds the others. */
   highestId: number;
+  /** The same for the controllers' generation. */
+  generation?: number | undefined;
   /** Absent if the whole shard is deleted. */
   forwarding?: Forwarding;
 }

@@ -103,8 +103,8 @@ export class FairBucket {
     for (const usage of flatten(this.#root)) usage.used *= factor;
   }
 
-  toJSON(): StoredUsage {
+  stored(shares = MAX_STORED_SHARES): StoredUsage {
     const largest = flatten(this.#root).sort((a, b) => b.used - a.used);
-    return store(this.#root, largest[MAX_STORED_SHARES]?.used ?? 0);
+    return store(this.#root, largest[shares]?.used ?? 0);
   }
 }

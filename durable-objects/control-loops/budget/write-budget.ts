@@ -17,6 +17,9 @@ const REPLACEMENT_MS = 600_000;
 const MAX_REPLACEMENTS = 500;
 /** A crash forgets at most this many writes. */
 const UNSAVED_WRITES = 500;
+/** The budget is replicated whenever this part of the burst has been used, and at least a batch. */
+const CHECKPOINT_FRACTION = 0.01;
+const CHECKPOINT_SHARES = 100;
 const REFILL_MS = 1_000;
 
 type Name = 'main' | 'reserve' | 'failover' | 'monitor';
@@ -64,6 +67,8 @@ interface Stored extends Partial<Record<Name, StoredUsage>> {
   throttledUntil?: number;
   retryAt?: typeof RETRY_MS;
   replacing?: [workload: string, until: number][];
+  /** Writes since the last checkpoint. */
+  unreplicated?: number;
 }
 
 const burstOf = (name: Name, limit: number): number => Math.max(limit * BURST_HOURS, ALLOWANCES[name].minBurst);
@@ -90,6 +95,9 @@ export class WriteBudget {
   #throttledUntil: number;
   #retryAt = { failover: 0, other: 0 };
   #unsaved = 0;
+  #unreplicated: number;
+  /** Whether what the previous object used after its last checkpoint is yet to be charged. */
+  #owesPredecessor: boolean;
 
   constructor(state: StoredState, now: () => number) {
     [this.#state, this.#now] = [state, now];
@@ -101,6 +109,36 @@ export class WriteBudget {
     this.#refilledAt = stored?.at ?? 0;
     this.#throttledUntil = stored?.throttledUntil ?? 0;
     Object.assign(this.#retryAt, stored?.retryAt);
+    this.#unreplicated = stored?.unreplicated ?? 0;
+    this.#owesPredecessor = state.isInherited;
+    this.#chargePredecessor();
+  }
+
+  get #checkpointWrites(): number {
+    return Math.max(BATCH, CHECKPOINT_FRACTION * burstOf('main', this.#limit));
+  }
+
+  get needsCheckpoint(): boolean {
+    return this.#unreplicated >= this.#checkpointWrites;
+  }
+
+  async replicate(write: (stored: Stored | undefined) => Promise<void>): Promise<void> {
+    const covered = this.#unreplicated;
+    await write(this.#stored(CHECKPOINT_SHARES));
+    this.#unreplicated = Math.max(0, this.#unreplicated - covered);
+  }
+
+  /** Assumes the most, and blames the top consumers, but leaves the others half of what was left. */
+  #chargePredecessor(): void {
+    if (!this.#owesPredecessor || this.#limit === Infinity) return;
+    this.#owesPredecessor = false;
+    this.#refill();
+    this.#unreplicated = this.#checkpointWrites;
+    for (const name of NAMES) {
+      const bucket = this.#buckets[name];
+      const left = Math.max(0, burstOf(name, this.#limit) - bucket.used);
+      bucket.take(bucket.top, Math.min(this.#checkpointWrites, left / 2));
+    }
   }
 
   get limit(): number {
@@ -132,6 +170,7 @@ export class WriteBudget {
     // A lower limit does not turn past use into debt.
     if (limit < this.#limit) for (const name of NAMES) this.#buckets[name].shrink(0.8 * burstOf(name, limit));
     [this.#limit, this.#throttledUntil, this.#retryAt] = [limit, 0, { failover: 0, other: 0 }];
+    this.#chargePredecessor();
   }
 
   /** No work is left. */
@@ -193,6 +232,7 @@ export class WriteBudget {
       return available > 0 || available >= this.#available(name, consumer) ? best : name;
     });
     this.#buckets[source].take(pathOf(consumer), writes);
+    this.#unreplicated += writes;
     this.onUse?.();
     this.#unsaved += writes;
     if (this.#unsaved < UNSAVED_WRITES) return;
@@ -210,7 +250,7 @@ export class WriteBudget {
     this.#refilledAt = now;
   }
 
-  #stored(): Stored | undefined {
+  #stored(shares?: number): Stored | undefined {
     if (this.#limit === Infinity) return undefined;
     return {
       rate: this.#limit,
@@ -218,7 +258,8 @@ export class WriteBudget {
       throttledUntil: this.#throttledUntil,
       retryAt: this.#retryAt,
       replacing: [...this.#replacing],
-      ...byName((name) => this.#buckets[name].toJSON()),
+      unreplicated: this.#unreplicated,
+      ...byName((name) => this.#buckets[name].stored(shares)),
     };
   }
 }

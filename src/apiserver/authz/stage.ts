@@ -1,6 +1,7 @@
 import { unauthenticatedBudget } from '../../keyspace/view.ts';
 import { ANONYMOUS, type UserInfo } from '../../machinery/api/identity.ts';
 import { EPOCH_HEADER } from '../../protocol/epoch.ts';
+import { GENERATION_HEADER } from '../../protocol/loops-generation.ts';
 import { isAgentPath } from '../../protocol/tunnel.ts';
 import { type Filter, timed } from '../audit/filter.ts';
 import { policySizeCheck } from '../flowcontrol/limits/policy-size.ts';
@@ -33,6 +34,8 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
     const epoch = loopback && c.req.raw.headers.get(EPOCH_HEADER);
     if (epoch) c.get('policy').pinEpoch(Number(epoch));
+    const generation = loopback && c.req.raw.headers.get(GENERATION_HEADER);
+    if (generation) c.get('policy').pinGeneration(Number(generation));
     if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();
   };

@@ -121,6 +121,10 @@ export function startTimeFamilies(startedAtMs: number): Family[] {
   return table([startedAtMs], {}, ['process_start_time_seconds', 'Unix time when counting began.', (ms) => ms / 1000]);
 }
 
+export function telemetryFamilies(isUp: boolean): Family[] {
+  return table([isUp], {}, ['gunwale_telemetry_up', 'Whether the sums over all isolates could be read.', Number]);
+}
+
 const BUILD_FIELDS = [
   'buildDate',
   'compiler',

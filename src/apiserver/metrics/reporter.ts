@@ -1,4 +1,3 @@
-import { serviceUnavailable } from '../../machinery/status/status.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import {
@@ -63,14 +62,9 @@ export class MetricsReporter {
     return () => clearInterval(timer);
   }
 
-  /** Throws 503 instead of falling back to local values, which would look like a counter reset. */
-  async totals(): Promise<MetricsTotals> {
-    try {
-      return await this.#flush(this.#client.scrape);
-    } catch (error) {
-      logPlatformError('metrics scrape', error);
-      throw serviceUnavailable('the Telemetry object, which holds the metrics, could not be reached');
-    }
+  /** Undefined if the Telemetry object cannot be reached. The counts then go with a later report. */
+  totals(): Promise<MetricsTotals | undefined> {
+    return this.#flush(this.#client.scrape).catch((error: unknown) => void logPlatformError('metrics scrape', error));
   }
 
   /** Undefined if the Telemetry object cannot be reached. */

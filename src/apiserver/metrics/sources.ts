@@ -11,13 +11,13 @@ const TIMEOUT_MS = 3_000;
 /** What a scrape reads outside its isolate. A source that is absent or fails gives undefined. */
 export interface MetricSources {
   /** Also makes the control loops' isolate report its counters. */
-  queues(): Promise<QueueStats[] | undefined>;
+  queues(generation: number): Promise<QueueStats[] | undefined>;
   process(): Promise<ProcessStats | undefined>;
 }
 
 export function metricSources(env: Bindings, tenant: string, placement?: Placement): MetricSources {
   return {
-    queues: () => read('loops', loopsObject(env, tenant, placement?.locations[0])),
+    queues: (generation) => read('loops', loopsObject(env, tenant, generation, placement?.locations[0])),
     // All clusters share the processes, so their load is shown only to the operator's.
     process: () => read('launcher', traitsOf(tenant).trusted ? env.PROCESS_STATS : undefined),
   };

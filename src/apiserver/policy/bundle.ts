@@ -24,6 +24,7 @@ import {
   type Store,
   type StoredRecord,
 } from '../../protocol/keyspace.ts';
+import { GENERATION_KEY, parseGeneration } from '../../protocol/loops-generation.ts';
 import { within } from '../../protocol/within.ts';
 import { heapSize } from '../../util/heap-size.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
@@ -60,6 +61,8 @@ interface Parts {
   /** The stored settings, still encrypted; undefined if the cluster has no record. */
   readonly settings: StoredRecord | undefined;
   readonly epoch: Epoch;
+  /** Of the controllers. */
+  readonly generation: number;
 }
 
 /** What a record gives to the part that it belongs to. */
@@ -76,6 +79,7 @@ interface Shares {
   flows: NonNullable<ReturnType<typeof flowEntry>>;
   settings: StoredRecord;
   epoch: Epoch;
+  generation: number;
 }
 
 type Part = keyof Parts;
@@ -100,6 +104,7 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
   flows: (entries) => new FlowIndex(entries),
   settings: ([record]) => record,
   epoch: ([epoch]) => epoch ?? FIRST_EPOCH,
+  generation: ([number = 0]) => number,
 };
 
 /** What one policy record compiles to; kept between loads while its modRevision stays. */
@@ -164,6 +169,7 @@ async function shareOf(record: StoredRecord): Promise<Share> {
   if (key === SETTINGS_KEY)
     return { part: 'settings', share: { ...record, value: record.value.slice(), meta: PLAIN_META } };
   if (key === EPOCH_KEY) return { part: 'epoch', share: parseEpoch(record) };
+  if (key === GENERATION_KEY) return { part: 'generation', share: parseGeneration(record).number };
   const quota = quotaOfMark(key);
   if (quota !== undefined) return { part: 'quotas', share: quota };
   if (key.startsWith(CREDENTIALS_PREFIX)) return { part: 'credentials', share: parseCredential(record) };
@@ -327,6 +333,7 @@ function build(
     admission: part('admission'),
     settings: part('settings'),
     epoch: part('epoch'),
+    generation: part('generation'),
   };
 }
 

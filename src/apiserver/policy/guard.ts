@@ -12,6 +12,7 @@ import {
   type ProposeResult,
   type Revision,
 } from '../../protocol/keyspace.ts';
+import { ReplacedError } from '../../protocol/loops-generation.ts';
 import type { TokenBucket } from '../../util/token-bucket.ts';
 import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
 import {
@@ -109,6 +110,7 @@ export class RequestPolicy {
   readonly #followed = new Set<string>();
   #settingsRevision: Revision | undefined;
   #epoch: Revision | undefined;
+  #generation: number | undefined;
   readonly #options: GuardOptions;
   /** The bundle under which all checks last passed. */
   #checkedUnder: PolicyBundle;
@@ -178,14 +180,21 @@ export class RequestPolicy {
     this.#requireSettings(this.#bundle);
   }
 
-  #requireSettings({ settings, epoch }: PolicyBundle): void {
+  /** For a call of the controllers. A later generation of them cancels it. */
+  pinGeneration(number: number): void {
+    this.#generation = number;
+    this.#requireSettings(this.#bundle);
+  }
+
+  #requireSettings({ settings, epoch, generation }: PolicyBundle): void {
+    if (generation > (this.#generation ?? Infinity)) throw new ReplacedError(generation);
     if (this.#epoch !== undefined && epoch.revision > this.#epoch) throw new EpochEndedError();
     if (this.#settingsRevision !== undefined && (settings?.modRevision ?? 0) !== this.#settingsRevision)
       throw tooManyRequests('the settings of the cluster changed, please try again', 1);
   }
 
   get #dependsOnPolicy(): boolean {
-    return this.#checks.size > 0 || (this.#settingsRevision ?? this.#epoch) !== undefined;
+    return this.#checks.size > 0 || (this.#settingsRevision ?? this.#epoch ?? this.#generation) !== undefined;
   }
 
   /** Whether the request has written something, and so must not be served again. */

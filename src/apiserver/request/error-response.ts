@@ -22,6 +22,7 @@ import {
   TooLargeError,
   UnavailableError,
 } from '../../protocol/keyspace.ts';
+import { ReplacedError } from '../../protocol/loops-generation.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
@@ -45,7 +46,7 @@ function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof OverloadedError) return tooManyRequests('the server has received too many requests', 1);
   if (error instanceof MemoryExhaustedError) return tooManyRequests(`${error.message}, please try again later`, 1);
   // No Retry-After, which client-go follows, and no 409, after which kubectl repeats a patch.
-  if (error instanceof EpochEndedError) return serviceUnavailable(error.message);
+  if (error instanceof EpochEndedError || error instanceof ReplacedError) return serviceUnavailable(error.message);
   if (error instanceof NoSpaceError) return plainError('etcdserver: mvcc: database space exceeded');
   if (error instanceof TooLargeError) return requestEntityTooLarge(`Request entity too large: ${error.message}`);
   if (error instanceof StorageLostError) return storageLost(error);

@@ -10,6 +10,7 @@ import {
   replicaFamilies,
   startTimeFamilies,
   storageFamilies,
+  telemetryFamilies,
 } from '../metrics/collectors.ts';
 import { metricsResponse } from '../metrics/exposition.ts';
 import { type Family, snapshotOf } from '../metrics/prometheus.ts';
@@ -25,9 +26,13 @@ export async function serveMetrics(ctx: RequestContext, policy: RequestPolicy, d
   const current = await (isHealth ? collectHealth(ctx, policy, deps) : collectState(policy, deps));
   const totals = await reporter?.totals();
   const startedAt = totals?.startedAt ?? metrics.startedAt.getTime();
+  // One isolate's values in place of the sums would look like a counter reset.
+  const hasCounts = reporter === undefined || totals !== undefined;
+  const counted = isHealth ? [metrics.healthChecks] : metrics.families();
   const snapshot = [
-    ...snapshotOf(isHealth ? [metrics.healthChecks] : metrics.families(), totals?.samples),
-    ...snapshotOf([...current, ...startTimeFamilies(startedAt)]),
+    ...snapshotOf(hasCounts ? counted : [], totals?.samples),
+    ...snapshotOf([...current, ...(hasCounts ? startTimeFamilies(startedAt) : [])]),
+    ...snapshotOf(reporter === undefined || isHealth ? [] : telemetryFamilies(hasCounts)),
   ];
   const enabled = snapshot.filter(({ family }) => !config.disabledMetrics?.includes(family.name));
   return metricsResponse(ctx.request, enabled, startedAt);
@@ -37,7 +42,7 @@ async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Famil
   const { metrics, sources, config } = deps;
   const [storage, queues = [], process] = await Promise.all([
     collectStorage(policy, deps),
-    sources?.queues(),
+    sources?.queues(policy.bundle.generation),
     sources?.process(),
   ]);
   metrics.flows.advance(deps.now().getTime());

@@ -3,6 +3,7 @@ import { linkTo, parseReplicaUrl, type ReplicaLink } from '../../protocol/addres
 import type { Bindings } from '../../protocol/bindings.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { type CreationRequest, creationRecord } from '../../protocol/creation.ts';
+import { tenantOfName } from '../../protocol/loops-object.ts';
 import { tenantObject } from '../../protocol/placement.ts';
 import { isIsolateStopped } from '../index.ts';
 import type { ClusterId } from './gate.ts';
@@ -84,7 +85,7 @@ export class ClusterGateway extends WorkerEntrypoint<Bindings, ClusterId> implem
   }
 
   #namespace(target: ObjectTarget): DurableObjectNamespace {
-    if (!NAMESPACES.includes(target.binding) || target.name.split('/')[0] !== this.ctx.props.uid)
+    if (!NAMESPACES.includes(target.binding) || tenantOfName(target.name) !== this.ctx.props.uid)
       throw this.#denied(target);
     return this.env[target.binding]!;
   }

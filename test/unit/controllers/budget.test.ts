@@ -114,6 +114,6 @@ test('what release 0.2.0 has spent stays spent, and failover does not wait for i
 test('the stored form keeps the total and the largest shares', () => {
   const bucket = new FairBucket();
   for (let i = 1; i <= 5_000; i++) bucket.take([`n${i}`], i);
-  const copy = new FairBucket(bucket.toJSON());
-  expect([copy.used, copy.top, bucket.toJSON().shares!.length]).toEqual([bucket.used, ['n5000'], 999]);
+  const copy = new FairBucket(bucket.stored());
+  expect([copy.used, copy.top, bucket.stored().shares!.length]).toEqual([bucket.used, ['n5000'], 999]);
 });

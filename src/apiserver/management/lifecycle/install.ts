@@ -3,6 +3,7 @@ import type { JsonObject } from '../../../machinery/api/object.ts';
 import { type Keyspace, type Operation, PLAIN_META, type WorkItem } from '../../../protocol/keyspace.ts';
 import { loopsObject } from '../../../protocol/loops-object.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
+import { within } from '../../../protocol/within.ts';
 import { hex } from '../../../util/cache.ts';
 import { BUILT_IN_CLUSTERS, CLUSTERS_PATH, CLUSTERS_PREFIX, TENANCY_VERSION } from '../../tenants/cluster-resource.ts';
 import type { TenantSource } from '../../tenants/settings-source.ts';
@@ -17,6 +18,7 @@ import { READY, RECONCILED, readyStatus, updateStatus } from './status.ts';
 const VERSION_KEY = '/gunwale/management';
 /** Of the installed definitions. Both records are written last, so an interrupted installation is repeated. */
 const DIGEST_KEY = '/gunwale/management-digest';
+const LOOPS_TIMEOUT_MS = 5_000;
 const DEFINITIONS = [clusterDefinition, quotaDefinition];
 
 const installed = new WeakSet<Deployment>();
@@ -87,10 +89,13 @@ async function addBuiltIn(deployment: Deployment, name: string): Promise<void> {
   await updateStatus(deployment, cluster, status, [READY, RECONCILED]);
 }
 
-/** A built-in cluster runs without its object, so its control loops report sizes only once they are asked to. */
+/** A built-in cluster runs without its object, so its first control loops report sizes only once they are asked to. */
 async function followSize({ env }: Deployment, ref: TenantRef): Promise<number | undefined> {
-  const loops = loopsObject(env, ref.uid);
+  const loops = loopsObject(env, ref.uid, 0);
   if (loops === undefined) return undefined;
-  const [size] = await Promise.all([shardSize(env, ref), loops.fetch('http://loops/report-sizes', { method: 'POST' })]);
+  const asked = within(LOOPS_TIMEOUT_MS, loops.fetch('http://loops/report-sizes', { method: 'POST' })).catch(
+    (error: unknown) => logPlatformError('asking for size reports', error),
+  );
+  const [size] = await Promise.all([shardSize(env, ref), asked]);
   return size;
 }

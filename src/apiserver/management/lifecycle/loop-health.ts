@@ -1,11 +1,17 @@
 /** The conditions in which a cluster's control loops say what holds them back, and the step that lets them try again. */
+
+import { passiveOf } from '../../../keyspace/view.ts';
+import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
+import { readGeneration } from '../../../protocol/loops-generation.ts';
 import { loopsObject } from '../../../protocol/loops-object.ts';
+import { within } from '../../../protocol/within.ts';
 import { CONTROLLERS_THROTTLED, conditionOf, type LoopHealth, WORK_SET_ASIDE } from '../../tenants/conditions.ts';
 import { ifAbsent } from '../../tenants/settings.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import type { ReconcileStep } from '../operations.ts';
 import { type Condition, liveCluster, updateStatus } from './status.ts';
 
+const TIMEOUT_MS = 3_000;
 const MAX_NAMES = 5;
 const STOPPED = {
   loading: 'loading the policy and settings was started several times and never finished',
@@ -47,16 +53,25 @@ export async function reportLoopHealth(deployment: Deployment, ref: TenantRef, h
 }
 
 /** A change of the spec, such as resuming or a higher limit, lets the loops try again. */
-export const retryLoops: ReconcileStep = async ({ deployment: { env }, cluster, tenant: { ref }, isNew }) => {
+export const retryLoops: ReconcileStep = async ({ deployment: { env }, cluster, tenant, isNew }) => {
   const { generation } = cluster.metadata;
   const held = [WORK_SET_ASIDE, CONTROLLERS_THROTTLED]
     .map((type) => conditionOf(cluster, type))
     .filter((condition) => condition?.status === 'True');
   const isChanged = [cluster.status, ...held].some((seen) => seen?.observedGeneration !== generation);
   if (isNew || !isChanged || cluster.spec.suspended) return {};
-  const response = await loopsObject(env, ref.uid)?.fetch(`http://loops/retry?generation=${generation}`, {
-    method: 'POST',
-  });
-  if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
+  const loops = env.LOOPS && loopsObject(env, tenant.ref.uid, await readGeneration(passiveOf(tenant.keyspace())));
+  if (loops === undefined) return {};
+  try {
+    const { ok, status } = await within(
+      TIMEOUT_MS,
+      loops.fetch(`http://loops/retry?generation=${generation}`, { method: 'POST' }),
+    );
+    if (!ok) throw new Error(`the ControlLoops object responded with ${status}`);
+  } catch (error) {
+    // The leader replaces the object if it cannot notify it of this work.
+    await tenant.keyspace().propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
+    if (held.length > 0) throw error;
+  }
   return {};
 };

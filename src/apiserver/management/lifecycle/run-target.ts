@@ -16,7 +16,7 @@ export interface RunTarget {
   /** Of the tenant. */
   uid: string;
   generation: number;
-  location: Location | undefined;
+  locations: Location[];
   owner: string | undefined;
   /** Whether `system` is outside the cluster's jurisdiction. */
   isApart: boolean;
@@ -48,7 +48,7 @@ async function targetOf(deployment: Deployment, cluster: ClusterObject): Promise
     name,
     generation,
     uid: await tenantUidFor(deployment, cluster),
-    location: isBuiltIn(name) ? undefined : initialRef(cluster).placement.locations[0],
+    locations: cluster.spec.locations ?? [],
     owner: ownerOf(cluster),
     isApart: isApart(deployment, cluster.spec),
     stop: stopOf(cluster),

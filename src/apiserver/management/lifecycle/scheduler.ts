@@ -1,10 +1,13 @@
-import type { Operation } from '../../../protocol/keyspace.ts';
+import type { Keyspace, Operation } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { RunResult } from '../operations.ts';
 import { admitRuns, type Slot } from './run-slots.ts';
 import { type RunTarget, readTargets } from './run-target.ts';
 import { replaceTimers, type Timer, timersAfter, timersOf } from './timers.ts';
+
+/** Stores acknowledgements and timers. */
+type Writer = Pick<Keyspace, 'propose'>;
 
 const FIRST_RETRY_MS = 500;
 const MAX_RETRY_MS = 600_000;
@@ -50,6 +53,7 @@ type Dispatch = (target: RunTarget) => Promise<RunResult>;
  * progress. Each entry has a row or a timer until the batch that stores its next timer, so a crash loses no work.
  */
 export class ClusterScheduler {
+  readonly #writer: Writer;
   readonly #deployment: Deployment;
   readonly #requestPoll: () => void;
   readonly #dispatch: Dispatch;
@@ -67,7 +71,13 @@ export class ClusterScheduler {
   #pausedUntil = 0;
   #heldRows = 0;
 
-  constructor(deployment: Deployment, requestPoll: () => void, dispatch: Dispatch) {
+  constructor(
+    deployment: Deployment,
+    requestPoll: () => void,
+    dispatch: Dispatch,
+    writer: Writer = { propose: (batch) => deployment.system.keyspace().propose(batch) },
+  ) {
+    this.#writer = writer;
     this.#deployment = deployment;
     this.#requestPoll = requestPoll;
     this.#dispatch = dispatch;
@@ -221,7 +231,7 @@ export class ClusterScheduler {
       operations.push(...[...removed].map(done));
       if (entry.run === undefined) operations.push(...replaceTimers([], { name, dueAt: 0, failures: 0 }));
     }
-    if (operations.length > 0) await this.#deployment.system.keyspace().propose({ conditions: [], operations });
+    if (operations.length > 0) await this.#writer.propose({ conditions: [], operations });
   }
 
   async #run(run: Run): Promise<void> {
@@ -237,7 +247,7 @@ export class ClusterScheduler {
     const retryAt = failed ? this.#now() + Math.min(FIRST_RETRY_MS * 2 ** earlierFailures, MAX_RETRY_MS) : Infinity;
     const next = { name, dueAt: Math.min(dueAt, retryAt), failures: failed ? earlierFailures + 1 : 0 };
     const operations = [...rows.map(done), ...replaceTimers(timers, next)];
-    if (operations.length > 0) await keyspace.propose({ conditions: [], operations });
+    if (operations.length > 0) await this.#writer.propose({ conditions: [], operations });
     if (timers.length > 0 || next.dueAt < Infinity) run.dueAt = next.dueAt;
   }
 

@@ -13,6 +13,7 @@ import {
   isBuiltIn,
 } from '../../tenants/cluster-resource.ts';
 import { conditionOf, STORAGE_LOST } from '../../tenants/conditions.ts';
+import { ifAbsent } from '../../tenants/settings.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import { SupersededError } from '../operations.ts';
 import { callSystem, initialRef, isConflict, readCluster } from './objects.ts';
@@ -158,7 +159,7 @@ export async function reportSize(
   ref: Pick<TenantRef, 'name' | 'uid'>,
   sizeBytes: number,
 ): Promise<boolean> {
-  const cluster = await liveCluster(deployment, ref);
+  const cluster = await liveCluster(deployment, ref).catch(ifAbsent);
   if (cluster === undefined) return false;
   await updateStatus(deployment, cluster, { sizeBytes });
   // Only a leader reports, so the storage is back.

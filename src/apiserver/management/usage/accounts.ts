@@ -1,4 +1,5 @@
 /** What only the Cluster controller can tell the usage ledger: a cluster's name, owner, snapshots and end. */
+
 import { readFootprint } from '../../../keyspace/footprint.ts';
 import { type Footprint, ledgerClient, type Reading } from '../../../protocol/usage.ts';
 import { type ClusterObject, isBuiltIn, OWNER_ANNOTATION } from '../../tenants/cluster-resource.ts';
@@ -6,6 +7,7 @@ import { isSettled } from '../../tenants/conditions.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { SnapshotBucket } from '../snapshots/bucket.ts';
+import { keepUnsent, RETRY_MS, sendUnsent, tryRecord } from './unsent.ts';
 
 /** A cluster that the ledger first sees at a greater age was created by a release without one. */
 const NEW_MS = 3_600_000;
@@ -38,9 +40,11 @@ export const recordUsage: ReconcileStep = async (managed) => {
   const ledger = ledgerClient(deployment.env);
   if (ledger === undefined) return {};
   const reading = { ...readingOf(deployment, cluster, tenant.ref), snapshotBytes: await snapshotBytesOf(managed) };
-  if (!isSettled(cluster) || !(await ledger.record(reading)))
-    await ledger.record({ ...reading, footprint: await footprintOf(deployment, tenant.ref) });
-  return {};
+  const isRecorded =
+    (isSettled(cluster) && (await tryRecord(deployment, ledger, reading))) ||
+    (await tryRecord(deployment, ledger, { ...reading, footprint: await footprintOf(deployment, tenant.ref) }));
+  if (isRecorded === undefined) return { dueAt: deployment.now().getTime() + RETRY_MS };
+  return tenant.ref.uid === deployment.system.ref.uid ? sendUnsent(deployment, ledger) : {};
 };
 
 /** Takes the last reading and ends the charge for storage. Call it before the purge; it can be repeated after it. */
@@ -48,5 +52,6 @@ export async function closeAccount(deployment: Deployment, cluster: ClusterObjec
   const ledger = ledgerClient(deployment.env);
   if (ledger === undefined) return;
   const footprint = await footprintOf(deployment, ref);
-  await ledger.record({ ...readingOf(deployment, cluster, ref), footprint, deleted: true });
+  const reading: Reading = { ...readingOf(deployment, cluster, ref), footprint, deleted: true };
+  if ((await tryRecord(deployment, ledger, reading)) === undefined) await keepUnsent(deployment, reading);
 }

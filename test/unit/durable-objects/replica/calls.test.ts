@@ -58,11 +58,12 @@ it.each([
   expect([stub.call.mock.calls.length, stub.fetch.mock.calls.length]).toEqual([sent, 1]);
 });
 
+let link: Parameters<LoopNotifier['request']>[0];
+
 function notifierOf(fetch: () => Promise<Response>): LoopNotifier {
-  const notifier: LoopNotifier = new LoopNotifier({ LOOPS_GATEWAY: { fetch } } as never, () =>
-    setTimeout(() => void notifier.onAlarm(), 1),
-  );
-  notifier.request('t');
+  const notifier: LoopNotifier = new LoopNotifier(() => setTimeout(() => void notifier.onAlarm(), 1));
+  link = { notify: () => fetch().then(() => false), replace: async () => false };
+  notifier.request(link);
   return notifier;
 }
 
@@ -70,7 +71,7 @@ it('notifies the loops once more of work that arrives during a notification', as
   const fetch = vi.fn(() => scheduler.wait(100).then(() => new Response()));
   const notifier = notifierOf(fetch);
   await vi.advanceTimersByTimeAsync(50);
-  for (let n = 0; n < 5; n++) notifier.request('t');
+  for (let n = 0; n < 5; n++) notifier.request(link);
   await vi.advanceTimersByTimeAsync(1_000);
   expect(fetch).toHaveBeenCalledTimes(2);
 });

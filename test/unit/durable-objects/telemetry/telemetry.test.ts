@@ -44,7 +44,7 @@ describe('metrics of several isolates', () => {
       const reporter = new MetricsReporter(metrics, client, { now: () => state.now, sleep: vi.fn(), keep: vi.fn() });
       return {
         metrics,
-        scrape: async () => renderFamilies(metrics.families(), (await reporter.totals()).samples),
+        scrape: async () => renderFamilies(metrics.families(), (await reporter.totals())!.samples),
       };
     };
     return { state, a: isolate(), b: isolate() };

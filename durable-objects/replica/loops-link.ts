@@ -1,0 +1,105 @@
+import type { Bindings } from '../../src/protocol/bindings.ts';
+import { encodeProposal, proposalId } from '../../src/protocol/commands.ts';
+import { firstLayout } from '../../src/protocol/layout.ts';
+import {
+  GENERATION_HEADER,
+  GENERATION_KEY,
+  type Generation,
+  inGeneration,
+  parseGeneration,
+  putGeneration,
+} from '../../src/protocol/loops-generation.ts';
+import { loopsName, loopsObject } from '../../src/protocol/loops-object.ts';
+import { deployedPlacement, type Location } from '../../src/protocol/placement.ts';
+import { logLimited } from '../../src/protocol/platform-errors.ts';
+import { decodeRecord } from '../../src/protocol/records.ts';
+import { within } from '../../src/protocol/within.ts';
+import type { Driver } from './driver.ts';
+
+const TIMEOUT_MS = 5_000;
+/**
+ * A generation stays for this long, unless its region fails or leaves the cluster. If the work is what takes the object
+ * down, a successor would fail too, and this one needs the time to set that work aside.
+ */
+const TENURE_MS = 600_000;
+
+export function generationIn({ state }: Pick<Driver, 'state'>): Generation {
+  const record = state.get(GENERATION_KEY)?.record;
+  return parseGeneration(record && decodeRecord(record));
+}
+
+export interface Member {
+  tenant: string;
+  id: number;
+  driver: Pick<Driver, 'state' | 'layout' | 'isLeader' | 'propose'>;
+  /** Whether all replicas run on one machine, whatever their locations say. */
+  together: boolean;
+}
+
+/** How a leader reaches its cluster's controllers, and replaces them by a new object beside itself. */
+export class LoopsLink {
+  readonly #env: Bindings;
+  readonly #member: Member;
+  /** A number whose object did not respond may have been placed in a region that is lost now. */
+  #skips = false;
+
+  constructor(env: Bindings, member: Member) {
+    [this.#env, this.#member] = [env, member];
+  }
+
+  /** Throws if the controllers cannot work. Returns whether they should move to this leader. */
+  async notify(query: string): Promise<boolean> {
+    const generation = generationIn(this.#member.driver);
+    const response = await this.#post(generation.number, `poke${query}`);
+    if (response?.ok === false) throw new Error(`status ${response.status}`);
+    // An object of an earlier release would go on writing beside its successor.
+    return response?.headers.has(GENERATION_HEADER) === true && this.#isMisplaced(generation);
+  }
+
+  /** Returns whether another generation is in force now. */
+  async replace(reason: string): Promise<boolean> {
+    const { driver, tenant } = this.#member;
+    const current = generationIn(driver);
+    const { own: location } = this.#places(current);
+    if (!driver.isLeader || (location === current.location && isYoung(current))) return false;
+    const next = { number: current.number + (this.#skips ? 2 : 1), location, startedAt: Date.now() };
+    this.#skips = !this.#skips;
+    // An earlier release takes this for a notification, and responds with 202.
+    if ((await this.#post(next.number, 'ready', location))?.status !== 204) return false;
+    this.#skips = false;
+    const id = proposalId(Math.max(Date.now(), driver.state.scalars.time), crypto.getRandomValues(new Uint8Array(8)));
+    const batch = { conditions: [inGeneration(current.number)], operations: [putGeneration(next)] };
+    const { type } = await driver.propose(encodeProposal(id, batch, undefined), 0);
+    if (type === 'done') logLimited('controllers', `${tenant} starts generation ${next.number}: ${reason}`, 'warn');
+    return generationIn(driver).number !== current.number;
+  }
+
+  #isMisplaced(generation: Generation): boolean {
+    const { own, controllers, wanted } = this.#places(generation);
+    if (controllers === undefined || own === undefined || !wanted.includes(own)) return false;
+    return !wanted.includes(controllers) || (own === wanted[0] && own !== controllers && !isYoung(generation));
+  }
+
+  /** The first generation is where the first replica was. */
+  #places({ location }: Generation): { own?: Location; controllers?: Location; wanted: Location[] } {
+    const { driver, tenant, id, together } = this.#member;
+    const placement = deployedPlacement(this.#env, tenant);
+    const layout = driver.layout.current ?? (placement && firstLayout(placement, id));
+    if (layout === undefined || together) return { wanted: [] };
+    const { locations } = layout;
+    return { own: locations[id], controllers: location ?? locations[1], wanted: layout.placement.locations };
+  }
+
+  /** Undefined in a process that reaches no controllers. */
+  async #post(generation: number, path: string, location?: Location): Promise<Response | undefined> {
+    const { tenant } = this.#member;
+    const call =
+      loopsObject(this.#env, tenant, generation, location)?.fetch(`http://loops/${path}`, { method: 'POST' }) ??
+      this.#env.LOOPS_GATEWAY?.fetch(`http://loops/${loopsName(tenant, generation)}/${path}`, { method: 'POST' });
+    const response = call && (await within(TIMEOUT_MS, call));
+    await response?.body?.cancel();
+    return response;
+  }
+}
+
+const isYoung = ({ startedAt }: Generation): boolean => Math.abs(Date.now() - startedAt) < TENURE_MS;

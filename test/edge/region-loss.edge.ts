@@ -1,0 +1,117 @@
+/** What users in the other regions see when the first one is lost, with the leaders and every single object. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
+import { CORE, named, statusOf } from './api-support.ts';
+import { type Rig, startRig } from './rig.ts';
+import {
+  awaitCluster,
+  type ClusterClient,
+  createCluster,
+  deleteCluster,
+  type RigCluster,
+  systemOf,
+} from './tenant-support.ts';
+
+const settings = { simulatedNodes: 2 };
+const WAIT = { timeout: 90_000, interval: 500 };
+
+function deploy(cluster: ClusterClient, app: string): Promise<unknown> {
+  const template = { metadata: { labels: { app } }, spec: { containers: [{ name: 'c', image: 'i' }] } };
+  const body = named(app, { spec: { replicas: 2, selector: { matchLabels: { app } }, template } });
+  return cluster.json('/apis/apps/v1/namespaces/default/deployments', { body });
+}
+
+async function runningPods(cluster: ClusterClient): Promise<string[]> {
+  const path = `${CORE}/pods?fieldSelector=status.phase=Running`;
+  return (await cluster.json<{ items: { metadata: { uid: string } }[] }>(path)).items.map(
+    ({ metadata }) => metadata.uid,
+  );
+}
+
+describe.each(['retryable', 'silent'] as const)('with a %s fault around the first region', (kind) => {
+  let rig: Rig;
+  let team: RigCluster;
+  let before: string[];
+  let lostAt: number;
+  const report = (what: string) => console.log(`${kind}: ${what} after ${((Date.now() - lostAt) / 1000).toFixed()} s`);
+  const controllersOf = (uid: string) =>
+    rig
+      .objects()
+      .filter(({ className, name }) => className === 'ControlLoops' && name.startsWith(uid) && /@\d/.test(name));
+
+  beforeAll(async () => {
+    const placement = { replicas: 3 as const, locations: ['wnam' as const, 'enam' as const, 'weur' as const] };
+    rig = await startRig({ rtt: 100, regions: ['enam', 'weur', 'wnam'], placement, settings });
+    rig.pin('enam');
+    team = await createCluster(rig, 'team', { settings });
+    await deploy(team, 'before');
+    await expect.poll(() => runningPods(team)).toHaveLength(2);
+    before = await runningPods(team);
+    await rig.configure({ faults: [{ kind, region: 'wnam' }] });
+    lostAt = Date.now();
+  });
+  afterAll(() => rig?.stop());
+
+  test('pods are scheduled and clusters created, and no pod is evicted', async () => {
+    const rollOut = async (cluster: ClusterClient, pods: number) => {
+      await deploy(cluster, 'during');
+      await expect.poll(() => runningPods(cluster), WAIT).toHaveLength(pods);
+      report('pods run');
+    };
+    const created = createCluster(rig, 'new', { locations: ['weur'] }).then(() => report('a new cluster is ready'));
+    await Promise.all([rollOut(team, 4), rollOut(rig, 2), created]);
+    expect(await runningPods(team)).toEqual(expect.arrayContaining(before));
+    for (const uid of [team.uid, 'default', 'system']) expect(controllersOf(uid), uid).toHaveLength(1);
+  });
+
+  test('the metrics show the lost replica', async () => {
+    lostAt = Date.now();
+    const text = await (await team.fetch('/metrics')).text();
+    report('a scrape ends');
+    expect(text).toContain('gunwale_raft_replica_up{replica="1",shard="main"} 0');
+    expect(text).toContain('gunwale_telemetry_up 0');
+    expect(text).toContain('workqueue_depth');
+    expect(text).not.toContain('apiserver_request_total');
+  });
+
+  test('clusters are deleted and expire', async () => {
+    const body = {
+      apiVersion: TENANCY_VERSION,
+      kind: 'Cluster',
+      ...named('brief'),
+      spec: { locations: ['weur'], ttl: '5s' },
+    };
+    await systemOf(rig).json(CLUSTERS_PATH, { body });
+    await deleteCluster(rig, 'new');
+    const path = `/clusters/system${CLUSTERS_PATH}/brief`;
+    await expect.poll(() => statusOf(rig, path, { token: rig.operatorToken }), WAIT).toBe(404);
+  });
+
+  test('a cluster moves out of the region', async () => {
+    lostAt = Date.now();
+    const spec = { locations: ['enam', 'weur', 'eeur'] };
+    await systemOf(rig).json(`${CLUSTERS_PATH}/team`, { method: 'PATCH', body: { spec } });
+    const voters = async () => (await rig.replicaStatus(2, team.uid)).membership;
+    await expect.poll(voters, WAIT).toMatchObject({ voters: [2, 3, 4], votersOutgoing: [] });
+    report('a move has its new voters');
+  });
+
+  test('when the region returns, the move ends and one object runs the controllers', async () => {
+    await rig.configure({ faults: [] });
+    await awaitCluster(rig, 'team');
+    await rig.resetCounts();
+    await deploy(team, 'after');
+    await expect.poll(() => runningPods(team), WAIT).toHaveLength(6);
+    await sleep(2_000);
+    const writers = await rig.trace({
+      from: new RegExp(`^${team.uid}(@|$)`),
+      to: new RegExp(`^${team.uid}/main`),
+      operation: /^propose/,
+    });
+    expect(new Set(writers.map(({ from }) => from))).toEqual(new Set([`${team.uid}@1`]));
+    expect(await (await team.fetch('/metrics')).text()).toContain('apiserver_request_total');
+    await deleteCluster(rig, 'team');
+    expect(await rig.trace({ to: `${team.uid}@1`, operation: 'purge' })).not.toEqual([]);
+  });
+});
