@@ -20,7 +20,11 @@ async function scheduled(spec: ClusterSpec) {
     vi.spyOn(deployment, 'now').mockImplementation(() => new Date(seconds * 1000 + msPerStep * steps++));
     for (let slices = 1; ; slices++) {
       const { status, pending } = await scheduledSnapshots(managed);
-      const reconciled = { type: 'Reconciled', message: pending ?? '' } as ClusterCondition;
+      const reconciled = {
+        type: 'Reconciled',
+        status: pending ? 'False' : 'True',
+        message: pending ?? '',
+      } as ClusterCondition;
       const all = [...(cluster.status?.conditions ?? []), ...(status?.conditions ?? []), reconciled];
       const conditions = [...new Map(all.map((each) => [each.type, each])).values()];
       cluster.status = { ...cluster.status, ...status, conditions, observedGeneration: cluster.metadata.generation };
