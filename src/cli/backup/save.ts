@@ -1,10 +1,18 @@
 /** Saves every cluster of a deployment that can be read. */
+
 import type { Buffer } from 'node:buffer';
 import { BACKUP_PATH, type ClusterNames } from '../../apiserver/management/backup/protocol.ts';
 import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
 import { chunksOf, fieldsOf } from '../../apiserver/management/snapshots/format.ts';
-import { type ClusterObject, isBuiltIn, TENANCY_VERSION } from '../../apiserver/tenants/cluster-resource.ts';
-import type { Client } from '../client.ts';
+import {
+  CLUSTERS_PATH,
+  type ClusterObject,
+  isBuiltIn,
+  isReady,
+  TENANCY_VERSION,
+} from '../../apiserver/tenants/cluster-resource.ts';
+import { type Client, hasStatus } from '../client.ts';
+import { say } from '../output.ts';
 import { progressPrinter } from '../snapshot/source.ts';
 import type { BackupEncoder } from './file.ts';
 import { initialSectionState, sectionLines } from './section.ts';
@@ -19,26 +27,29 @@ interface Wanted {
   name: string;
   /** Of the Cluster object. */
   uid?: string | undefined;
+  /** Whether it was still being created when `system` was saved. */
+  isNew?: boolean;
   visit?: (line: Buffer) => void;
 }
 
 /** The file. `system` comes first, and its Cluster objects say which others there are. */
 export async function* backupChunks(operator: Operator, encoder: BackupEncoder): AsyncGenerator<Uint8Array, void> {
-  const created = new Map<string, string | undefined>();
+  const created = new Map<string, Wanted>();
   const note = (line: Buffer): void => {
     if (line.toString('latin1', 0, CLUSTER_LINE.length) !== CLUSTER_LINE) return;
-    const { apiVersion, metadata } = fieldsOf(line).object as ClusterObject;
+    const cluster = fieldsOf(line).object as ClusterObject;
+    const { apiVersion, metadata } = cluster;
     if (apiVersion === TENANCY_VERSION && !isBuiltIn(metadata.name) && metadata.deletionTimestamp === undefined)
-      created.set(metadata.name, metadata.uid);
+      created.set(metadata.name, { name: metadata.name, uid: metadata.uid, isNew: !isReady(cluster) });
   };
   yield* encoder.header();
   // The operator's first request creates `system`. If this fails, so does the next step, with the reason.
   await operator.json('GET', '/clusters/system/version').catch(() => undefined);
   yield* saveCluster(operator, encoder, { name: 'system', visit: note });
   if (encoder.manifest.clusters.length === 0)
-    for (const name of await namesInDirectory(operator).catch(() => [])) created.set(name, undefined);
+    for (const name of await namesInDirectory(operator).catch(() => [])) created.set(name, { name });
   yield* saveCluster(operator, encoder, { name: 'default' });
-  for (const [name, uid] of created) yield* saveCluster(operator, encoder, { name, uid });
+  for (const wanted of created.values()) yield* saveCluster(operator, encoder, wanted);
   yield* encoder.end();
 }
 
@@ -46,7 +57,7 @@ export async function* backupChunks(operator: Operator, encoder: BackupEncoder):
 async function* saveCluster(
   operator: Operator,
   encoder: BackupEncoder,
-  { name, uid = '', visit }: Wanted,
+  { name, uid = '', isNew, visit }: Wanted,
 ): AsyncGenerator<Uint8Array, void> {
   const state = initialSectionState();
   const progress = progressPrinter();
@@ -68,9 +79,19 @@ async function* saveCluster(
   try {
     yield* encoder.section(name, chunksOf(lines(), CHUNK_BYTES));
   } catch (error) {
+    if (isNew) return say(`Skipped cluster ${name}, which has not served yet.`);
+    if (uid !== '' && (await isDeleted(operator, name, uid)))
+      return say(`Skipped cluster ${name}, which was deleted meanwhile.`);
     failure = error as Error;
   }
   if (failure !== undefined) encoder.manifest.missing.push({ name, reason: failure.message });
+}
+
+function isDeleted(operator: Operator, name: string, uid: string): Promise<boolean> {
+  return operator.json<ClusterObject>('GET', `/clusters/system${CLUSTERS_PATH}/${name}`).then(
+    ({ metadata }) => metadata.uid !== uid || metadata.deletionTimestamp !== undefined,
+    (error: unknown) => hasStatus(error, 404),
+  );
 }
 
 async function namesInDirectory(operator: Operator): Promise<string[]> {

@@ -4,7 +4,7 @@
  */
 import type { Buffer } from 'node:buffer';
 import { isSamePlacement } from '../../../keyspace/move.ts';
-import { conflict } from '../../../machinery/status/status.ts';
+import { conflict, StatusError } from '../../../machinery/status/status.ts';
 import { enqueue } from '../../../protocol/controller-work.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { type Operation, PLAIN_META, StorageLostError } from '../../../protocol/keyspace.ts';
@@ -18,7 +18,7 @@ import { ifAbsent, type StoredSettings, withVersion } from '../../tenants/settin
 import type { Deployment } from '../../tenants/tenant.ts';
 import { workForAllClusters } from '../lifecycle/install.ts';
 import { readCluster } from '../lifecycle/objects.ts';
-import { withSpec } from '../lifecycle/spec-settings.ts';
+import { withSpec, withSpecExceptVersion } from '../lifecycle/spec-settings.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { type Entry, entryOf } from '../snapshots/entries.ts';
 import { linesOf } from '../snapshots/format.ts';
@@ -98,14 +98,20 @@ export async function finishRebuild(
   if (value.phase === 'Done') return progress.status;
   if (lines !== value.lines) throw conflict(CLUSTER_RESOURCE, name, `${value.lines} of ${lines} lines are written`);
   const cluster = await readCluster(deployment.system.keyspace(), name).catch(unlessSystemIsDown);
-  const specified = (stored: StoredSettings): StoredSettings => {
-    const next = withVersion(stored, value.finalVersion);
+  const specified = (stored: StoredSettings, keepsVersion: boolean): StoredSettings => {
+    const next = keepsVersion ? stored : withVersion(stored, value.finalVersion);
     // A plain snapshot has no settings record, and the cluster's own may be lost.
     const protections = unionOf(value.protections, cluster?.status?.protections);
-    if (cluster !== undefined) return withProtections(withSpec(next, cluster), protections, cluster);
+    if (cluster !== undefined)
+      return withProtections((keepsVersion ? withSpecExceptVersion : withSpec)(next, cluster), protections, cluster);
     return withProtections(next, protections, { metadata: { name }, spec: { settings: next.settings } });
   };
-  await tenant.updateSettings(specified, [], { rebuild: 'finish' });
+  const finish = (keepsVersion: boolean): Promise<unknown> =>
+    tenant.updateSettings((stored) => specified(stored, keepsVersion), [], { rebuild: 'finish' });
+  // An object that the wanted version lacks can be deleted only once the cluster serves. The controller then names it.
+  await finish(false).catch((error: unknown) =>
+    error instanceof StatusError && error.status.code === 422 ? finish(true) : Promise.reject(error),
+  );
   // Adds nothing unless a plain snapshot came without the marker.
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now());
   const suspended = cluster === undefined ? value.suspended : cluster.spec.suspended === true;

@@ -46,7 +46,7 @@ const withWholeSpec: Change = (stored, cluster) => {
 };
 
 /** The gates and APIs were chosen for the other version, so they change with it. */
-const withSpecExceptVersion: Change = (stored, cluster) => {
+export const withSpecExceptVersion: Change = (stored, cluster) => {
   const { requestedVersions, settings: { featureGates, runtimeConfig } = {} } = stored;
   const next = withSpec(stored, { ...cluster, spec: { ...cluster.spec, version: releaseOf(stored) } });
   const settings = JSON.parse(JSON.stringify({ ...next.settings, featureGates, runtimeConfig }));

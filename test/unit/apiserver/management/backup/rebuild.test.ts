@@ -213,10 +213,7 @@ describe('clusters that cannot be read', () => {
     };
     const partial = await old.save();
     expect(partial.manifest.clusters.map(({ name }) => name)).toEqual(['system', 'default', 'kept']);
-    expect(partial.manifest.missing).toEqual([
-      { name: 'broken', reason: expect.stringContaining('no quorum') },
-      { name: 'new', reason: expect.stringContaining('not found') },
-    ]);
+    expect(partial.manifest.missing).toEqual([{ name: 'broken', reason: expect.stringContaining('no quorum') }]);
     const site = await Site.deploy(old.rootKey);
     await restoreDeployment(site.operator, partial, await verifyBackup(partial));
     await site.settle();

@@ -88,11 +88,9 @@ describe('a cluster whose storage is lost', () => {
     await site.update('dev', { version: '1.36' });
     await site.lose('dev');
     const section = await verifySection('dev', () => [file]);
-    const restore = () => restoreSection(site.operator, section, section.checksum);
-    await expect(restore()).rejects.toThrow('"default/zero"');
-    await site.update('dev', { version: '1.37' });
-    await restore();
+    await restoreSection(site.operator, section, section.checksum);
     await site.settle();
+    expect(JSON.stringify((await site.must('GET', `${CLUSTERS}/dev`)).status.conditions)).toContain('default/zero');
     expect(await minor((await site.issue('dev')).token)).toBe('37');
   }, 60_000);
 });
