@@ -95,6 +95,17 @@ it('reports a failed isolate to its client, and passes its log on', async () => 
   await expect.poll(() => rig.logs.filter(({ message }) => message.includes('planted line'))).toHaveLength(1);
 });
 
+it('replaces an isolate that keeps failing, and uses at most four ids', async () => {
+  const isFirstAfter = async (crashes: number): Promise<boolean> => {
+    for (let i = 0; i < crashes; i++) await takeOver(beta, 'crash', { isolate: 0 });
+    return (await headerOf(beta, 'x-leaked')) === 'first';
+  };
+  await headerOf(beta, 'x-leaked', { 'x-plant': 'first' });
+  const seen: boolean[] = [];
+  for (const crashes of [1, 1, 2, 2, 2, 2]) seen.push(await isFirstAfter(crashes));
+  expect(seen).toEqual([true, true, false, false, false, true]);
+});
+
 it("serves the controllers' calls in the isolate, and limits the CPU time of ordinary requests", async () => {
   await rig.resetCounts();
   await alpha.json('/api/v1/namespaces', { isolate: 0, body: named('fresh') });

@@ -3,10 +3,11 @@
 import { digest } from '../../apiserver/authn/static-token.ts';
 import { peekRequestInfo } from '../../apiserver/request/info.ts';
 import { LARGE_BYTES } from '../../apiserver/request/memory.ts';
-import { isolateError } from '../../apiserver/tenants/isolate-errors.ts';
+import { IsolateLimitError, isolateError } from '../../apiserver/tenants/isolate-errors.ts';
 import { type Status, StatusError } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
+import { codeVersionOf } from '../../protocol/code-version.ts';
 import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../../protocol/compatibility.ts';
 import type { LauncherBindings } from '../../protocol/launcher.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
@@ -28,6 +29,7 @@ import {
   SIGNALS_HEADER,
   type Signal,
 } from './protocol.ts';
+import { Replacements } from './replacements.ts';
 import { restrictClientHeaders, restrictManagementHeaders } from './response-headers.ts';
 import { type IsStopped, stoppableBody } from './streams.ts';
 
@@ -45,6 +47,7 @@ export class ClusterIsolates implements Isolates {
   readonly #grants = new WeakMap<RoutedTenant, Pick<Environment, 'rootKey' | 'source'> & { grant: Grant }>();
   /** Under `gunwale start` only, which tells each isolate about a shutdown. */
   readonly #started = new Map<string, ClusterId>();
+  readonly #replacements = new Replacements();
   #version: string | undefined;
 
   constructor(host: IsolateHost) {
@@ -66,13 +69,18 @@ export class ClusterIsolates implements Isolates {
     const stop = new AbortController();
     const signal = AbortSignal.any([request.signal, stop.signal]);
     const init = { method: request.method, headers, body: await bodyOf(call), signal };
+    const number = this.#replacements.numberOf(ref.uid);
     const isolate = await this.#entrypoint(ref, { props, ...(cpuMs && { limits: { cpuMs } }) });
     const response = await isolate
       .fetch('https://cluster/', { ...init, redirect: 'manual' })
       .catch((error: unknown) => {
-        if (!request.signal.aborted) logPlatformError(`the isolate of cluster ${ref.name}`, error);
-        throw isolateError(ref.name, error);
+        const failure = isolateError(ref.name, error);
+        if (request.signal.aborted) throw failure;
+        logPlatformError(`the isolate of cluster ${ref.name}`, error);
+        this.#replacements.record(ref.uid, number, !(failure instanceof IsolateLimitError));
+        throw failure;
       });
+    this.#replacements.record(ref.uid, number, false);
     if (response.status >= 400) await applySignals(runtime, call, response);
     // A controller may leave the body unread, which would keep the invocation open.
     const body =
@@ -104,14 +112,22 @@ export class ClusterIsolates implements Isolates {
     return grant;
   }
 
-  /** Each id is billed once a day, so it changes only with what `#codeOf` returns or the gateway uses. */
+  /** Each id is billed once a day, so it changes only with what `#codeOf` returns, the gateway's upload, or a failure. */
   async #entrypoint(cluster: ClusterId, options?: WorkerStubEntrypointOptions): Promise<Entrypoint> {
     const { env, loader, script } = this.#host;
     this.#version ??= await digest(
-      JSON.stringify([await digest(script), variablesOf(env), targetsOf(env), env.EGRESS_URL, env.EGRESS_KEY]),
+      JSON.stringify([
+        await digest(script),
+        variablesOf(env),
+        targetsOf(env),
+        env.EGRESS_URL,
+        env.EGRESS_KEY,
+        codeVersionOf(env),
+      ]),
     );
     if (shutdown.enabled) this.#started.set(cluster.uid, cluster);
-    const worker = loader.get(`${cluster.uid}@${this.#version.slice(0, 16)}`, () => this.#codeOf(cluster));
+    const id = `${cluster.uid}@${this.#version.slice(0, 16)}.${this.#replacements.numberOf(cluster.uid)}`;
+    const worker = loader.get(id, () => this.#codeOf(cluster));
     return worker.getEntrypoint(undefined, options) as unknown as Entrypoint;
   }
 
