@@ -11,6 +11,7 @@ import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messa
 import { deployedPlacement, isInFirstLocation, isSpread } from '../src/protocol/placement.ts';
 import { logPlatformError } from '../src/protocol/platform-errors.ts';
 import type { RecoverRequest } from '../src/protocol/recovery.ts';
+import { faultCodeOf } from '../src/protocol/storage-fault.ts';
 import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/version.ts';
 import { isolateMemory } from '../src/util/memory-budget.ts';
 import { Alarm } from './replica/alarm.ts';
@@ -95,6 +96,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #damaged = false;
   /** Not to be started before: its disk has just failed. */
   #restAt = 0;
+  /** Why, as a code of `storage-fault.ts`. */
+  #fault = 0;
 
   constructor(ctx: DurableObjectState, env: Bindings) {
     super(ctx, env);
@@ -153,8 +156,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     if (!passive || this.#running?.driver.replaying) this.#activate();
     if (this.#damaged) return encodeFailure('unavailable', 0);
     if (name === 'join') return this.#join(fromJson(body));
-    if (this.#running === undefined) return encodeFailure(this.#restAt > Date.now() ? 'unavailable' : 'notReplica', 0);
-    const { driver, transport, log, peers } = this.#running;
+    if (this.#running === undefined)
+      return this.#restAt > Date.now() ? encodeFailure('unavailable', 0, this.#fault) : encodeFailure('notReplica', 0);
+    const { driver, transport, log, peers, life } = this.#running;
     const peer = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
     const isPeer = name === 'raft' || name === 'state';
     const rejection = rejectStranger(driver, isPeer ? peer : 0, parseTag(query));
@@ -188,7 +192,11 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
         return encodeFailure('unavailable', driver.leader);
       }
       if (error instanceof RangeError) return encodeFailure('malformed', driver.leader);
-      throw error;
+      if (faultCodeOf(error) === 0) throw error;
+      // A lone replica goes on serving what it can read.
+      if (log.members.length > 1) this.#fail(error, life);
+      else logPlatformError(`storage of ${this.ctx.id.name}`, error);
+      return encodeFailure('unknown', 0, faultCodeOf(error));
     }
   }
 
@@ -325,6 +333,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     }
     console.error('the replica stops and will try again', error);
     this.#stop();
+    this.#fault = faultCodeOf(error);
     this.#restAt = Date.now() + RETRY_MS;
     setTimeout(() => {
       this.#restAt = 0;
@@ -420,7 +429,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
         if (answer.status !== 'ok') throw new Error(`replica ${peer} gives no state: ${answer.status}`);
         return answer.payload;
       },
-      forward: (leader, proposal, timeoutMs) => peers.call(leader, 'propose', proposal, timeoutMs),
+      forward: (leader, body, timeoutMs, operation) => peers.call(leader, operation, body, timeoutMs),
       orphaned: () => {
         if (!life.over) this.#sockets.dismiss();
       },

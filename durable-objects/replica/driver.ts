@@ -116,7 +116,7 @@ export class Driver {
       pairsWith,
     });
     this.#replayTo = log.lastIndex();
-    this.#preferred = new PreferredLeader(this.#node, prefers);
+    this.#preferred = new PreferredLeader(this.#node, prefers, (id) => this.roundTrips.isRemote(id));
     this.transfer = new StateTransfer(host, this.#transferOwner(), staging);
     this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#turnSoon());
     const core = this.#core();
@@ -295,13 +295,13 @@ export class Driver {
   }
 
   /**
-   * Passes a proposal on to the leader, for a Worker that could not reach it; undefined when this replica follows nobody or
+   * Passes a call on to the leader, for a Worker that could not reach it; undefined when this replica follows nobody or
    * another, or forwards too many. Resolves with the leader's encoded answer. Refuses with `unknown` when there is none:
    * the leader may have taken the proposal, whose id keeps it from committing twice.
    */
-  forward(suspect: number, payload: Uint8Array): Promise<Uint8Array> | undefined {
+  forward(suspect: number, payload: Uint8Array, operation: string): Promise<Uint8Array> | undefined {
     if (!this.#search.follows(suspect) || this.#forwarder.isFull) return undefined;
-    return this.#forwarder.send(suspect, payload, this.roundTrips.timeouts.forward);
+    return this.#forwarder.send(suspect, payload, this.roundTrips.timeouts.forward, operation);
   }
 
   /** One step of deleting the log up to `index` and all compacted history, spare rows included. Returns whether it is done. */

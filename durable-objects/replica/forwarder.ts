@@ -4,8 +4,10 @@ import { Refusal } from './refusal.ts';
 const MAX_BYTES = 4 << 20;
 /** What a call counts as at least, which bounds their number. */
 const CALL_BYTES = 64 << 10;
+/** A list's response passes through here too. */
+const LIST_BYTES = 512 << 10;
 
-/** Passes proposals on to the leader. When that is only overloaded, every Worker's retry arrives here. */
+/** Passes calls on to the leader. When that is only overloaded, every Worker's retry arrives here. */
 export class Forwarder {
   readonly #host: Pick<Host, 'forward' | 'memory'>;
   #bytes = 0;
@@ -18,11 +20,11 @@ export class Forwarder {
     return this.#bytes >= MAX_BYTES;
   }
 
-  async send(leader: number, proposal: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const bytes = Math.max(proposal.length, CALL_BYTES);
-    const charged = this.#host.memory?.charge(2 * proposal.length);
+  async send(leader: number, body: Uint8Array, timeoutMs: number, operation: string): Promise<Uint8Array> {
+    const bytes = Math.max(body.length, operation === 'list' ? LIST_BYTES : CALL_BYTES);
+    const charged = this.#host.memory?.charge(2 * body.length);
     this.#bytes += bytes;
-    const response = await this.#host.forward(leader, proposal, timeoutMs).catch(() => undefined);
+    const response = await this.#host.forward(leader, body, timeoutMs, operation).catch(() => undefined);
     this.#bytes -= bytes;
     charged?.release();
     if (response === undefined) throw new Refusal('unknown');

@@ -44,10 +44,10 @@ export interface Host {
   /** Asks a peer's state transfer for a chunk of state; rejects when it does not answer in time. */
   fetchState(peer: number, request: Uint8Array): Promise<Uint8Array>;
   /**
-   * Passes a proposal on to the leader, for a Worker that cannot reach it; resolves with the leader's answer, rejects when
+   * Passes a call on to the leader, for a Worker that cannot reach it; resolves with the leader's answer, rejects when
    * there is none in time.
    */
-  forward(leader: number, proposal: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+  forward(leader: number, body: Uint8Array, timeoutMs: number, operation: string): Promise<Uint8Array>;
   /** The core's assumptions are broken: build everything anew from disk. */
   fail(error: unknown): void;
   /** The space left below the storage quota. Absent: there is no quota. */

@@ -69,7 +69,7 @@ export class LoopsLink {
     this.#skips = false;
     const id = proposalId(Math.max(Date.now(), driver.state.scalars.time), crypto.getRandomValues(new Uint8Array(8)));
     const batch = { conditions: [inGeneration(current.number)], operations: [putGeneration(next)] };
-    const { type } = await driver.propose(encodeProposal(id, batch, undefined), 0);
+    const { type } = await within(TIMEOUT_MS, driver.propose(encodeProposal(id, batch, undefined), 0));
     if (type === 'done') logLimited('controllers', `${tenant} starts generation ${next.number}: ${reason}`, 'warn');
     return generationIn(driver).number !== current.number;
   }

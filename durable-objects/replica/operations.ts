@@ -30,8 +30,7 @@ function applied<T extends { consistency: Consistency }>(driver: Driver, request
   return request;
 }
 
-/** What a replica does for the Worker and, `state`, for a peer. `suspect` is a leader that the Worker could not reach, or 0. */
-export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operation>([
+const LOCAL = new Map<string, Operation>([
   [
     'get',
     async (driver, body, suspect) => {
@@ -101,14 +100,7 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
       return driver.tailView.list(end, query);
     },
   ],
-  [
-    'propose',
-    async (driver, body, suspect) => {
-      const forwarded = driver.forward(suspect, body);
-      if (forwarded !== undefined) return forwarded;
-      return proposeResponse(driver, await driver.propose(body, suspect));
-    },
-  ],
+  ['propose', async (driver, body, suspect) => proposeResponse(driver, await driver.propose(body, suspect))],
   [
     'members',
     async (driver, body) => {
@@ -153,6 +145,22 @@ export const OPERATIONS: ReadonlyMap<string, Operation> = new Map<string, Operat
     },
   ],
 ]);
+
+/** A follower passes on what only the leader serves, if the Worker could not reach that. `notLeader` has had no effect. */
+const orAtLeader =
+  (name: string, serve: Operation): Operation =>
+  (driver, body, suspect) =>
+    suspect === 0
+      ? serve(driver, body, suspect)
+      : serve(driver, body, suspect).catch((error: unknown) => {
+          const needsLeader = error instanceof Refusal && error.status === 'notLeader';
+          return (needsLeader && driver.forward(suspect, body, name)) || Promise.reject(error);
+        });
+
+/** What a replica does for the Worker and, `state`, for a peer. `suspect` is a leader that the Worker could not reach, or 0. */
+export const OPERATIONS: ReadonlyMap<string, Operation> = new Map(
+  [...LOCAL].map(([name, serve]) => [name, name === 'state' ? serve : orAtLeader(name, serve)]),
+);
 
 function parseRequest(body: Uint8Array): MembersRequest {
   try {

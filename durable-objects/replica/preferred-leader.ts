@@ -20,11 +20,13 @@ interface Probation {
 export class PreferredLeader {
   readonly #node: RawNode;
   readonly #prefers: (id: number) => boolean;
+  readonly #isRemote: (id: number) => boolean;
   #probation: Probation | undefined;
   #transfers = 0;
   #transferredAt = Number.NEGATIVE_INFINITY;
 
-  constructor(node: RawNode, prefers: (id: number) => boolean) {
+  constructor(node: RawNode, prefers: (id: number) => boolean, isRemote: (id: number) => boolean) {
+    this.#isRemote = isRemote;
     this.#node = node;
     this.#prefers = prefers;
   }
@@ -39,7 +41,7 @@ export class PreferredLeader {
     if (now - this.#transferredAt > FORGET_MS) this.#transfers = 0;
     if (now - probation.since < Math.min(PROBATION_MS * 2 ** this.#transfers, MAX_PROBATION_MS)) return false;
     this.#probation = undefined;
-    if (!this.#isReady(probation)) return false;
+    if (!this.#isReady(probation) || this.#isRemote(id)) return false;
     this.#transfers++;
     this.#transferredAt = now;
     return node.transferLeadership(id, now).ok;

@@ -3,6 +3,10 @@ const MAX_SAMPLE_MS = 1_000;
 /** Assumed until the first response: a round trip between continents. */
 const UNMEASURED_MS = 250;
 
+/** No two regions are this far apart while both are healthy. */
+const REMOTE_MS = 500;
+const REMOTE_FACTOR = 3;
+
 /** All in milliseconds. */
 export interface Timeouts {
   /** Raft's election timeout. */
@@ -48,6 +52,13 @@ export class RoundTrips {
   list(): { id: number; ms: number }[] {
     const responding = this.#members().filter((id) => this.#smoothed.has(id) && !this.#unreachable.has(id));
     return responding.map((id) => ({ id, ms: this.to(id)! }));
+  }
+
+  /** Whether a peer is much further away than a quorum is. */
+  isRemote(peer: number): boolean {
+    const nearest = this.list().sort((a, b) => a.ms - b.ms);
+    const quorumMs = nearest[(this.#members().length >> 1) - 1]?.ms ?? Infinity;
+    return (this.to(peer) ?? 0) > Math.max(REMOTE_MS, REMOTE_FACTOR * quorumMs);
   }
 
   /** By the slowest member, which any quorum may come to need. */

@@ -1,4 +1,5 @@
 /** One call to a shard: finds the replica to ask, and retries what may be retried. */
+
 import {
   CompactedError,
   FutureRevisionError,
@@ -10,6 +11,7 @@ import {
 } from '../protocol/keyspace.ts';
 import { type Answer, decodeAnswer, type Status } from '../protocol/messages.ts';
 import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
+import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../protocol/storage-fault.ts';
 import { ResponseTooLargeError } from './bounded-get.ts';
 import { nearbyFollower, noteLatency, raceOutcome } from './nearby.ts';
 import { readPassively } from './passive.ts';
@@ -25,6 +27,8 @@ export const ATTEMPT_MS = 2_000;
 const MIN_ATTEMPT_MS = 750;
 /** Made even past the deadline: the platform's clock stands still during CPU work and then jumps. */
 const MIN_ATTEMPTS = 3;
+/** For this long after it could not reach the leader, an isolate sends its calls through a follower at once. */
+const RELAY_MS = 10_000;
 const BACKOFF_MS = 15;
 const MAX_BACKOFF_MS = 250;
 
@@ -51,6 +55,7 @@ interface Progress {
   overloaded: number[];
   /** Whether the last attempt is repeated on the same replica. */
   repeat?: boolean;
+  fault?: StorageFaultError | undefined;
 }
 
 export class Calls {
@@ -79,6 +84,9 @@ export class Calls {
     if (payload) return { payload, mayBeDone: false };
     const progress: Progress = { target: call.first, suspect: 0, mayBeDone: false, failures: 0, overloaded: [] };
     const started = now();
+    const { relay } = this.#route.memory;
+    if (relay?.leader === call.first && Math.abs(started - relay.at) < RELAY_MS)
+      [progress.target, progress.suspect] = [relay.follower, relay.leader];
     try {
       const served = await this.#attempts(call, progress);
       if (progress.failures === 0) noteLatency(this.#route, now() - started, now);
@@ -113,7 +121,11 @@ export class Calls {
       if (!redirected || progress.failures > 3) await this.#backOff(progress.failures);
       progress.failures++;
     }
-    throw lossOf(this.#route, now()) ?? new UnavailableError('no replica of the shard could answer in time');
+    throw (
+      lossOf(this.#route, now()) ??
+      progress.fault ??
+      new UnavailableError('no replica of the shard could answer in time')
+    );
   }
 
   /** One attempt; undefined when there was no answer of a replica. */
@@ -124,6 +136,8 @@ export class Calls {
       const response = this.#route.link(progress.target).call(operation, call.body, timeout);
       const answer = decodeAnswer(await (progress.failures === 0 ? this.#raced(call, response) : response));
       if (answer.leader !== 0 && answer.leader !== progress.suspect) this.#route.memory.leader = answer.leader;
+      if (progress.suspect !== 0 && this.#route.multiRegion) this.#noteRelay(progress, answer);
+      progress.fault = faultIn(answer, progress.target) ?? progress.fault;
       if (answer.status === 'unknown') progress.mayBeDone ||= call.writes;
       if (answer.status === 'unsupportedVersion')
         this.#log(progress, new Error(`the replica reads protocol versions up to ${answer.revision}`));
@@ -132,6 +146,13 @@ export class Calls {
       this.#failed(call, progress, error);
       return undefined;
     }
+  }
+
+  #noteRelay({ suspect, target, failures }: Progress, { status, leader }: Answer): void {
+    const { memory } = this.#route;
+    if (leader !== suspect || target === suspect) memory.relay = undefined;
+    else if (status === 'ok' && failures > 0)
+      [memory.leader, memory.relay] = [leader, { leader, follower: target, at: this.#surroundings.now() }];
   }
 
   #raced({ proposal }: Call, response: Promise<Uint8Array>): Promise<Uint8Array> {
@@ -143,6 +164,7 @@ export class Calls {
   /** Any error leaves the outcome open, an overload too: the platform also reports one when it resets a running object. */
   #failed(call: Call, progress: Progress, error: unknown): void {
     this.#log(progress, error);
+    progress.fault = faultOf(faultCodeOf(error), progress.target) ?? progress.fault;
     progress.mayBeDone ||= call.writes;
     // After a restart the same object serves again, so suspecting it would only move the leader away.
     progress.repeat = progress.failures === 0 && isRetryable(error);

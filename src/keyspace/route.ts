@@ -23,6 +23,8 @@ import { type Floor, unknownFloor } from './side-shard.ts';
 export interface ShardMemory {
   /** The leader by the last answer; 0 when unknown. */
   leader: number;
+  /** A follower that has passed on a call to a leader that this isolate could not reach. */
+  relay?: { leader: number; follower: number; at: number } | undefined;
   /** Highest revision that this isolate has been answered with: later reads of any replica do not go below it. */
   seen: Revision;
   /** The same for the policy revision. */

@@ -17,13 +17,14 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'apiserver/tenants/encryption': 'migration root-key',
   cli: 'program terminal',
   controllers:
-    'denials/ certificate-identities certificate-signer computation large-collections server-objects set-aside write-limit',
+    'denials/ certificate-identities certificate-signer computation generations large-collections server-objects set-aside write-limit',
   'controllers/workloads':
     'apps-trouble autoscaler cron-jobs failover-under-limit growth jobs node-trouble ordinary-cluster releases',
   deployment: 'eviction',
   'durable-objects/keyspace': 'damage label-index list-costs storage watch-dispatch',
   'durable-objects/raft': 'simulation',
-  'durable-objects/replica': 'cost deferral elections limits move quorum-loss recovery round-trips state-transfer',
+  'durable-objects/replica':
+    'cost deferral elections impaired limits loops-failover move quorum-loss recovery round-trips state-transfer',
   harness: 'checks growth-search runner simulation-replay',
   keyspace: 'founding',
   local: 'pki/token-flags tls-proxy/front tls-proxy/front-clients',

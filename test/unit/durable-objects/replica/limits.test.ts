@@ -85,7 +85,7 @@ describe('queues are bounded', { timeout: 60_000 }, () => {
     await group.elect();
     await group.put('/first');
     for (let round = 0; round < 2; round++) {
-      const calls = Array.from({ length: 100 }, () => group.driver(2).forward(1, group.proposal('/b')));
+      const calls = Array.from({ length: 100 }, () => group.driver(2).forward(1, group.proposal('/b'), 'propose'));
       await Promise.allSettled(calls);
       expect(calls.filter((call) => call !== undefined)).toHaveLength(64);
     }

@@ -30,6 +30,8 @@ export class StoredObject {
   #life = { over: false };
   alarm: ReturnType<typeof setTimeout> | undefined;
   unreachable = false;
+  /** Throws to fail a statement. */
+  onQuery: ((query: string) => void) | undefined;
 
   constructor(name: string, location: string | undefined, env: Bindings) {
     this.location = location;
@@ -81,7 +83,10 @@ export class StoredObject {
     };
     return {
       sql: {
-        exec: (...query: Parameters<Sql['exec']>) => disk().exec(...query),
+        exec: (...query: Parameters<Sql['exec']>) => {
+          this.onQuery?.(query[0]);
+          return disk().exec(...query);
+        },
         get databaseSize() {
           return size();
         },

@@ -1,0 +1,23 @@
+/** Failures of a replica's database. A response carries the code in place of a revision, which earlier releases ignore. */
+import { UnavailableError } from './keyspace.ts';
+import type { Answer } from './messages.ts';
+
+/** A code is the position here plus one. The runtime names SQLite's result only in the message. */
+const FAULTS: readonly [result: RegExp, description: string][] = [
+  [/SQLITE_FULL|database or disk is full/, 'its disk is full'],
+  [/SQLITE_CORRUPT|SQLITE_NOTADB|disk image is malformed/, 'its database has a corrupt page: replace the replica'],
+  [/SQLITE_IOERR|disk I\/O error/, 'its disk reports an I/O error'],
+];
+
+export class StorageFaultError extends UnavailableError {}
+
+/** 0 for any other error. */
+export const faultCodeOf = (error: unknown): number => FAULTS.findIndex(([result]) => result.test(String(error))) + 1;
+
+export function faultOf(code: number, replica: number): StorageFaultError | undefined {
+  const fault = FAULTS[code - 1];
+  return fault && new StorageFaultError(`replica ${replica} cannot serve, because ${fault[1]}`);
+}
+
+export const faultIn = ({ status, revision }: Answer, replica: number): StorageFaultError | undefined =>
+  status === 'unavailable' || status === 'unknown' ? faultOf(revision, replica) : undefined;

@@ -1,0 +1,134 @@
+/** Replicas that are alive, but lag, cannot be reached by one Worker, are far away, or have a bad disk. Replica 1 leads. */
+import { expect, test } from 'vitest';
+import { run, sleep } from './support/objects.ts';
+import { Regions } from './support/regions.ts';
+import { useFakeWorld } from './support/repaired-shard.ts';
+
+useFakeWorld();
+
+const CORE = '/api/v1/namespaces/default';
+const MAPS = `${CORE}/configmaps`;
+const MERGE = { 'content-type': 'application/merge-patch+json' };
+const named = (name: string, rest = {}) => ({ metadata: { name }, ...rest });
+const pod = (spec = {}) => named('p', { spec: { containers: [{ name: 'c', image: 'i' }], ...spec } });
+
+async function start() {
+  const regions = await Regions.create();
+  const call = (region: number, ...request: [string, string, unknown?, Record<string, string>?]) =>
+    run(regions.apps.get(region)!.call(...request));
+  await call(1, 'POST', `${CORE}/serviceaccounts`, named('default'));
+  for (const region of [1, 2, 3, 1, 2, 3]) await call(region, 'GET', MAPS);
+  await run(sleep(500));
+  return { regions, call };
+}
+
+test.each<[string, string, object | undefined, object, object, object]>([
+  [
+    `${CORE}/serviceaccounts`,
+    'default',
+    undefined,
+    { imagePullSecrets: [{ name: 's' }] },
+    {},
+    { spec: { imagePullSecrets: [{ name: 's' }] } },
+  ],
+  [
+    '/apis/node.k8s.io/v1/runtimeclasses',
+    'a',
+    { handler: 'h' },
+    { scheduling: { nodeSelector: { a: 'b' } } },
+    { runtimeClassName: 'a' },
+    { spec: { nodeSelector: { a: 'b' } } },
+  ],
+  [
+    '/apis/scheduling.k8s.io/v1/priorityclasses',
+    'a',
+    { value: 7 },
+    { globalDefault: true },
+    {},
+    { spec: { priority: 7 } },
+  ],
+  [
+    '/api/v1/namespaces',
+    'default',
+    undefined,
+    { metadata: { labels: { 'pod-security.kubernetes.io/enforce': 'restricted' } } },
+    {},
+    { code: 403 },
+  ],
+])(
+  'a Pod beside a lagging follower is admitted on the current %s',
+  async (path, name, created, patch, spec, expected) => {
+    const { regions, call } = await start();
+    if (created) await call(1, 'POST', path, named(name, created)).then(() => run(sleep(500)));
+    regions.lagging.add(3);
+    expect((await call(1, 'PATCH', `${path}/${name}`, patch, MERGE)).status).toBe(200);
+    expect((await call(3, 'POST', `${CORE}/pods`, pod(spec))).body).toMatchObject(expected);
+  },
+);
+
+test('a Worker that reaches only followers creates, patches and deletes, and tries the leader once', async () => {
+  const { regions, call } = await start();
+  regions.calls.length = 0;
+  regions.rewrite = (operation, to) => {
+    if (to === 1) throw new Error('unreachable');
+    return operation;
+  };
+  const responses = [
+    await call(3, 'POST', `${CORE}/pods`, pod()),
+    await call(3, 'PATCH', `${CORE}/pods/p`, { metadata: { labels: { a: 'b' } } }, MERGE),
+    await call(3, 'DELETE', `${CORE}/pods/p`),
+  ];
+  expect(responses.map(({ status }) => status)).toEqual([201, 200, 200]);
+  expect(regions.calls.filter((one) => one.endsWith('@1') && !one.startsWith('peek'))).toHaveLength(1);
+});
+
+test('a read at resourceVersion=0 is at most 30 s stale', async () => {
+  const { regions, call } = await start();
+  await run(sleep(6_000));
+  regions.objects.reaches = (from, to) => from !== 3 && to !== 3;
+  await call(1, 'POST', MAPS, named('missed'));
+  const read = async () => (await call(3, 'GET', `${MAPS}?resourceVersion=0`)).body.items.length;
+  expect(await read()).toBe(0);
+  await run(sleep(30_000));
+  expect(await read()).toBe(1);
+});
+
+test('leadership returns to the first location only once that is near again', async () => {
+  const { regions, call } = await start();
+  const leaderAfter = async (seconds: number) => {
+    for (let i = 0; i < seconds; i++) await call(2, 'GET', MAPS).then(() => run(sleep(1_000)));
+    return (await regions.objects.get(2)!.replica.call('status', new Uint8Array()))[1];
+  };
+  const { transit } = regions.objects;
+  regions.objects.get(1)!.unreachable = true;
+  await leaderAfter(3);
+  regions.objects.transit = (from, to) => (from !== to && [from, to].includes(1) ? sleep(600) : transit!(from, to));
+  regions.objects.get(1)!.unreachable = false;
+  expect([2, 3]).toContain(await leaderAfter(20));
+  regions.objects.transit = transit;
+  expect(await leaderAfter(10)).toBe(1);
+});
+
+async function withFailingReads(ids: number[], result: string) {
+  const { regions, call } = await start();
+  await call(2, 'POST', MAPS, named('a'));
+  await run(sleep(20_000));
+  for (const object of regions.objects.values()) object.crash();
+  await call(1, 'GET', `${CORE}/secrets`);
+  for (const id of ids)
+    regions.objects.get(id)!.onQuery = (query) => {
+      if (/^SELECT.*versions/s.test(query)) throw new Error(result);
+    };
+  return call(1, 'PATCH', `${MAPS}/a`, { data: { a: 'b' } }, MERGE);
+}
+
+test('a leader with a corrupt page steps down', async () => {
+  expect((await withFailingReads([1], 'SQLITE_CORRUPT')).status).toBe(200);
+});
+
+test.each([
+  ['SQLITE_CORRUPT', 'corrupt page'],
+  ['SQLITE_FULL', 'disk is full'],
+])('if every replica fails with %s, the error names that', async (result, cause) => {
+  expect((await withFailingReads([1, 2, 3], result)).body.message).toContain(cause);
+});
