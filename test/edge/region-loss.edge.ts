@@ -1,6 +1,6 @@
 /** What users in the other regions see when the first one is lost, with the leaders and every single object. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { CORE, named, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
@@ -46,7 +46,7 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
     rig.pin('enam');
     team = await createCluster(rig, 'team', { settings });
     await deploy(team, 'before');
-    await expect.poll(() => runningPods(team)).toHaveLength(2);
+    await vi.waitUntil(async () => (await runningPods(team)).length === 2, WAIT);
     before = await runningPods(team);
     await rig.configure({ faults: [{ kind, region: 'wnam' }] });
     lostAt = Date.now();
@@ -92,8 +92,8 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
     lostAt = Date.now();
     const spec = { locations: ['enam', 'weur', 'eeur'] };
     await systemOf(rig).json(`${CLUSTERS_PATH}/team`, { method: 'PATCH', body: { spec } });
-    const voters = async () => (await rig.replicaStatus(2, team.uid)).membership;
-    await expect.poll(voters, WAIT).toMatchObject({ voters: [2, 3, 4], votersOutgoing: [] });
+    const status = () => rig.replicaStatus(2, team.uid);
+    await expect.poll(status, WAIT).toMatchObject({ membership: { voters: [2, 3, 4], votersOutgoing: [] } });
     report('a move has its new voters');
   });
 

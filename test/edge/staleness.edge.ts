@@ -75,6 +75,8 @@ test('the check costs three passive reads in 20 s, and wakes no group', async (c
   await sleep(60_000);
   console.log(await rig.usage());
   const calls = await rig.trace({ to: /^default\/main/, kind: /^(rpc|call|upgrade|alarm)$/ });
-  context.expect(calls.map(({ operation }) => operation)).toEqual(Array(9).fill('peekget'));
+  // The usage meter reads the replicas once more after the last write.
+  const others = calls.filter(({ from }) => from !== 'default/telemetry');
+  context.expect(others.map(({ operation }) => operation)).toEqual(Array(9).fill('peekget'));
   context.expect((await rig.startsOf(THIRD)) - starts, 'hibernations').toBeGreaterThanOrEqual(2);
 });

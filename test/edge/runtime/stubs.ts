@@ -112,11 +112,16 @@ type Deliver<T> = (object: PlacedObject, depth: number) => Promise<T>;
 
 function send<T>(stub: Stub, call: Call, deliver: Deliver<T>, signal?: AbortSignal): Promise<T> {
   const connects = isolate.rules.objectCallsConnect;
-  return subrequest(() => sendWithRetries(stub, call, deliver), { connects, signal });
+  return subrequest(() => sendWithRetries(stub, call, deliver, signal), { connects, signal });
 }
 
 /** https://developers.cloudflare.com/durable-objects/best-practices/automatic-retries/ */
-async function sendWithRetries<T>({ caller, address, retry }: Stub, call: Call, deliver: Deliver<T>): Promise<T> {
+async function sendWithRetries<T>(
+  { caller, address, retry }: Stub,
+  call: Call,
+  deliver: Deliver<T>,
+  signal?: AbortSignal,
+): Promise<T> {
   const { maxRetries = 4, timeoutMs = 10_000 } = retry;
   const [depth, deadline] = [caller.depth + 1, Date.now() + timeoutMs];
   const object = placed.get(objectKey(address)) ?? (await place(address, caller));
@@ -127,7 +132,7 @@ async function sendWithRetries<T>({ caller, address, retry }: Stub, call: Call, 
     try {
       if (error === undefined) return await deliver(object, depth);
       // A real failure arrives as I/O, so a caller that retries at once does not block the isolate.
-      await scheduler.wait('silent' in error ? SILENCE_MS : 1);
+      await ('silent' in error ? scheduler.wait(SILENCE_MS, { signal }) : scheduler.wait(1));
     } finally {
       await travel(object, caller);
     }

@@ -7,6 +7,8 @@ import { isolateError } from '../../../src/apiserver/tenants/isolate-errors.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from '../../../src/controllers/connection.ts';
 import { loopConnection } from '../../../src/deployment/objects.ts';
 import type { TenantUid } from '../../../src/machinery/api/identity.ts';
+import { putGeneration } from '../../../src/protocol/loops-generation.ts';
+import { generationOfName, loopsName, tenantOfName } from '../../../src/protocol/loops-object.ts';
 import { CLUSTERS, Management, manifest } from '../apiserver/management/lifecycle/support.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);
@@ -38,7 +40,11 @@ export class HostedLoops {
   constructor(host: Host, uid: TenantUid) {
     this.#host = host;
     this.#uid = uid;
-    this.#connection = loopConnection(host.management.deployment, uid);
+    this.#connection = loopConnection(
+      host.management.deployment,
+      tenantOfName(uid) as TenantUid,
+      generationOfName(uid),
+    );
     this.api = new ApiClient(this.#connection);
   }
 
@@ -128,6 +134,10 @@ export class HostedLoops {
       get: live((key: string) => cache.get(key)),
       put: live((key: string, value: unknown) => ++counts.rows && cache.set(key, value)),
       delete: live((key: string) => ++counts.rows && cache.delete(key)),
+      deleteAll: live(() => {
+        cache.clear();
+        this.#disk.clear();
+      }),
       sync: live(() => {
         this.#disk = new Map(cache);
       }),
@@ -204,6 +214,13 @@ export class Host {
     const loops = this.#loopsOf((await this.management.deployment.find(name))!.ref.uid);
     await loops.run(60_000);
     return loops;
+  }
+
+  /** Starts a generation of a cluster's controllers, as its leader would. */
+  async replaceLoops(name: string, number: number): Promise<HostedLoops> {
+    const tenant = (await this.management.deployment.find(name))!;
+    await tenant.keyspace().propose({ conditions: [], operations: [putGeneration({ number, startedAt: this.now })] });
+    return this.#loopsOf(loopsName(tenant.ref.uid, number) as TenantUid);
   }
 
   update(name: string, spec: object): Promise<void> {

@@ -254,7 +254,7 @@ describe('the gateway', () => {
     const poke = (path: string, env = { GUNWALE_CONFIG: '', LOOPS }) =>
       LoopsGateway.fetch(new Request(`http://loops${path}`, { method: 'POST' }), env);
     expect((await poke('/t-1/poke')).status).toBe(202);
-    expect(asked).toEqual(['t-1 http://loops/t-1/poke']);
+    expect(asked).toEqual(['t-1 http://loops/poke']);
     expect((await poke('/t-1/other')).status).toBe(404);
     expect((await poke('/t-1/poke', { GUNWALE_CONFIG: '' } as never)).status).toBe(503);
   });

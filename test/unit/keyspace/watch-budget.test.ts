@@ -20,6 +20,7 @@ class Replica extends WatchedShard {
   readonly #route = {
     memory: { feeds: new Feeds(this.budget) },
     link: () => ({ upgrade: async () => ({ webSocket: this.#accept() }) }),
+    members: [1],
     spread: () => [1],
     timeoutScale: 1,
   } as unknown as Route;

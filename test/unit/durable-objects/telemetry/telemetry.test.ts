@@ -44,6 +44,7 @@ describe('metrics of several isolates', () => {
       const reporter = new MetricsReporter(metrics, client, { now: () => state.now, sleep: vi.fn(), keep: vi.fn() });
       return {
         metrics,
+        reporter,
         scrape: async () => renderFamilies(metrics.families(), (await reporter.totals())!.samples),
       };
     };
@@ -54,7 +55,7 @@ describe('metrics of several isolates', () => {
     const { state, a } = cluster();
     a.metrics.auditEvents(2);
     state.loseResponse = true;
-    await expect(a.scrape()).rejects.toMatchObject({ status: { code: 503 } });
+    expect(await a.reporter.totals()).toBeUndefined();
     state.loseResponse = false;
     a.metrics.auditEvents(3);
     expect(await a.scrape()).toContain('\napiserver_audit_event_total 5\n');

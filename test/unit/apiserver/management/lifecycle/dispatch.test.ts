@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { controlLoopsClass } from '../../../../../durable-objects/control-loops/entry.ts';
 import { makeAuthority } from '../../../../../src/apiserver/tenants/pki.ts';
 import { loopConnection } from '../../../../../src/deployment/objects.ts';
-import { Host } from '../../../controllers/hosted.ts';
+import { Host, HostedLoops } from '../../../controllers/hosted.ts';
 import { CLUSTERS } from './support.ts';
 
 const CHANGE = { limits: { watches: 5 } };
@@ -18,9 +18,19 @@ afterEach(() => {
   vi.restoreAllMocks();
 });
 
-test('a change needs the object of its cluster, and a suspension does not', async () => {
+test("a stand-in applies a change while the cluster's object is unreachable", async () => {
   const loops = await host.create('a', {});
   vi.spyOn(loops, 'fetch').mockRejectedValue(new Error('unreachable'));
+  await host.update('a', CHANGE);
+  expect(await host.condition('a', 'Reconciled')).toMatchObject(APPLIED);
+});
+
+test('a change needs some object of its cluster, and a suspension does not', async () => {
+  const loops = await host.create('a', {});
+  const { fetch } = HostedLoops.prototype;
+  vi.spyOn(HostedLoops.prototype, 'fetch').mockImplementation(function (this: HostedLoops, url) {
+    return this === host.system ? fetch.call(this, url) : Promise.reject(new Error('unreachable'));
+  });
   await host.update('a', CHANGE);
   expect(await host.condition('a', 'Reconciled')).toMatchObject({ reason: 'Failed', message: 'unreachable' });
   await host.update('a', { suspended: true });

@@ -68,3 +68,17 @@ test('requests that fail authentication count too', async () => {
   for (const token of ['', 'wrong']) expect((await get('', token)).status).toBeGreaterThanOrEqual(401);
   expect(usage.take()).toMatchObject({ requests: 2, writes: 0 });
 });
+
+test('a cluster is created and deleted while the ledger is unreachable, and is charged afterwards', async () => {
+  const lost = vi.spyOn(objects.env.TELEMETRY, 'getByName').mockImplementation(() => {
+    throw new Error('unreachable');
+  });
+  await m.create('brief', {}, 'ann');
+  await m.change('DELETE', `${CLUSTERS}/brief`, undefined, 'ann');
+  expect((await m.get('brief')).code).toBe(404);
+  lost.mockRestore();
+  expect((await rows('', 'ann')).join()).not.toContain('brief');
+  vi.setSystemTime(Date.now() + 61_000);
+  await m.settle(61_000).finally(() => vi.useRealTimers());
+  expect(await rows('', 'ann')).toContain('brief ann $4.37 deleted');
+});

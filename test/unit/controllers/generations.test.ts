@@ -1,0 +1,76 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { loopConnection } from '../../../src/deployment/objects.ts';
+import { enqueue, WAKE_LOOPS } from '../../../src/protocol/controller-work.ts';
+import { ReplacedError } from '../../../src/protocol/loops-generation.ts';
+import { Host, type HostedLoops } from './hosted.ts';
+import { NS, PODS } from './objects.ts';
+import { APPS, template } from './workloads/support.ts';
+
+const settings = { workloadControllers: true };
+
+let host: Host;
+beforeEach(async () => {
+  host = await Host.start();
+  vi.spyOn(console, 'error').mockReturnValue();
+});
+afterEach(() => {
+  vi.useRealTimers();
+  vi.restoreAllMocks();
+});
+
+const replicate = ({ api }: HostedLoops, replicas: number) =>
+  api.create(`${APPS}/replicasets`, {
+    metadata: { name: 'web' },
+    spec: { replicas, selector: { matchLabels: { app: 'web' } }, template: template() },
+  });
+
+test('a replaced object writes neither through the API nor to the keyspace', async () => {
+  const first = await host.create('a', {});
+  const { deployment } = host.management;
+  const connection = loopConnection(deployment, (await deployment.find('a'))!.ref.uid);
+  await connection.outbox.work(1);
+  await host.replaceLoops('a', 1);
+  await expect(first.api.create(`${NS}/secrets`, { metadata: { name: 'late' } })).rejects.toThrow('generation 1');
+  await expect(connection.keyspace.propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] })).rejects.toThrow(
+    ReplacedError,
+  );
+});
+
+test('a replaced object erases itself, and passes a notification on', async () => {
+  const first = await host.create('a', { settings });
+  await replicate(first, 2);
+  const second = await host.replaceLoops('a', 1);
+  const { writes } = first.counts;
+  await first.run();
+  expect([first.counts.writes, first.storedKeys, first.alarm]).toEqual([writes, [], undefined]);
+  await expect.poll(() => second.count(PODS)).toBe(2);
+});
+
+test('a replaced object of system starts no run', async () => {
+  await host.create('a', {});
+  const second = await host.replaceLoops('system', 1);
+  const notified = vi.spyOn(second, 'fetch').mockResolvedValue(new Response());
+  await host.update('a', { limits: { watches: 5 } });
+  expect(await host.condition('a', 'Reconciled')).toMatchObject({ observedGeneration: 1 });
+  notified.mockRestore();
+  await second.run();
+  expect(await host.condition('a', 'Reconciled')).toMatchObject({ observedGeneration: 2 });
+});
+
+test('failovers refill no allowance, and a successor clears the condition', async () => {
+  let loops = await host.create('a', { settings, limits: { controllerWritesPerHour: 30 } });
+  await replicate(loops, 2_000);
+  await loops.run(60_000);
+  const pods = await loops.count(PODS);
+  expect(pods).toBeGreaterThan(50);
+  for (const number of [1, 2, 3]) {
+    loops = await host.replaceLoops('a', number);
+    await loops.run(60_000);
+  }
+  expect(await loops.count(PODS)).toBe(pods);
+  expect(await host.condition('a', 'ControllersThrottled')).toMatchObject({ status: 'True' });
+  await loops.api.mergePatch(`${APPS}/replicasets/web`, { spec: { replicas: pods } });
+  await host.update('a', { limits: { controllerWritesPerHour: 30_000 } });
+  await loops.run(60_000);
+  expect(await host.condition('a', 'ControllersThrottled')).toMatchObject({ status: 'False' });
+});
