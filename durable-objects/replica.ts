@@ -40,6 +40,7 @@ import { migrate } from './replica/sql.ts';
 import { SqlStaging } from './replica/sql-staging.ts';
 import { SqlStorage } from './replica/sql-storage.ts';
 import { countsOf, statsOf } from './replica/stats.ts';
+import { SteadyClock } from './replica/steady-clock.ts';
 import { nextTombstone, purgeStorage, refusalResponse, tombstoneResponse } from './replica/tombstone.ts';
 import type { Transport } from './replica/transport.ts';
 import { WriteCount } from './replica/write-count.ts';
@@ -79,10 +80,12 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #running: Running | undefined;
   #tombstone: Tombstone | undefined;
   readonly #bytes = () => this.ctx.storage.sql.databaseSize;
+  readonly #clock = new SteadyClock(this.ctx.storage.kv);
   readonly #timer = new PatientTimer(
     (stalledMs) => this.#tick(stalledMs),
     () => this.#running?.driver.isLeader === true,
     () => this.ctx.storage.sync().catch((error) => logPlatformError("syncing a replica's storage", error)),
+    this.#clock.now,
   );
   readonly #writeCount = new WriteCount(this.ctx.storage.kv);
   readonly #alarm: Alarm = new Alarm(this.ctx, () => this.ctx.waitUntil(this.#notifier.onOverdue()));
@@ -379,9 +382,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       limits,
       new SqlStaging(sql),
     );
-    const transport = peerTransport(driver, peers, life, settings.together);
+    const transport = peerTransport(driver, peers, life, settings.together, this.#clock.now);
     const size = traitsOf(identity.tenant).limitedByDefault ? new DatabaseSize(this.#bytes) : undefined;
-    const loops = new LoopsLink(this.env, { ...identity, driver, together: settings.together });
+    const loops = new LoopsLink(this.env, { ...identity, driver, now: this.#clock.now, together: settings.together });
     this.#running = { identity, log, peers, driver, transport, life, settings, size, loops };
     this.#sockets.start(driver);
     driver.applyCommitted();
@@ -406,7 +409,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       defersCompaction: () => this.#running?.size?.isSmall === true,
       prefers: (member) => placement !== undefined && isInFirstLocation(placement, member),
       isSpread: (layout) => !settings.together && isSpread(layout?.placement ?? placement),
-      now: () => Date.now(),
+      now: this.#clock.now,
+      followLog: (time) => this.#clock.follow(time),
       random: () => Math.random(),
       send: (messages: Parameters<Transport['send']>[0]) => {
         if (!life.over) this.#running?.transport.send(messages);
@@ -465,6 +469,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #sleep(peers: Peers, alarm: number | undefined): void {
     this.#sockets.save();
     peers.disconnect();
-    if (alarm !== undefined) this.#alarm.schedule(alarm);
+    this.#clock.save();
+    if (alarm !== undefined) this.#alarm.schedule(this.#clock.toSystem(alarm));
   }
 }

@@ -91,7 +91,6 @@ export class Driver {
    * without one this replica takes in none.
    */
   constructor(host: Host, log: RaftLog, storage: Storage, sink: HubSink, limits?: RetentionLimits, staging?: Staging) {
-    const now = host.now();
     this.#host = host;
     this.group = host.group;
     this.#format = host.format ?? FORMAT;
@@ -99,6 +98,8 @@ export class Driver {
     this.#storage = storage;
     this.#sink = sink;
     this.state = this.#stateOf(storage);
+    host.followLog?.(this.state.scalars.time);
+    const now = host.now();
     this.hub = new Hub(this.state, sink);
     const { applied } = this.state.scalars;
     const prefers = (id: number) => this.layout.prefers(id) ?? host.prefers?.(id) ?? false;
@@ -139,7 +140,7 @@ export class Driver {
     this.tailView = new TailView(host, { ...source, storage: () => this.#storage, log, format: this.#format });
     this.#indexBuilder = new IndexBuilder(core);
     this.membership = new Membership(core);
-    this.#housekeeping = new Housekeeping(core, limits);
+    this.#housekeeping = new Housekeeping(core, limits, () => host.freeBytes?.(this.state) ?? Infinity);
     this.#forwarder = new Forwarder(host);
     this.#writeBack = new WriteBack(core, host);
     this.#activeAt = now;
@@ -494,6 +495,7 @@ export class Driver {
         this.state.flush();
       });
     }
+    this.#host.followLog?.(state.scalars.time);
     const changes = this.state.takeFresh();
     this.layout.applied(changes);
     this.hub.publish(changes);

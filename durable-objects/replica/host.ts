@@ -14,6 +14,8 @@ export interface Host {
   memory?: MemoryBudget;
   writeCount?: WriteCount;
   now(): number;
+  /** Gets the time of the applied log, which `now` must not stay far behind. */
+  followLog?(time: number): void;
   random(): number;
   /** Passes messages on to their receivers. */
   send(messages: readonly Message[]): void;

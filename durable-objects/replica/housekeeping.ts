@@ -30,12 +30,14 @@ const LOG_SLACK_BYTES = SPARE_LIMIT.bytes / 2;
 export class Housekeeping {
   readonly #core: Core;
   readonly #retention: Retention;
+  readonly #freeBytes: () => number;
   #dueAt: number;
   #askedExpiry = 0;
   #meetingSince: number | undefined;
   #raisedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(core: Core, limits?: RetentionLimits) {
+  constructor(core: Core, limits: RetentionLimits | undefined, freeBytes: () => number) {
+    this.#freeBytes = freeBytes;
     this.#core = core;
     this.#retention = new Retention(limits);
     this.#dueAt = core.now() + INTERVAL_MS;
@@ -169,7 +171,10 @@ export class Housekeeping {
     const { node, log, transfer } = this.#core;
     const { peers, applied } = node.status();
     transfer.note(peers);
-    const everywhere = peers.reduce((least, { match }) => Math.min(least, match), applied);
+    // The log counts against the quota, which a member that is away must not use up.
+    const present = peers.filter(({ state, recentlyActive }) => recentlyActive || state !== 'probe');
+    const awaited = present.length < peers.length && this.#freeBytes() < log.bytes ? present : peers;
+    const everywhere = awaited.reduce((least, { match }) => Math.min(least, match), applied);
     return Math.max(everywhere, Math.min(applied, log.keptAfter));
   }
 }

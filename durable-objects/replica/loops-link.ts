@@ -32,6 +32,8 @@ export interface Member {
   tenant: string;
   id: number;
   driver: Pick<Driver, 'state' | 'layout' | 'isLeader' | 'propose'>;
+  /** The replica's clock. */
+  now(): number;
   /** Whether all replicas run on one machine, whatever their locations say. */
   together: boolean;
 }
@@ -67,7 +69,10 @@ export class LoopsLink {
     // An earlier release takes this for a notification, and responds with 202.
     if ((await this.#post(next.number, 'ready', location))?.status !== 204) return false;
     this.#skips = false;
-    const id = proposalId(Math.max(Date.now(), driver.state.scalars.time), crypto.getRandomValues(new Uint8Array(8)));
+    const id = proposalId(
+      Math.max(this.#member.now(), driver.state.scalars.time),
+      crypto.getRandomValues(new Uint8Array(8)),
+    );
     const batch = { conditions: [inGeneration(current.number)], operations: [putGeneration(next)] };
     const { type } = await within(TIMEOUT_MS, driver.propose(encodeProposal(id, batch, undefined), 0));
     if (type === 'done') logLimited('controllers', `${tenant} starts generation ${next.number}: ${reason}`, 'warn');

@@ -16,6 +16,7 @@ export class PatientTimer {
   readonly #fire: (stalledMs: number) => void;
   readonly #leads: () => boolean;
   readonly #io: () => Promise<void>;
+  readonly #now: () => number;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #at = Number.POSITIVE_INFINITY;
   /** Listening lasts until then. */
@@ -24,7 +25,13 @@ export class PatientTimer {
   #stalledMs = 0;
 
   /** `fire` lets time pass; `leads`: whether the replica is the leader; `io`: any cheap I/O, which never rejects. */
-  constructor(fire: (stalledMs: number) => void, leads: () => boolean, io: () => Promise<void>) {
+  constructor(
+    fire: (stalledMs: number) => void,
+    leads: () => boolean,
+    io: () => Promise<void>,
+    now: () => number = () => Date.now(),
+  ) {
+    this.#now = now;
     this.#io = io;
     this.#fire = fire;
     this.#leads = leads;
@@ -34,14 +41,14 @@ export class PatientTimer {
     return this.#at < Number.POSITIVE_INFINITY;
   }
 
-  /** Sets it to a time of `Date.now()` if that is earlier; undefined stops it. */
+  /** Sets it to a time of its clock if that is earlier; undefined stops it. */
   set(wanted: number | undefined): void {
     const at = wanted === undefined ? Number.POSITIVE_INFINITY : Math.max(wanted, this.#notBefore);
     if (wanted !== undefined && at >= this.#at) return;
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#at = at;
-    const now = Date.now();
+    const now = this.#now();
     if (wanted !== undefined) this.#timer = setTimeout(() => void this.#due(Math.max(at, now)), Math.max(0, at - now));
   }
 
@@ -50,7 +57,7 @@ export class PatientTimer {
     await this.#io();
     if (timer !== this.#timer) return;
     this.#at = Number.POSITIVE_INFINITY;
-    const now = Date.now();
+    const now = this.#now();
     const leads = this.#leads();
     const late = now - at > LATE_MS;
     if (late) this.#stalledMs += now - at;

@@ -8,7 +8,13 @@ export interface Life {
 }
 
 /** Carries a driver's Raft messages over the connections to its peers. `together`: all run on one machine. */
-export function peerTransport(driver: Driver, peers: Peers, life: Life, together: boolean): Transport {
+export function peerTransport(
+  driver: Driver,
+  peers: Peers,
+  life: Life,
+  together: boolean,
+  now: () => number,
+): Transport {
   return new Transport({
     post: (peer, frame, timeoutMs) => {
       const response = peers.post(peer, frame, timeoutMs);
@@ -21,7 +27,7 @@ export function peerTransport(driver: Driver, peers: Peers, life: Life, together
     heard: (peer, report) => driver.heard(peer, report),
     step: (messages) => driver.step(messages),
     unreachable: (peer) => driver.unreachable(peer),
-    now: () => Date.now(),
+    now,
     schedule: (ms, run) => void setTimeout(run, ms),
     enough: () => (together ? driver.majorityOfOthers : undefined),
   });

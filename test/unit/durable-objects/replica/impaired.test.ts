@@ -1,8 +1,11 @@
-/** Replicas that are alive, but lag, cannot be reached by one Worker, are far away, or have a bad disk. Replica 1 leads. */
-import { expect, test } from 'vitest';
+/** Replicas that are alive, but lag, cannot be reached by one Worker, are far away, or have a bad disk or clock. Replica 1 leads. */
+
+import { expect, test, vi } from 'vitest';
+import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';
+import { TenantShard } from './support/tenant-shard.ts';
 
 useFakeWorld();
 
@@ -131,4 +134,58 @@ test.each([
   ['SQLITE_FULL', 'disk is full'],
 ])('if every replica fails with %s, the error names that', async (result, cause) => {
   expect((await withFailingReads([1, 2, 3], result)).body.message).toContain(cause);
+});
+
+const stepBack = () => vi.setSystemTime(Date.now() - 86_400_000);
+const ANY = { metadata: { generateName: 'm' } };
+
+test('a lost leader is replaced after the clock has stepped back', async () => {
+  const { regions, call } = await start();
+  stepBack();
+  await call(2, 'POST', MAPS, ANY);
+  regions.objects.get(1)!.unreachable = true;
+  expect((await call(2, 'POST', MAPS, ANY)).status).toBe(201);
+});
+
+test('history is compacted behind a log that is ahead', async () => {
+  const { regions, call } = await start();
+  for (const object of regions.objects.values()) object.crash();
+  stepBack();
+  const { resourceVersion } = (await call(1, 'POST', MAPS, ANY)).body.metadata;
+  const statusAfter = async (minutes: number) => {
+    for (let i = 0; i < minutes; i++) await call(1, 'POST', MAPS, ANY).then(() => vi.advanceTimersByTimeAsync(60_000));
+    return (await call(1, 'GET', `${MAPS}?resourceVersionMatch=Exact&resourceVersion=${resourceVersion}`)).status;
+  };
+  expect([await statusAfter(3), await statusAfter(7)]).toEqual([200, 410]);
+});
+
+test('a record expires on time after a step back, although the replicas hibernate', async () => {
+  const shard = new TenantShard('wnam enam weur');
+  await run(shard.write());
+  stepBack();
+  await run(shard.write(1, 600));
+  const keysAfter = async (ms: number) => {
+    await run(sleep(20_000));
+    for (const object of shard.objects.values()) object.evict();
+    await vi.advanceTimersByTimeAsync(ms);
+    return (await run(shard.keys('passive'))).length;
+  };
+  expect([await keysAfter(500_000), await keysAfter(100_000)]).toEqual([2, 1]);
+});
+
+test('the log for a follower that is away does not use up the quota', async () => {
+  const GUNWALE_CONFIG = JSON.stringify({ storageQuotaBytes: 16 << 20, compactionIntervalSeconds: 1, tenant: {} });
+  const shard = new TenantShard('wnam enam weur', { GUNWALE_CONFIG });
+  await run(shard.write());
+  shard.objects.get(3)!.unreachable = true;
+  const client = shard.client();
+  const put = { type: 'put', key: '/registry/b', value: new Uint8Array(500_000), meta: PLAIN_META } as const;
+  for (let i = 0; i < 50; i++)
+    await run(client.propose({ conditions: [], operations: [put] }).then(() => sleep(2_000)));
+  await run(shard.write());
+  shard.objects.get(3)!.unreachable = false;
+  await run(shard.write().then(() => sleep(10_000)));
+  shard.objects.get(2)!.unreachable = true;
+  await run(shard.write());
+  expect(await run(shard.keys())).toEqual(shard.written);
 });
