@@ -93,7 +93,9 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
   async function reportSize(bytes: number): Promise<boolean> {
     const found = ref ?? (await findRef(deployment, uid));
     if (found === undefined) return false;
-    return (await import('../apiserver/management/lifecycle/status.ts')).reportSize(deployment, found, bytes);
+    const status = await import('../apiserver/management/lifecycle/status.ts');
+    // A successor reports unasked, and must not look for a missing Cluster object at every notification.
+    return (await status.reportSize(deployment, found, bytes)) || generation > 0;
   }
 
   async function reportHealth(health: LoopHealth): Promise<boolean> {
