@@ -102,7 +102,7 @@ export class Driver {
     const now = host.now();
     this.hub = new Hub(this.state, sink);
     const { applied } = this.state.scalars;
-    const prefers = (id: number) => this.layout.prefers(id) ?? host.prefers?.(id) ?? false;
+    const prefers = (id: number) => this.#prefers(id);
     const yieldsTo = (id: number) => outranks(prefers, id, host.id);
     const random = () => host.random();
     const pairsWith = (id: number) => this.pairing.pairsWith(id);
@@ -159,6 +159,10 @@ export class Driver {
   get majorityOfOthers(): number | undefined {
     const { voters, learners, votersOutgoing } = this.#log.membership;
     return votersOutgoing.length + learners.length > 0 ? undefined : Math.floor(voters.length / 2);
+  }
+
+  #prefers(id: number): boolean {
+    return this.layout.prefers(id) ?? this.#host.prefers?.(id) ?? false;
   }
 
   get #isSpread(): boolean {
@@ -394,10 +398,8 @@ export class Driver {
 
   /** The last leader may have stopped before its notification, or the first location is lost with the loops' timers. */
   get #inheritsWork(): boolean {
-    const { id, hasTimers, prefers } = this.#host;
-    return (
-      this.state.hasWork() || (hasTimers === true && this.#isSpread && !(this.layout.prefers(id) ?? prefers?.(id)))
-    );
+    const { id, hasTimers } = this.#host;
+    return this.state.hasWork() || (hasTimers === true && this.#isSpread && !this.#prefers(id));
   }
 
   #stateOf(storage: Storage): StateMachine {

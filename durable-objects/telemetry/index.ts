@@ -1,4 +1,5 @@
 import { CREATION_PATH, type CreationRequest } from '../../src/protocol/creation.ts';
+import { tenantOfName } from '../../src/protocol/loops-object.ts';
 import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { AUDIT_ERRORS, type MetricsReport } from '../../src/protocol/telemetry.ts';
 import { LEDGER_NAME } from '../../src/protocol/usage.ts';
@@ -34,7 +35,7 @@ export class TelemetryObject {
     this.#purged = kv.get(PURGED) !== undefined;
     this.#connect = connect;
     this.#link = link;
-    this.#uid = id.name!.split('/')[0]!;
+    this.#uid = tenantOfName(id.name!);
     this.#ledger = id.name === LEDGER_NAME ? new Ledger(kv) : undefined;
     this.#metrics = new MetricsStore(documents);
     this.#remains = new MetricsStore({

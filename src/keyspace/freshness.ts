@@ -3,11 +3,9 @@
  * While an isolate has watches on a shard, it compares the replicas' revisions by passive reads.
  */
 import type { Revision } from '../protocol/keyspace.ts';
-import { decodeGetAnswer } from '../protocol/messages.ts';
-import { ping } from './passive.ts';
+import { appliedRevisions } from './passive.ts';
 import type { Route } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
-import { followTombstone } from './tombstone.ts';
 
 /** Every second check of a socket. The replicas hibernate in between. */
 const INTERVAL_MS = 19_000;
@@ -15,11 +13,8 @@ const CATCH_UP_MS = 2_000;
 /** From the start of a comparison that reached no majority, until the watches end unless they have found one. */
 const SEARCH_MS = 28_000;
 
-async function revisionOf(route: Route, id: number): Promise<Revision> {
-  const response = await ping(route, id);
-  if (response !== undefined) followTombstone(route, response);
-  return response?.status === 'ok' ? decodeGetAnswer(response.payload).revision : -1;
-}
+const revisionOf = async (route: Route, id: number): Promise<Revision> =>
+  (await appliedRevisions(route, id))?.revision ?? -1;
 
 /** The replicas that have every write that was acknowledged before the call. None without a majority. */
 async function currentReplicas(route: Route, sleep: Surroundings['sleep']): Promise<number[]> {

@@ -2,7 +2,7 @@
  * Passive reads return what one replica has applied. They start no election, heartbeat or timer, so an idle cluster stays
  * idle. They are current unless the replica is cut off from the leader.
  */
-import type { Revision } from '../protocol/keyspace.ts';
+import type { GetResult, Revision } from '../protocol/keyspace.ts';
 import { type Answer, decodeAnswer, decodeGetAnswer, encodeGet } from '../protocol/messages.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Route } from './route.ts';
@@ -22,6 +22,16 @@ export async function peek(route: Route, id: number, operation: string, body: Ui
 
 /** The cheapest call that a replica serves; undefined if it is unreachable. */
 export const ping = (route: Route, id: number): Promise<Answer | undefined> => peek(route, id, 'get', NO_KEYS);
+
+/** Undefined if the replica does not serve. */
+export async function appliedRevisions(
+  route: Route,
+  id: number,
+): Promise<Pick<GetResult, 'revision' | 'policyRevision'> | undefined> {
+  const response = await ping(route, id);
+  if (response !== undefined) followTombstone(route, response);
+  return response?.status === 'ok' ? decodeGetAnswer(response.payload) : undefined;
+}
 
 /** Reads from the leader if possible. Undefined if it takes a normal read, as with replicas of an older version. */
 export async function readPassively(
@@ -61,9 +71,8 @@ function firstMajority(route: Route): Promise<Revision | undefined> {
   const revisions: Revision[] = [];
   return new Promise((resolve, reject) => {
     const pings = members.map(async (id) => {
-      const response = await ping(route, id);
-      if (response !== undefined) followTombstone(route, response);
-      if (response?.status === 'ok') revisions.push(decodeGetAnswer(response.payload).policyRevision);
+      const applied = await appliedRevisions(route, id);
+      if (applied !== undefined) revisions.push(applied.policyRevision);
       if (revisions.length * 2 > members.length) resolve(Math.max(...revisions));
     });
     Promise.all(pings).then(() => resolve(undefined), reject);

@@ -11,6 +11,12 @@ export async function statusOf(rig: Rig, ...request: Parameters<Rig['fetch']>): 
   return response.status;
 }
 
+export function deploy(cluster: Pick<Rig, 'json'>, app: string, replicas: number): Promise<unknown> {
+  const template = { metadata: { labels: { app } }, spec: { containers: [{ name: 'c', image: 'i' }] } };
+  const body = named(app, { spec: { replicas, selector: { matchLabels: { app } }, template } });
+  return cluster.json('/apis/apps/v1/namespaces/default/deployments', { body });
+}
+
 /** Binds a cluster role through the first isolate. The result revokes it. */
 export async function grant(rig: Rig, user: string, role: string): Promise<() => Promise<unknown>> {
   const body = named(user, { roleRef: { kind: 'ClusterRole', name: role }, subjects: [{ kind: 'User', name: user }] });

@@ -6,7 +6,7 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { authority } from '../support/authority.ts';
-import { CORE, named } from './api-support.ts';
+import { CORE, deploy, named } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { createCluster, deleteCluster, type RigCluster, updateCluster } from './tenant-support.ts';
 
@@ -55,12 +55,6 @@ async function clusterWithWebhook(name: string, path: string): Promise<RigCluste
   const body = named('hook', { webhooks: [hook] });
   await cluster.json('/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations', { body });
   return cluster;
-}
-
-function deploy(cluster: RigCluster, app: string, replicas: number): Promise<unknown> {
-  const template = { metadata: { labels: { app } }, spec: { containers: [{ name: 'c', image: 'i' }] } };
-  const body = named(app, { spec: { replicas, selector: { matchLabels: { app } }, template } });
-  return cluster.json('/apis/apps/v1/namespaces/default/deployments', { body });
 }
 
 const itemsOf = async <T>(cluster: RigCluster, path: string): Promise<T[]> =>

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
-import { CORE, named, statusOf } from './api-support.ts';
+import { CORE, deploy, named, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import {
   awaitCluster,
@@ -15,12 +15,6 @@ import {
 
 const settings = { simulatedNodes: 2 };
 const WAIT = { timeout: 90_000, interval: 500 };
-
-function deploy(cluster: ClusterClient, app: string): Promise<unknown> {
-  const template = { metadata: { labels: { app } }, spec: { containers: [{ name: 'c', image: 'i' }] } };
-  const body = named(app, { spec: { replicas: 2, selector: { matchLabels: { app } }, template } });
-  return cluster.json('/apis/apps/v1/namespaces/default/deployments', { body });
-}
 
 async function runningPods(cluster: ClusterClient): Promise<string[]> {
   const path = `${CORE}/pods?fieldSelector=status.phase=Running`;
@@ -45,7 +39,7 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
     rig = await startRig({ rtt: 100, regions: ['enam', 'weur', 'wnam'], placement, settings });
     rig.pin('enam');
     team = await createCluster(rig, 'team', { settings });
-    await deploy(team, 'before');
+    await deploy(team, 'before', 2);
     await vi.waitUntil(async () => (await runningPods(team)).length === 2, WAIT);
     before = await runningPods(team);
     await rig.configure({ faults: [{ kind, region: 'wnam' }] });
@@ -55,7 +49,7 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
 
   test('pods are scheduled and clusters created, and no pod is evicted', async () => {
     const rollOut = async (cluster: ClusterClient, pods: number) => {
-      await deploy(cluster, 'during');
+      await deploy(cluster, 'during', 2);
       await expect.poll(() => runningPods(cluster), WAIT).toHaveLength(pods);
       report('pods run');
     };
@@ -101,7 +95,7 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
     await rig.configure({ faults: [] });
     await awaitCluster(rig, 'team');
     await rig.resetCounts();
-    await deploy(team, 'after');
+    await deploy(team, 'after', 2);
     await expect.poll(() => runningPods(team), WAIT).toHaveLength(6);
     await sleep(2_000);
     const writers = await rig.trace({

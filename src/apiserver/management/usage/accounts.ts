@@ -40,10 +40,13 @@ export const recordUsage: ReconcileStep = async (managed) => {
   const ledger = ledgerClient(deployment.env);
   if (ledger === undefined) return {};
   const reading = { ...readingOf(deployment, cluster, tenant.ref), snapshotBytes: await snapshotBytesOf(managed) };
-  const isRecorded =
-    (isSettled(cluster) && (await tryRecord(deployment, ledger, reading))) ||
-    (await tryRecord(deployment, ledger, { ...reading, footprint: await footprintOf(deployment, tenant.ref) }));
-  if (isRecorded === undefined) return { dueAt: deployment.now().getTime() + RETRY_MS };
+  let hasFootprint = isSettled(cluster) && (await tryRecord(deployment, ledger, reading));
+  if (hasFootprint === false)
+    hasFootprint = await tryRecord(deployment, ledger, {
+      ...reading,
+      footprint: await footprintOf(deployment, tenant.ref),
+    });
+  if (hasFootprint === undefined) return { dueAt: deployment.now().getTime() + RETRY_MS };
   return tenant.ref.uid === deployment.system.ref.uid ? sendUnsent(deployment, ledger) : {};
 };
 

@@ -1,11 +1,12 @@
 /** Readings wait in `system` while the ledger is unreachable, so that no change or deletion of a cluster waits for it. */
+
 import { CircuitBreaker } from '../../../protocol/circuit-breaker.ts';
-import { type Condition, PLAIN_META } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { LEDGER_NAME, type LedgerClient, type Reading } from '../../../protocol/usage.ts';
 import { within } from '../../../protocol/within.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { StepResult } from '../operations.ts';
+import { putJson } from '../snapshots/writer.ts';
 
 const PREFIX = '/gunwale/unsent-usage/';
 const TIMEOUT_MS = 3_000;
@@ -29,10 +30,11 @@ export function tryRecord(
 
 /** The first reading stays: a repeated deletion finds the replicas erased. */
 export async function keepUnsent({ system }: Deployment, reading: Reading): Promise<void> {
-  const [key, value] = [PREFIX + reading.uid, new TextEncoder().encode(JSON.stringify(reading))];
-  const conditions: Condition[] = [{ type: 'absent', key }];
-  const work = [{ loop: 'cluster' as const, item: system.ref.name }];
-  await system.keyspace().propose({ conditions, operations: [{ type: 'put', key, value, meta: PLAIN_META, work }] });
+  const key = PREFIX + reading.uid;
+  await system.keyspace().propose({
+    conditions: [{ type: 'absent', key }],
+    operations: [{ ...putJson(key, reading), work: [{ loop: 'cluster', item: system.ref.name }] }],
+  });
 }
 
 export async function sendUnsent(deployment: Deployment, ledger: LedgerClient): Promise<StepResult> {
