@@ -34,6 +34,7 @@ import { StorageQuota } from './replica/quota.ts';
 import { RaftLog } from './replica/raft-log.ts';
 import { forceNewGroup, standingOf } from './replica/recovery.ts';
 import { Refusal } from './replica/refusal.ts';
+import { ResumeStore } from './replica/resume-store.ts';
 import { Settings } from './replica/settings.ts';
 import { WatchSockets } from './replica/sockets.ts';
 import { migrate } from './replica/sql.ts';
@@ -88,6 +89,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#clock.now,
   );
   readonly #writeCount = new WriteCount(this.ctx.storage.kv);
+  readonly #resume = new ResumeStore(this.ctx.storage.kv);
   readonly #alarm: Alarm = new Alarm(this.ctx, () => this.ctx.waitUntil(this.#notifier.onOverdue()));
   readonly #depth = new CallDepth(() => this.#alarm.immediately());
   readonly #notifier = new LoopNotifier(() => this.#alarm.immediately(), this.#bytes);
@@ -406,6 +408,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       freeBytes: (state) => settings.limits(state).storageQuotaBytes - this.#bytes(),
       memory: isolateMemory,
       writeCount: this.#writeCount,
+      resume: this.#resume,
       defersCompaction: () => this.#running?.size?.isSmall === true,
       prefers: (member) => placement !== undefined && isInFirstLocation(placement, member),
       isSpread: (layout) => !settings.together && isSpread(layout?.placement ?? placement),
@@ -414,6 +417,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       random: () => Math.random(),
       send: (messages: Parameters<Transport['send']>[0]) => {
         if (!life.over) this.#running?.transport.send(messages);
+      },
+      greetPeers: () => {
+        if (life.over || settings.together) return;
+        for (const peer of this.#running?.log.members ?? []) if (peer !== id) this.#running?.transport.greet(peer);
       },
       yieldTask: () => scheduler.wait(0),
       transaction: (write: () => void) => {
@@ -437,7 +444,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       orphaned: () => {
         if (!life.over) this.#sockets.dismiss();
       },
-      pokeLoops: () => this.#running && this.#notifier.request(this.#running.loops),
+      pokeLoops: (checksTelemetry) => {
+        if (checksTelemetry) this.#running?.loops.suspectTelemetry();
+        if (this.#running !== undefined) this.#notifier.request(this.#running.loops);
+      },
       hasTimers: tenant === 'system',
       fail: (error: unknown) => this.#fail(error, life),
     };

@@ -1,6 +1,7 @@
 import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
+import { isStandIn } from '../../src/protocol/loops-object.ts';
 import type { ControlLoopsObject } from './index.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { isolateTrials } from './trial-queue.ts';
@@ -32,6 +33,7 @@ export function controlLoopsClass(
     async fetch(request: Request): Promise<Response> {
       const { pathname, searchParams } = new URL(request.url);
       if (pathname === '/ready') return new Response(null, { status: 204 });
+      if (pathname === '/standby') return this.#setStandby(Number(searchParams.get('delay')));
       if (pathname.endsWith('/reconcile'))
         return (await this.#ownCluster()).serve(await deploymentOf(this.#env), searchParams);
       return pathname === '/purge' ? this.#purge(request) : (await this.#started()).fetch(request);
@@ -52,8 +54,17 @@ export function controlLoopsClass(
       return this.#own;
     }
 
+    async #setStandby(delayMs: number): Promise<Response> {
+      const { storage } = this.#ctx;
+      await (delayMs < Infinity ? storage.setAlarm(Date.now() + delayMs) : storage.deleteAlarm());
+      return new Response(null, { status: 204 });
+    }
+
+    /** The platform repeats a standby's alarm that fails. */
     async alarm(): Promise<void> {
-      await (await this.#started()).alarm();
+      const { id } = this.#ctx;
+      if (isStandIn(id.name!)) await (await connect(this.#env, id)).succession?.remindLeader();
+      else await (await this.#started()).alarm();
     }
 
     /** After a failure, the next event starts them again. */

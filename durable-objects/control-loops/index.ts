@@ -23,6 +23,7 @@ import { QueueMeter } from './queue-meter.ts';
 import { RunFactory } from './run-factory.ts';
 import { keyOfRow } from './set-aside.ts';
 import { SizeReporter } from './size-reporter.ts';
+import { Standby } from './standby.ts';
 import type { StoredState } from './stored-state.ts';
 import { Supervisor } from './supervisor.ts';
 import { TrialQueue } from './trial-queue.ts';
@@ -62,6 +63,7 @@ export class ControlLoopsObject {
   readonly #state: Promise<StoredState>;
   readonly #supervisor: Promise<Supervisor>;
   readonly #alarm: LoopAlarm;
+  readonly #standby: Standby | undefined;
   readonly #acknowledgements = new Acknowledgements();
   readonly #events = new EventSink(() => this.#wake?.());
   readonly #pool = new StepPool({
@@ -95,6 +97,8 @@ export class ControlLoopsObject {
       () => this.#now(),
       usesTimers ? () => ctx.waitUntil(this.#run()) : undefined,
     );
+    const setStandby = usesTimers ? connection.succession?.setStandby : undefined;
+    this.#standby = setStandby && new Standby(setStandby, ctx.storage.getAlarm().then(Boolean));
     this.#supervisor = this.#state.then((state) => {
       this.#restoreQueue(state);
       const supervisor = new Supervisor(state, connection, trials);
@@ -137,7 +141,7 @@ export class ControlLoopsObject {
   /** `/purge`, `/stats`, `/report-sizes`, `/retry`, or a poke, which gets its response before the work is done. */
   async fetch(request: Request): Promise<Response> {
     const { pathname, searchParams } = new URL(request.url);
-    if (pathname === '/purge') return this.#purge();
+    if (pathname === '/purge') return this.#purge().finally(() => this.#standby?.cover(Infinity, this.#now()));
     if (pathname === '/stats') return this.#stats();
     if (pathname === '/retry') return this.#retry(Number(searchParams.get('generation')));
     if (pathname === '/report-sizes') {
@@ -154,6 +158,7 @@ export class ControlLoopsObject {
 
   async alarm(): Promise<void> {
     this.#alarm.fired();
+    this.#standby?.alarmFired();
     await this.#run();
   }
 
@@ -239,7 +244,11 @@ export class ControlLoopsObject {
     this.#running = false;
     const backstop = this.#pool.size > 0 ? this.#now() + BACKSTOP : Infinity;
     if (this.#pool.size > 0) this.#ctx.waitUntil(this.#pool.ended);
-    await this.#alarm.set(this.#poked ? this.#now() : Math.min(next, again, backstop));
+    const at = this.#poked ? this.#now() : Math.min(next, again, backstop);
+    // An object that cannot work leaves its standby to fire.
+    if (this.#standby && this.#failingSince === Infinity && !this.#purged)
+      this.#ctx.waitUntil(this.#standby.cover(at, this.#now()));
+    await this.#alarm.set(at);
   }
 
   /** Returns when there is more to do. */

@@ -43,7 +43,8 @@ export function onHeartbeatResponse(raft: RaftState, { from, round, commit }: He
   const progress = raft.tracker.get(from);
   if (progress === undefined) return;
   progress.recentlyActive = true;
-  progress.ackedRound = Math.max(progress.ackedRound, round);
+  // A higher round is one of an earlier instance.
+  if (round <= raft.round) progress.ackedRound = Math.max(progress.ackedRound, round);
   progress.commit = Math.max(progress.commit, commit);
   progress.probeSent = false;
   const { now, settings } = raft;

@@ -8,6 +8,7 @@ import { commitWithLeader } from './pairs.ts';
 import { nextDeadline, step, tick, wake } from './raft.ts';
 import { confirmReads, readRoundDue, requestRead, startReadRound } from './reads.ts';
 import { advanceCommit, appendsOwed, flushAppends, ownLogDurable } from './replication.ts';
+import { resume, takeResumePoint } from './resume.ts';
 import { RaftState } from './state.ts';
 import type {
   Config,
@@ -21,6 +22,7 @@ import type {
   ProposeResult,
   ReadIndexResult,
   Ready,
+  ResumePoint,
   Role,
   SnapshotMetadata,
   SoftState,
@@ -49,8 +51,9 @@ export class RawNode {
   #outstanding: Ready | undefined;
 
   /** Throws RangeError if the configuration is not sound, InvariantError if the storage contradicts itself. */
-  constructor(config: Config) {
+  constructor(config: Config, resumeAt?: ResumePoint) {
     this.#raft = new RaftState(resolveConfig(config));
+    if (resumeAt !== undefined) resume(this.#raft, resumeAt);
     this.#softState = { role: this.#raft.role, leader: this.#raft.leader };
     this.#durable = { ...config.storage.initialState().hardState };
   }
@@ -255,6 +258,16 @@ export class RawNode {
   /** Falls silent, if `canQuiesce()`: tells the followers and stops all timers until the next input. */
   quiesce(): void {
     if (this.canQuiesce()) leading.quiesce(this.#raft);
+  }
+
+  /** What the driver may store, and give to the next instance. */
+  takeResumePoint(): ResumePoint | undefined {
+    return takeResumePoint(this.#raft);
+  }
+
+  /** On a follower: whether it is awake, and its leader has spoken within an election timeout. */
+  get hearsLeader(): boolean {
+    return !this.#raft.quiescent && this.#raft.inLease;
   }
 
   get isQuiescent(): boolean {

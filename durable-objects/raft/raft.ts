@@ -3,8 +3,9 @@ import { onAppend, onHeartbeat, onSnapshot, onStored, refuseHeld, sendAccepted }
 import { onHeartbeatResponse, settleMembership, tickLeader } from './leader.ts';
 import { nextRoundAt, onReadIndex, onReadIndexResponse, refuseRead } from './reads.ts';
 import { onAppendResponse } from './replication.ts';
+import { isRolledBack } from './resume.ts';
 import type { RaftState } from './state.ts';
-import { type Message, type MessageOf, type MessageType, NONE, type Time } from './types.ts';
+import { type Index, type Message, type MessageOf, type MessageType, NONE, type Time } from './types.ts';
 
 type Handlers = { [T in MessageType]: (raft: RaftState, message: MessageOf<T>) => void };
 
@@ -74,9 +75,11 @@ function onAppendAnswer(raft: RaftState, message: MessageOf<'append-response'>):
   settleMembership(raft);
 }
 
-function ifLeader<T extends MessageType>(handle: (raft: RaftState, message: MessageOf<T>) => void) {
-  return (raft: RaftState, message: MessageOf<T>): void => {
-    if (raft.role === 'leader') handle(raft, message);
+function ifLeader<M extends { commit: Index }>(handle: (raft: RaftState, message: M) => void) {
+  return (raft: RaftState, message: M): void => {
+    if (raft.role !== 'leader') return;
+    if (isRolledBack(raft, message.commit)) raft.becomeFollower(raft.term, NONE);
+    else handle(raft, message);
   };
 }
 

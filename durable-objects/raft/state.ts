@@ -86,6 +86,8 @@ export class RaftState {
   membershipIndex: Index = 0;
   /** Leader: the highest index that it has sent in a `stored` message. */
   announced: Index = 0;
+  /** Leader: the index of its last resume point. Later entries are not sent until one of them is durable. */
+  resumeIndex: Index = -1;
   /** Follower: the highest index that it has received in one, in this term. */
   leaderStored: Index = 0;
 
@@ -136,7 +138,9 @@ export class RaftState {
     const complete = message as Message;
     complete.from = this.id;
     complete.term ??= this.term;
-    (AFTER_PERSIST.has(message.type) ? this.messagesAfterPersist : this.messages).push(complete);
+    const waits =
+      AFTER_PERSIST.has(message.type) || (message.type === 'append' && this.log.stable === this.resumeIndex);
+    (waits ? this.messagesAfterPersist : this.messages).push(complete);
   }
 
   /** Moves the clock on; it never goes back. */
@@ -237,6 +241,7 @@ export class RaftState {
     this.campaignIsTransfer = false;
     this.uncommittedBytes = 0;
     this.announced = 0;
+    this.resumeIndex = -1;
     this.tracker.reset(this.log.lastIndex + 1);
   }
 

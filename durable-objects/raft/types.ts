@@ -285,6 +285,14 @@ export interface Config {
   maxApplyBytes?: number;
 }
 
+/** What a quiescent replica stores so that its next instance can continue in the same role. */
+export interface ResumePoint {
+  term: Term;
+  leader: NodeId;
+  /** The end of the log, on the leader. */
+  index?: Index;
+}
+
 export type ProposeResult =
   /** In the log; committed if and when an entry with this index *and* term is among the committed entries. */
   | { ok: true; index: Index; term: Term }

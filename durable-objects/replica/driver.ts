@@ -32,7 +32,7 @@ import type { RaftLog } from './raft-log.ts';
 import { ReadServer, type ReadSource } from './read-server.ts';
 import { Reading } from './reading.ts';
 import { Refusal } from './refusal.ts';
-import { type Report, Reports } from './reports.ts';
+import { PAIRS, type Report, Reports } from './reports.ts';
 import { RoundTrips } from './round-trips.ts';
 import { SeatLedger } from './seat-ledger.ts';
 import type { Staging } from './state-sink.ts';
@@ -83,6 +83,8 @@ export class Driver {
   #stopped = false;
   #asleep = false;
   #soon = false;
+  /** A resumed follower has called no peer, so it has not met the fence of a recovery. */
+  #owesGreeting: boolean;
   #activeAt: number;
   #triedRestAt = Number.NEGATIVE_INFINITY;
 
@@ -106,22 +108,17 @@ export class Driver {
     const yieldsTo = (id: number) => outranks(prefers, id, host.id);
     const random = () => host.random();
     const pairsWith = (id: number) => this.pairing.pairsWith(id);
-    this.#node = new RawNode({
-      ...RAFT_SETTINGS,
-      id: host.id,
-      storage: log,
-      applied,
-      random,
-      now,
-      yieldsTo,
-      pairsWith,
-    });
+    const config = { ...RAFT_SETTINGS, id: host.id, storage: log, applied, random, now, yieldsTo, pairsWith };
+    const resumeAt = host.resume?.take();
+    this.#node = new RawNode(config, resumeAt);
+    this.#owesGreeting = this.#node.isQuiescent;
     this.#replayTo = log.lastIndex();
-    this.#preferred = new PreferredLeader(this.#node, prefers, (id) => this.roundTrips.isRemote(id));
+    this.#preferred = new PreferredLeader(this.#node, prefers, this.roundTrips);
     this.transfer = new StateTransfer(host, this.#transferOwner(), staging);
     this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#turnSoon());
     const core = this.#core();
     this.pairing = new Pairing(core, () => this.#isSpread);
+    if (resumeAt?.pairs && this.#node.isQuiescent) this.pairing.heard(resumeAt.leader, { pairs: PAIRS.active });
     this.reading = new Reading(core);
     this.#proposer = new Proposer(core, host, {
       format: this.#format,
@@ -221,6 +218,7 @@ export class Driver {
       paged: this.#housekeeping.holdPaged(),
       pinned: this.#housekeeping.pins.oldestOwn(this.#logTime()),
       pairs: this.pairing.report,
+      quorumMs: this.#preferred.quorumMs,
     };
   }
 
@@ -231,7 +229,8 @@ export class Driver {
     this.pairing.heard(peer, report);
     this.#housekeeping.hold(report.paged);
     this.#housekeeping.pins.heard(this.#logTime(), peer, report.pinned);
-    if (this.#preferred.heard(peer, this.#host.now())) this.#turnSoon();
+    if (this.#preferred.heard(peer, report.quorumMs, this.#host.now())) this.#turnSoon();
+    if (this.#preferred.shouldMeasure(this.#host.now())) this.#host.greetPeers?.();
     const verdict = this.#reports.heard(peer, report, this.state.checkpoints, this.#log.members);
     if (verdict?.type === 'outvoted')
       this.#host.fail(new DamagedError('state', verdict.index, 'diverged from the majority'));
@@ -325,10 +324,16 @@ export class Driver {
   /** Wakes a sleeping replica for its alarm. */
   async wake(): Promise<void> {
     this.#activeAt = this.#host.now();
+    if (this.#node.isLeader && this.hasWork) this.#host.pokeLoops();
     await this.#findLeader(0);
     if (this.#node.isLeader) await this.reading.linearizable();
     this.#keepHouse(this.#host.now());
     this.turn();
+  }
+
+  /** For a caller that suspects the controllers' object, or the Telemetry object, to be lost. */
+  remindLoops(checksTelemetry: boolean): void {
+    this.#host.pokeLoops(checksTelemetry);
   }
 
   /** Carries out what the core wants, until it wants nothing more. One at a time: the one under way takes all in. */
@@ -347,6 +352,10 @@ export class Driver {
       // itself only afterwards, so the two may overlap, and the output gate lets go what was sent a macrotask before.
       const ready = this.#node.ready();
       this.#host.send(ready.messages);
+      if (this.#owesGreeting && ready.messages.some(({ type }) => type === 'read-index')) {
+        this.#owesGreeting = false;
+        this.#host.greetPeers?.();
+      }
       yielded = ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader;
       if (yielded) await this.#host.yieldTask();
       this.#carryOut(ready);
@@ -561,6 +570,8 @@ export class Driver {
     this.hub.catchUp(now, this.#asleep);
     if (next !== undefined) return;
     this.#log.cache.clear();
+    const point = this.#isSpread ? this.#node.takeResumePoint() : undefined;
+    if (point !== undefined) this.#host.resume?.save({ ...point, pairs: this.pairing.followsActive });
     this.#host.sleep(this.#node.isLeader ? this.#leaderAlarm() : undefined);
   }
 

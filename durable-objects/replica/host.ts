@@ -4,6 +4,7 @@ import type { Layout } from '../../src/protocol/layout.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { StateMachine } from '../keyspace/state.ts';
 import type { Message } from '../raft/types.ts';
+import type { ResumeStore } from './resume-store.ts';
 import type { WriteCount } from './write-count.ts';
 
 /** What the driver needs of the Durable Object. */
@@ -13,12 +14,15 @@ export interface Host {
   /** The isolate's budget. Absent: memory is bounded but not counted. */
   memory?: MemoryBudget;
   writeCount?: WriteCount;
+  resume?: ResumeStore;
   now(): number;
   /** Gets the time of the applied log, which `now` must not stay far behind. */
   followLog?(time: number): void;
   random(): number;
   /** Passes messages on to their receivers. */
   send(messages: readonly Message[]): void;
+  /** Calls the members that no call is under way to, which measures the round trips and meets any fence. */
+  greetPeers?(): void;
   /** Resolves in a later macrotask, so that what was sent leaves before the next write. */
   yieldTask(): Promise<void>;
   /** Runs writes as one transaction. */
@@ -30,7 +34,7 @@ export interface Host {
   /** No leader has been known for a while: watchers would hear nothing here, so they should go on elsewhere. */
   orphaned(): void;
   /** The leader wrote outbox rows, or found some when it took over. */
-  pokeLoops(): void;
+  pokeLoops(checksTelemetry?: boolean): void;
   /** Whether the control loops wait for timers that are not in the outbox. */
   hasTimers?: boolean;
   /** Whether a replica is in the location where the leader should be, unless the shard's layout says. Absent: any will do. */

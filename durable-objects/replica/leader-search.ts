@@ -42,7 +42,7 @@ export class LeaderSearch {
    */
   find(suspect: number, now: number): Promise<void> | undefined {
     const node = this.#node;
-    const lost = node.isQuiescent && node.leader === suspect && !node.isLeader;
+    const lost = suspect !== 0 && !node.hearsLeader && node.leader === suspect && !node.isLeader;
     if (node.leader !== 0 && !lost) return undefined;
     const rank = node
       .status()
@@ -69,7 +69,7 @@ export class LeaderSearch {
   /** Whether this replica hears from a leader that a caller could not reach. */
   follows(suspect: number): boolean {
     const node = this.#node;
-    return suspect !== 0 && node.leader === suspect && !node.isLeader && !node.isQuiescent;
+    return suspect !== 0 && node.leader === suspect && !node.isLeader && node.hearsLeader;
   }
 
   /** A leader is known, or none is looked for any more. */

@@ -1,9 +1,10 @@
 import { isRetryable, logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { elapsedSince } from '../../src/util/elapsed.ts';
 import type { LoopsLink } from './loops-link.ts';
 
-type Link = Pick<LoopsLink, 'notify' | 'replace'>;
+type Link = Pick<LoopsLink, 'notify' | 'replace' | 'isRegionLost'>;
 
-/** The loops are replaced once several notifications have failed for this long. */
+/** The loops are replaced once several notifications have failed for this long, or at once if their region is lost. */
 const FAILOVER_MS = 7_000;
 /** First delay after a transient failure, and after any other. Each failure doubles it. */
 const RETRYABLE_DELAY_MS = 250;
@@ -52,7 +53,7 @@ export class LoopNotifier {
 
   /** For each tick of a leader. */
   remind(link: Link, hasWork: () => boolean): void {
-    if (Date.now() - this.#requestedAt < REMINDER_MS) return;
+    if (elapsedSince(this.#requestedAt) < REMINDER_MS) return;
     this.#requestedAt = Date.now();
     if (hasWork()) this.request(link);
   }
@@ -83,7 +84,7 @@ export class LoopNotifier {
       if (isMisplaced) await this.#replace(link, 'the controllers follow the leader');
     } catch (error) {
       logPlatformError('notifying the control loops', error);
-      const isLost = this.#failures > 0 && Date.now() - this.#failingSince >= FAILOVER_MS;
+      const isLost = link.isRegionLost || (this.#failures > 0 && elapsedSince(this.#failingSince) >= FAILOVER_MS);
       if (!isLost || !(await this.#replace(link, 'the previous one has failed'))) await this.#backOff(link, error);
     }
     this.#busy = false;

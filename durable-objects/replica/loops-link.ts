@@ -10,13 +10,15 @@ import {
   putGeneration,
 } from '../../src/protocol/loops-generation.ts';
 import { loopsName, loopsObject } from '../../src/protocol/loops-object.ts';
-import { deployedPlacement, type Location } from '../../src/protocol/placement.ts';
+import { deployedPlacement, type Location, locationOf } from '../../src/protocol/placement.ts';
 import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
+import { telemetryClient } from '../../src/protocol/telemetry.ts';
 import { within } from '../../src/protocol/within.ts';
 import type { Driver } from './driver.ts';
 
 const TIMEOUT_MS = 5_000;
+const LOST_REGION_MS = 2_000;
 /**
  * A generation stays for this long, unless its region fails or leaves the cluster. If the work is what takes the object
  * down, a successor would fail too, and this one needs the time to set that work aside.
@@ -28,31 +30,55 @@ export function generationIn({ state }: Pick<Driver, 'state'>): Generation {
   return parseGeneration(record && decodeRecord(record));
 }
 
+interface Places {
+  own?: Location;
+  controllers?: Location;
+  wanted: Location[];
+  /** Of the peers that respond. */
+  reached: (Location | undefined)[];
+}
+
 export interface Member {
   tenant: string;
   id: number;
-  driver: Pick<Driver, 'state' | 'layout' | 'isLeader' | 'propose'>;
+  driver: Pick<Driver, 'state' | 'layout' | 'isLeader' | 'propose' | 'roundTrips'>;
   /** The replica's clock. */
   now(): number;
   /** Whether all replicas run on one machine, whatever their locations say. */
   together: boolean;
 }
 
-/** How a leader reaches its cluster's controllers, and replaces them by a new object beside itself. */
+/** How a leader reaches its cluster's controllers, and replaces them and the Telemetry object by new ones beside itself. */
 export class LoopsLink {
   readonly #env: Bindings;
   readonly #member: Member;
   /** A number whose object did not respond may have been placed in a region that is lost now. */
   #skips = false;
+  #checksTelemetry = false;
 
   constructor(env: Bindings, member: Member) {
     [this.#env, this.#member] = [env, member];
   }
 
+  /** Notifications fail from now on until the Telemetry object responds. */
+  suspectTelemetry(): void {
+    this.#checksTelemetry = this.#env.TELEMETRY !== undefined;
+  }
+
+  /** Whether this leader reaches other replicas, but none in the location of the controllers. */
+  get isRegionLost(): boolean {
+    const { own, controllers, reached } = this.#places(generationIn(this.#member.driver));
+    return controllers !== own && reached.length > 0 && !reached.includes(controllers);
+  }
+
   /** Throws if the controllers cannot work. Returns whether they should move to this leader. */
   async notify(query: string): Promise<boolean> {
     const generation = generationIn(this.#member.driver);
-    const response = await this.#post(generation.number, `poke${query}`);
+    const calls = Promise.all([
+      this.#post(generation.number, `poke${query}`),
+      this.#checksTelemetry && this.#callTelemetry(generation.number),
+    ]);
+    const [response] = await within(this.isRegionLost ? LOST_REGION_MS : Infinity, calls);
     if (response?.ok === false) throw new Error(`status ${response.status}`);
     // An object of an earlier release would go on writing beside its successor.
     return response?.headers.has(GENERATION_HEADER) === true && this.#isMisplaced(generation);
@@ -68,6 +94,7 @@ export class LoopsLink {
     this.#skips = !this.#skips;
     // An earlier release takes this for a notification, and responds with 202.
     if ((await this.#post(next.number, 'ready', location))?.status !== 204) return false;
+    await this.#callTelemetry(next.number, location);
     this.#skips = false;
     const id = proposalId(
       Math.max(this.#member.now(), driver.state.scalars.time),
@@ -79,6 +106,12 @@ export class LoopsLink {
     return generationIn(driver).number !== current.number;
   }
 
+  /** The first call fixes the object's location. */
+  async #callTelemetry(generation: number, location?: Location): Promise<void> {
+    await telemetryClient(this.#env, this.#member.tenant, () => ({ instance: generation, location }))?.activity();
+    this.#checksTelemetry = false;
+  }
+
   #isMisplaced(generation: Generation): boolean {
     const { own, controllers, wanted } = this.#places(generation);
     if (controllers === undefined || own === undefined || !wanted.includes(own)) return false;
@@ -86,13 +119,14 @@ export class LoopsLink {
   }
 
   /** The first generation is where the first replica was. */
-  #places({ location }: Generation): { own?: Location; controllers?: Location; wanted: Location[] } {
+  #places({ location }: Generation): Places {
     const { driver, tenant, id, together } = this.#member;
     const placement = deployedPlacement(this.#env, tenant);
     const layout = driver.layout.current ?? (placement && firstLayout(placement, id));
-    if (layout === undefined || together) return { wanted: [] };
+    if (layout === undefined || together) return { wanted: [], reached: [] };
     const { locations } = layout;
-    return { own: locations[id], controllers: location ?? locations[1], wanted: layout.placement.locations };
+    const reached = driver.roundTrips.list().map((peer) => locations[peer.id] ?? locationOf(layout.placement, peer.id));
+    return { own: locations[id], controllers: location ?? locations[1], wanted: layout.placement.locations, reached };
   }
 
   /** Undefined in a process that reaches no controllers. */

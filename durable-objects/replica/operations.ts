@@ -1,3 +1,4 @@
+import { readBatch, writeBatch } from '../../src/protocol/batch.ts';
 import { Reader } from '../../src/protocol/bytes.ts';
 import { type Consistency, isUnconfirmed, POLICY_PREFIXES } from '../../src/protocol/keyspace.ts';
 import type { MembersRequest } from '../../src/protocol/members.ts';
@@ -28,6 +29,26 @@ function applied<T extends { consistency: Consistency }>(driver: Driver, request
   if ('revision' in consistency && consistency.revision > revision) throw new Refusal('future', revision);
   if (consistency.type === 'exact' && consistency.revision < compacted) throw new Refusal('compacted', compacted);
   return request;
+}
+
+async function peeklist(driver: Driver, body: Uint8Array): Promise<Uint8Array> {
+  const request = decodeList(body);
+  await driver.reading.pendingWrites.of([request.prefix]);
+  return driver.readServer.list(applied(driver, request));
+}
+
+const MAX_BATCH_BYTES = 512 << 10;
+
+/** The caller sends the lists that did not fit one by one. */
+async function peeklists(driver: Driver, body: Uint8Array): Promise<Uint8Array> {
+  const responses: Uint8Array[] = [];
+  let bytes = 0;
+  for (const request of readBatch(body)) {
+    if (bytes > MAX_BATCH_BYTES) break;
+    responses.push(await peeklist(driver, request));
+    bytes += responses.at(-1)!.length;
+  }
+  return writeBatch(responses, answerWriter(driver.leader, bytes + 256));
 }
 
 const LOCAL = new Map<string, Operation>([
@@ -70,21 +91,13 @@ const LOCAL = new Map<string, Operation>([
     },
   ],
   [
-    'peeklist',
-    async (driver, body) => {
-      const request = decodeList(body);
-      await driver.reading.pendingWrites.of([request.prefix]);
-      return driver.readServer.list(applied(driver, request));
-    },
-  ],
-  [
     'peekpolicy',
     async (driver, body) => {
       await driver.reading.pendingWrites.of(POLICY_PREFIXES);
       return policy(driver, body);
     },
   ],
-  ...Object.entries({ nearget, nearlist, nearpolicy, outcome, proposeif }),
+  ...Object.entries({ peeklist, peeklists, nearget, nearlist, nearpolicy, outcome, proposeif }),
   // Not passive: each of those waits for a replay, which without a quorum never comes.
   [
     'openview',
@@ -103,11 +116,21 @@ const LOCAL = new Map<string, Operation>([
   ['propose', async (driver, body, suspect) => proposeResponse(driver, await driver.propose(body, suspect))],
   [
     'members',
-    async (driver, body) => {
+    async (driver, body, suspect) => {
       const request = parseRequest(body);
+      if (suspect !== 0 && driver.leader === suspect) await driver.reading.readable({ type: 'leader' }, suspect);
       if (request.action !== 'show' && !driver.isLeader) throw new Refusal('notLeader');
       const text = JSON.stringify(serveMembers(driver, request));
       return answerWriter(driver.leader).raw(new TextEncoder().encode(text)).finish();
+    },
+  ],
+  [
+    'remind',
+    async (driver, body, suspect) => {
+      await driver.reading.readable({ type: 'linearizable' }, suspect);
+      if (!driver.isLeader) throw new Refusal('notLeader');
+      driver.remindLoops(body[0] === 1);
+      return answerWriter(driver.leader).finish();
     },
   ],
   [

@@ -33,7 +33,7 @@ export class Pairing {
     return this.#isActive && this.#reported.has(peer);
   }
 
-  heard(peer: number, { pairs = PAIRS.unsupported }: Report): void {
+  heard(peer: number, { pairs = PAIRS.unsupported }: Pick<Report, 'pairs'>): void {
     this.#reported.set(peer, pairs);
   }
 

@@ -86,8 +86,10 @@ export class Proposer {
 
   /** Throws a refusal unless every member reads the level. */
   #encodeAt(level: number, batch: Uint8Array): Uint8Array {
-    if (this.#parts.commonLevel() < level) throw new Refusal('unavailable');
-    return encodeEntry(KIND.batch, this.#parts.logTime(), batch, level);
+    if (this.#parts.commonLevel() >= level) return encodeEntry(KIND.batch, this.#parts.logTime(), batch, level);
+    // A resumed leader has no reports until it calls its peers.
+    this.#parts.reading.linearizable().catch(() => undefined);
+    throw new Refusal('unavailable');
   }
 
   #append(entry: Uint8Array): Promise<Outcome> {

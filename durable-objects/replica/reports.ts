@@ -17,6 +17,8 @@ export interface Report {
   pinned?: number | undefined;
   /** One of {@link PAIRS}. */
   pairs?: number | undefined;
+  /** From a follower whose leader is slow: its own round trip to a quorum. */
+  quorumMs?: number | undefined;
 }
 
 /** Whether a replica knows the pair rules of the Raft core, and whether it applies them as leader. */
@@ -28,7 +30,8 @@ const NONE: Checkpoint = { index: 0, digest: 0 };
 const KEPT = 64;
 
 /** Encodes a report. Later versions may only add to its end. */
-export function encodeReport({ level, checkpoint, confirmed, roundTripMs, paged, pinned, pairs }: Report): Uint8Array {
+export function encodeReport(report: Report): Uint8Array {
+  const { level, checkpoint, confirmed, roundTripMs, paged, pinned, pairs, quorumMs } = report;
   const writer = new Writer(48).varint(level);
   for (const { index, digest } of [checkpoint ?? NONE, confirmed ?? NONE]) writer.varint(index).varint(digest);
   return writer
@@ -36,6 +39,7 @@ export function encodeReport({ level, checkpoint, confirmed, roundTripMs, paged,
     .varint(paged ?? 0)
     .varint(pinned ?? 0)
     .varint(pairs ?? PAIRS.unsupported)
+    .varint(quorumMs ?? 0)
     .finish();
 }
 
@@ -48,19 +52,10 @@ export function decodeReport(bytes: Uint8Array): Report {
     return index === 0 ? undefined : { index, digest };
   };
   const [checkpoint, confirmed] = [read(), read()];
-  const roundTrip = reader.done ? 0 : reader.varint();
-  const paged = reader.done ? undefined : reader.varint() || undefined;
-  const pinned = reader.done ? undefined : reader.varint() || undefined;
-  const pairs = reader.done ? undefined : reader.varint() || undefined;
-  return {
-    level,
-    checkpoint,
-    confirmed,
-    paged,
-    pinned,
-    pairs,
-    roundTripMs: roundTrip === 0 ? undefined : roundTrip - 1,
-  };
+  const [roundTrip, paged, pinned, pairs, quorumMs] = Array.from({ length: 5 }, () =>
+    reader.done ? undefined : reader.varint() || undefined,
+  );
+  return { level, checkpoint, confirmed, paged, pinned, pairs, quorumMs, roundTripMs: roundTrip && roundTrip - 1 };
 }
 
 interface Peer {

@@ -3,10 +3,6 @@ const MAX_SAMPLE_MS = 1_000;
 /** Assumed until the first response: a round trip between continents. */
 const UNMEASURED_MS = 250;
 
-/** No two regions are this far apart while both are healthy. */
-const REMOTE_MS = 500;
-const REMOTE_FACTOR = 3;
-
 /** All in milliseconds. */
 export interface Timeouts {
   /** Raft's election timeout. */
@@ -54,11 +50,10 @@ export class RoundTrips {
     return responding.map((id) => ({ id, ms: this.to(id)! }));
   }
 
-  /** Whether a peer is much further away than a quorum is. */
-  isRemote(peer: number): boolean {
+  /** Infinite unless a quorum is measured. */
+  get quorumMs(): number {
     const nearest = this.list().sort((a, b) => a.ms - b.ms);
-    const quorumMs = nearest[(this.#members().length >> 1) - 1]?.ms ?? Infinity;
-    return (this.to(peer) ?? 0) > Math.max(REMOTE_MS, REMOTE_FACTOR * quorumMs);
+    return nearest[(this.#members().length >> 1) - 1]?.ms ?? Infinity;
   }
 
   /** By the slowest member, which any quorum may come to need. */

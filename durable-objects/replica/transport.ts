@@ -95,6 +95,14 @@ export class Transport {
     this.#pumpLater();
   }
 
+  /** Sends a frame, even an empty one, unless a call to the peer is under way. */
+  greet(id: number): void {
+    const peer = this.#peer(id);
+    if (peer.calls > 0) return;
+    peer.hurried = true;
+    this.#pump(id);
+  }
+
   /** As many of some peers as it takes: those that answer, and of them the quickest. */
   #quickest(ids: ReadonlySet<number>, enough = ids.size): Iterable<number> {
     if (ids.size <= enough) return ids;
@@ -210,6 +218,7 @@ const isSameReport = (a: Report, b: Report): boolean =>
   a.paged === b.paged &&
   a.pinned === b.pinned &&
   a.pairs === b.pairs &&
+  a.quorumMs === b.quorumMs &&
   a.roundTripMs === b.roundTripMs;
 
 /** Whether a leader says the same to all, and needs a majority to answer. */

@@ -16,6 +16,9 @@ const MAX_WRITES = 1_000_000;
 const MAX_WRITES_PER_MS = 10;
 /** A report is repeated only at once, after a lost response. */
 const KEPT_TRANSFER_IDS = 32;
+/** More than a deletion erases, each of which sends its totals once more. */
+const KEPT_METERS = 100;
+const NO_TRAFFIC: Readonly<Traffic> = { requests: 0, writes: 0, activeSeconds: 0 };
 
 export interface Account {
   uid: string;
@@ -23,6 +26,8 @@ export interface Account {
   identity?: ClusterIdentity | undefined;
   deletedAt?: string;
   traffic: Traffic;
+  /** Of the meters after the first, by generation. */
+  laterTraffic?: Record<number, Traffic>;
   footprint?: (Footprint & { at: number }) | undefined;
   snapshotBytes: number;
   /** Of the latest transfers. */
@@ -49,7 +54,7 @@ export function addTotals(totals: UsageTotals, more: Partial<UsageTotals>): Usag
 
 export const newAccount = (uid: string, now: number): Account => ({
   uid,
-  traffic: { requests: 0, writes: 0, activeSeconds: 0 },
+  traffic: NO_TRAFFIC,
   snapshotBytes: 0,
   chargedAt: now,
 });
@@ -72,22 +77,29 @@ export function storageSince(account: Account, now: number): Map<string, Partial
 
 /** Moves the counters forward, and returns by how much. */
 export function advance(account: Account, reading: Reading, now: number): Partial<UsageTotals> {
-  const [before, { traffic = before }] = [account.traffic, reading];
-  account.traffic = {
+  const { generation } = reading;
+  const before = generation ? (account.laterTraffic?.[generation] ?? NO_TRAFFIC) : account.traffic;
+  const { traffic = before } = reading;
+  const after = {
     requests: Math.max(before.requests, traffic.requests),
     writes: Math.max(before.writes, traffic.writes),
     activeSeconds: Math.max(before.activeSeconds, traffic.activeSeconds),
   };
+  if (!generation) account.traffic = after;
+  else {
+    const meters = Object.entries({ ...account.laterTraffic, [generation]: after });
+    account.laterTraffic = Object.fromEntries(meters.slice(-KEPT_METERS));
+  }
   account.snapshotBytes = reading.snapshotBytes ?? account.snapshotBytes;
   const writes = advanceFootprint(account, reading, now);
   const replicas = account.footprint?.replicas ?? 1;
   const transfer = newTransfer(account, reading);
   return {
     ...(transfer && { transferredBytes: transfer.bytes, transferredRecords: transfer.records }),
-    requests: account.traffic.requests - before.requests,
+    requests: after.requests - before.requests,
     writes,
     replicaWrites: writes * replicas + (transfer?.copiedRecords ?? 0),
-    activeSeconds: (account.traffic.activeSeconds - before.activeSeconds) * replicas,
+    activeSeconds: (after.activeSeconds - before.activeSeconds) * replicas,
   };
 }
 

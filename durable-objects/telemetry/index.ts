@@ -1,5 +1,5 @@
 import { CREATION_PATH, type CreationRequest } from '../../src/protocol/creation.ts';
-import { tenantOfName } from '../../src/protocol/loops-object.ts';
+import { generationOfName, isStandIn, tenantOfName } from '../../src/protocol/loops-object.ts';
 import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { AUDIT_ERRORS, type MetricsReport } from '../../src/protocol/telemetry.ts';
 import { LEDGER_NAME } from '../../src/protocol/usage.ts';
@@ -25,6 +25,7 @@ export class TelemetryObject {
   /** After the purge, in the tombstone: isolates report for some seconds after their last request. */
   readonly #remains: MetricsStore;
   readonly #queue: AuditQueue;
+  readonly #isSpare: boolean;
   #purged: boolean;
   #inAlarm = false;
 
@@ -34,7 +35,9 @@ export class TelemetryObject {
     this.#storage = storage;
     this.#purged = kv.get(PURGED) !== undefined;
     this.#connect = connect;
-    this.#link = link;
+    const generation = generationOfName(id.name!) || undefined;
+    this.#link = link && { ...link, record: (reading) => link.record({ ...reading, generation }) };
+    this.#isSpare = isStandIn(id.name!);
     this.#uid = tenantOfName(id.name!);
     this.#ledger = id.name === LEDGER_NAME ? new Ledger(kv) : undefined;
     this.#metrics = new MetricsStore(documents);
@@ -69,7 +72,9 @@ export class TelemetryObject {
     ]).finally(() => {
       this.#inAlarm = false;
     });
-    await (this.#purged ? this.#erase() : this.#schedule(this.#queue.delay));
+    // No deletion knows of a spare.
+    if (this.#isSpare && this.#queue.delay === undefined) await this.#storage.deleteAll();
+    else await (this.#purged ? this.#erase() : this.#schedule(this.#queue.delay));
   }
 
   /** A reading of the replicas also proves a creation, which covers the clusters of earlier releases. */

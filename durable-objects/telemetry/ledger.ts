@@ -133,7 +133,7 @@ export class Ledger {
 }
 
 function isSame(a: Account, b: Account): boolean {
-  const counters = ({ traffic, footprint, snapshotBytes, transferIds }: Account): string =>
-    JSON.stringify([traffic, { ...footprint, at: 0 }, snapshotBytes, transferIds]);
+  const counters = ({ traffic, laterTraffic, footprint, snapshotBytes, transferIds }: Account): string =>
+    JSON.stringify([traffic, laterTraffic, { ...footprint, at: 0 }, snapshotBytes, transferIds]);
   return counters(a) === counters(b);
 }

@@ -3,7 +3,7 @@ import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
 import { SERVER_USER, type TenantUid } from '../machinery/api/identity.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
-import { type TelemetryClient, telemetryClient } from '../protocol/telemetry.ts';
+import type { TelemetryClient } from '../protocol/telemetry.ts';
 import { documentCache } from './aggregation/documents.ts';
 import { createApp, createLoopbackApp } from './app.ts';
 import { Auditor } from './audit/index.ts';
@@ -13,9 +13,11 @@ import { FlowControl } from './flowcontrol/index.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { type Reporters, reportersOf } from './metrics/reporters.ts';
 import { metricSources } from './metrics/sources.ts';
+import { currentTelemetry } from './metrics/telemetry.ts';
 import { clusterOutbound } from './nodes/outbound.ts';
 import { Tunnels } from './nodes/tunnel.ts';
 import type { Outbound } from './outbound/index.ts';
+import { cachedGeneration } from './policy/bundle.ts';
 import type { ClientRequest } from './request/client-request.ts';
 import type { AppDeps } from './routes/deps.ts';
 import { TENANCY_GROUP } from './tenants/cluster-resource.ts';
@@ -43,8 +45,8 @@ export interface Instruments extends Pick<AppDeps, 'metrics'>, Reporters {
 
 export function instrumentsOf(env: Bindings, tenant: ShardedTenant, keep: Keep): Instruments {
   const metrics = new Metrics(new Date());
-  const telemetry = telemetryClient(env, tenant.uid, tenant.placement);
-  return { metrics, telemetry, ...reportersOf(env, tenant, metrics, { ...clock, keep }) };
+  const telemetry = currentTelemetry(env, tenant, () => cachedGeneration(tenant.uid as TenantUid), keep);
+  return { metrics, telemetry, ...reportersOf(env, tenant, metrics, { ...clock, keep }, telemetry) };
 }
 
 export interface ServerOptions

@@ -28,6 +28,10 @@ export interface Succession {
   readCheckpoint(): Promise<string | undefined>;
   writeCheckpoint(text: string): Promise<void>;
   notify(generation: number): Promise<void>;
+  /** Sets the alarm that reminds the leader, if the cluster has another region for it. Infinity removes it. */
+  setStandby(delayMs: number): Promise<void>;
+  /** For the object that has that alarm. */
+  remindLeader(): Promise<void>;
 }
 
 /** What the control loops need of the process that they live in. */

@@ -18,6 +18,7 @@ import { GENERATION_HEADER, inGeneration, ReplacedError, readGeneration } from '
 import { loopsObject } from '../protocol/loops-object.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
+import { fireStandby, setStandby } from './standby.ts';
 
 const CHECKPOINT_KEY = '/gunwale/controllers';
 
@@ -48,7 +49,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
 
   /** Only a quorum can say that this generation is not the current one. */
   async function requireCurrent(policy: PolicyBundle): Promise<void> {
-    const current = policy.generation === generation ? generation : await readGeneration(runtime().keyspace());
+    const current = policy.generation.number === generation ? generation : await readGeneration(runtime().keyspace());
     if (current !== generation) throw new ReplacedError(current);
   }
 
@@ -143,6 +144,15 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
       async writeCheckpoint(text) {
         const value = new TextEncoder().encode(text);
         await propose({ conditions: [], operations: [{ type: 'put', key: CHECKPOINT_KEY, value, meta: PLAIN_META }] });
+      },
+      async setStandby(delayMs) {
+        if (ref === undefined) return;
+        const policy = generation === 0 ? undefined : await policyFor(uid, runtime().keyspace());
+        await setStandby(deployment.env, runtime(), policy?.generation.location, delayMs);
+      },
+      async remindLeader() {
+        ref = await findRef(deployment, uid);
+        if (ref !== undefined) await fireStandby(deployment.env, runtime());
       },
       notify: async (other) =>
         void (await loopsObject(deployment.env, uid, other)?.fetch('http://loops/poke', { method: 'POST' })),

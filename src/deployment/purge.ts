@@ -8,12 +8,14 @@ import { usageNamespace } from '../protocol/usage.ts';
 import { within } from '../protocol/within.ts';
 
 const TIMEOUT_MS = 5_000;
-/** Earlier ones have erased themselves, if they ever ran again. */
-const MAX_REPLACED = 16;
+/** Besides the first. */
+const MAX_REPLACED = 64;
 
-async function purgeLoops(env: Bindings, { uid }: TenantRef, generation: number): Promise<void> {
+async function purgeGeneration(env: Bindings, { uid, placement }: TenantRef, generation: number): Promise<void> {
   const response = await loopsObject(env, uid, generation)?.fetch('http://loops/purge', { method: 'POST' });
   if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
+  const address = { instance: generation, location: placement.locations[0] };
+  await telemetryClient(env, uid, () => address, usageNamespace(env))?.purge();
 }
 
 /**
@@ -22,11 +24,10 @@ async function purgeLoops(env: Bindings, { uid }: TenantRef, generation: number)
  */
 export async function purge(env: Bindings, ref: TenantRef, lost?: readonly number[]): Promise<void> {
   const generation = await purgeShard(env, ref, lost);
-  const replaced = Array.from({ length: Math.min(generation, MAX_REPLACED) }, (_, index) =>
-    within(TIMEOUT_MS, purgeLoops(env, ref, generation - 1 - index)).catch((error: unknown) =>
-      logPlatformError('erasing replaced controllers', error),
+  const replaced = Array.from({ length: Math.min(generation, MAX_REPLACED + 1) }, (_, index) =>
+    within(TIMEOUT_MS, purgeGeneration(env, ref, index && generation - index)).catch((error: unknown) =>
+      logPlatformError('erasing replaced objects', error),
     ),
   );
-  await Promise.all([purgeLoops(env, ref, generation), ...replaced]);
-  await telemetryClient(env, ref.uid, ref.placement, usageNamespace(env))?.purge();
+  await Promise.all([purgeGeneration(env, ref, generation), ...replaced]);
 }

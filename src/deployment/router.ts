@@ -14,6 +14,7 @@ import { newEncryption } from '../apiserver/tenants/encryption/settings.ts';
 import { CLUSTERS } from '../apiserver/tenants/management.ts';
 import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
 import { operatorTokens } from '../apiserver/tenants/root-key.ts';
+import { ifAbsent } from '../apiserver/tenants/settings.ts';
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
@@ -31,6 +32,7 @@ import {
 import { CreationRecordError } from '../protocol/creation.ts';
 import { StorageLostError } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
+import { isSpread, placementOf } from '../protocol/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { consoleRedirect } from './browser.ts';
 import type { ClientCall } from './call.ts';
@@ -236,8 +238,28 @@ export class Router {
   }
 
   async #serveSystem(request: ReplayableRequest): Promise<Response> {
-    if (!this.#systemCreated && (await this.#isOperator(request))) await this.#createSystem(request);
+    if (!this.#systemCreated && (await this.#isOperator(request))) await this.#prepareSystem(request);
     return this.deployment.serve(this.deployment.systemRuntime, { access: 'client', request });
+  }
+
+  /** Between regions the checks take several round trips, so they run beside the request if nothing seems to be missing. */
+  async #prepareSystem(request: ClientRequest): Promise<void> {
+    if (!isSpread(placementOf(this.deployment.env)) || !(await this.#hasSystem())) return this.#createSystem(request);
+    this.#systemCreated = true;
+    this.deployment.keep(
+      this.#createSystem(request).catch((error: unknown) => {
+        this.#systemCreated = false;
+        logPlatformError('checking cluster system', error);
+      }),
+    );
+  }
+
+  async #hasSystem(): Promise<boolean> {
+    const { isInstalled } = await import('../apiserver/management/lifecycle/install.ts');
+    const runtime = this.deployment.systemRuntime;
+    const passive = passiveOf(runtime.keyspace());
+    const found = await Promise.all([runtime.server(), isBootstrapped(passive), isInstalled(passive)]).catch(ifAbsent);
+    return found?.every(Boolean) ?? false;
   }
 
   /** Idempotent, so that the next operator request completes an interrupted creation. */

@@ -130,7 +130,8 @@ export class TenantHandle implements Tenant {
       return [...(await this.#operations(stored, false)), ...alongside];
     };
     const keyspace = this.#runtime().creatingKeyspace({ isNew: true });
-    const [, operations] = await Promise.all([keyspace.found?.(), prepare()]);
+    const [isFounded, operations] = await Promise.all([keyspace.found?.(), prepare()]);
+    if (isFounded === false) return false;
     const result = await this.#inRound(keyspace).propose({
       conditions: [{ type: 'absent', key: SETTINGS_KEY }],
       operations,

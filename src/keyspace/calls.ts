@@ -18,6 +18,7 @@ import { readPassively } from './passive.ts';
 import { PreconditionError } from './preconditions.ts';
 import type { Route } from './route.ts';
 import { findGroup, lossOf } from './search.ts';
+import { callUnlessSilent } from './silence.ts';
 import type { Surroundings } from './surroundings.ts';
 import { followTombstone } from './tombstone.ts';
 
@@ -56,6 +57,8 @@ interface Progress {
   /** Whether the last attempt is repeated on the same replica. */
   repeat?: boolean;
   fault?: StorageFaultError | undefined;
+  /** The last replica that knew no leader. */
+  leaderless?: number;
 }
 
 export class Calls {
@@ -90,6 +93,7 @@ export class Calls {
     try {
       const served = await this.#attempts(call, progress);
       if (progress.failures === 0) noteLatency(this.#route, now() - started, now);
+      if (call.writes) this.#route.memory.contact.confirm();
       return { payload: served, mayBeDone: progress.mayBeDone };
     } catch (cause) {
       // Every other error promises that nothing was written, and clients repeat the request on that promise.
@@ -133,7 +137,7 @@ export class Calls {
     const operation = progress.suspect === 0 ? call.operation : `${call.operation}?suspect=${progress.suspect}`;
     progress.repeat = false;
     try {
-      const response = this.#route.link(progress.target).call(operation, call.body, timeout);
+      const response = callUnlessSilent(this.#route, progress.target, operation, call.body, timeout);
       const answer = decodeAnswer(await (progress.failures === 0 ? this.#raced(call, response) : response));
       if (answer.leader !== 0 && answer.leader !== progress.suspect) this.#route.memory.leader = answer.leader;
       if (progress.suspect !== 0 && this.#route.multiRegion) this.#noteRelay(progress, answer);
@@ -197,6 +201,12 @@ export class Calls {
     if (answer === undefined || answer.status === 'notReplica') await this.#route.learn(now);
     const { members } = this.#route;
     const named = answer?.leader ?? 0;
+    if (answer !== undefined && named === 0) progress.leaderless = progress.target;
+    // A quiescent follower goes on naming a leader that has stepped down or lost its storage.
+    if (named === progress.leaderless && named !== progress.target && named !== progress.suspect) {
+      progress.suspect = named;
+      return;
+    }
     if (named !== 0 && named !== progress.target && named !== progress.suspect) {
       progress.target = named;
       return;

@@ -11,7 +11,7 @@ export async function readFootprint(env: Bindings, uid: string, map: ShardMap): 
   const footprint: Footprint = { writes: 0, replicas: 0, storedBytes: 0 };
   for (const { name, replicas } of shards) {
     const route = routeTo(env, uid, name, replicas, { placement: map.placement, create: false });
-    const reports = await replicaReports(route).catch((error: unknown) => {
+    const reports = await replicaReports(route, 'impatient').catch((error: unknown) => {
       if (error instanceof ShardDeletedError) return [];
       throw error;
     });

@@ -48,6 +48,10 @@ export class ShardMembers {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
   readonly #layouts: LayoutStore | undefined;
+  /** A replica that did not serve. Its followers replace it, or forward calls to it. */
+  #suspect = 0;
+  /** The follower that forwarded the last call, or 0. */
+  #relay = 0;
 
   constructor(route: Route, surroundings: Surroundings, layouts?: LayoutStore) {
     this.#layouts = layouts;
@@ -210,9 +214,13 @@ export class ShardMembers {
 
   /** Whether the leader has done what was asked. */
   async ask(request: MembersRequest): Promise<boolean> {
-    const answer = await askMembers(this.#route, this.#route.memory.leader, request);
+    const answer = await this.#send(this.#relay || this.#route.memory.leader, request);
     if (answer?.status === 'malformed') throw new MembershipError('the group does not fit this change');
     return answer?.status === 'ok';
+  }
+
+  #send(id: number, request: MembersRequest): ReturnType<typeof askMembers> {
+    return askMembers(this.#route, id, request, undefined, id === this.#suspect ? 0 : this.#suspect);
   }
 
   /** Asks until the leader answers. */
@@ -222,13 +230,14 @@ export class ShardMembers {
     const named = new Set<number>();
     for (let tries = 0; ; tries++) {
       const members = [...new Set([...this.#route.members, ...named])];
-      const id = memory.leader || members[tries % members.length]!;
-      const answer = await askMembers(this.#route, id, request);
-      if (answer?.members !== undefined && answer.members.leader === id) {
+      const id = this.#relay || memory.leader || members[tries % members.length]!;
+      const answer = await this.#send(id, request);
+      if (this.#isFromLeader(id, answer?.members) && answer?.members) {
         this.#route.know(answer.members);
-        memory.leader = id;
+        memory.leader = answer.members.leader;
         return answer.members;
       }
+      if (!answer?.leader) this.#suspect = id;
       if (answer?.status === 'malformed') throw new MembershipError('the group does not fit this change');
       memory.leader = answer?.leader === id ? 0 : (answer?.leader ?? 0);
       for (const voter of answer?.members?.voters ?? []) named.add(voter);
@@ -238,6 +247,12 @@ export class ShardMembers {
       if (answer?.status === 'notReplica' && !forwarded) await findGroup(this.#route, this.#surroundings.now());
       await this.#pause(deadline);
     }
+  }
+
+  /** Only a leader knows how far its peers are. */
+  #isFromLeader(id: number, members: Members | undefined): boolean {
+    this.#relay = members !== undefined && members.leader !== id && members.behind.length > 0 ? id : 0;
+    return members?.leader === id || this.#relay !== 0;
   }
 
   async #pause(deadline: number): Promise<void> {

@@ -29,6 +29,7 @@ export class NearbyReader {
   }
 
   list(encode: Encode, consistency: Consistency): Served {
+    if (this.#passive && consistency.type === 'exact') return this.#ask('peeklist', () => encode(consistency));
     return this.#read('nearlist', encode, consistency);
   }
 

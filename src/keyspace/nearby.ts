@@ -2,11 +2,13 @@
  * Shortcuts through a follower that is much nearer than the leader. Each is optional: whatever goes wrong, the leader
  * serves the request as usual.
  */
+
 import { decodeAnswer } from '../protocol/messages.ts';
 import { encodeProposalHead } from '../protocol/nearby.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { measureIfSlow } from './nearest.ts';
 import type { Route } from './route.ts';
+import { unlessSilent } from './silence.ts';
 import { followTombstone } from './tombstone.ts';
 
 /** A replica is nearby if the alternative is this many times as far, and this many ms more. */
@@ -34,10 +36,10 @@ function muchNearer({ memory: { roundTrips, leader }, members }: Route): number 
 }
 
 export function nearbyReplica(route: Route, now: number): number | undefined {
-  const { roundTrips, leader, avoid, nearbyPausedUntil } = route.memory;
-  if (roundTrips.size === 0 || leader === 0 || now < nearbyPausedUntil || !hasShortcuts(route)) return undefined;
-  const id = muchNearer(route);
-  return id !== undefined && (avoid.get(id) ?? 0) <= now ? id : undefined;
+  const { roundTrips, leader, avoid, nearbyPausedUntil, contact } = route.memory;
+  if (leader === 0 || now < nearbyPausedUntil || !hasShortcuts(route)) return undefined;
+  const id = roundTrips.size === 0 ? contact.nearest : muchNearer(route);
+  return id !== undefined && route.members.includes(id) && (avoid.get(id) ?? 0) <= now ? id : undefined;
 }
 
 export function nearbyFollower(route: Route, now: number): number | undefined {
@@ -55,7 +57,8 @@ export async function readNearby(
   const { roundTrips, leader } = route.memory;
   const timeoutMs = Math.max(MIN_READ_MS, 4 * (roundTrips.get(leader) ?? 0));
   const started = now();
-  const response = await callFollower(route, follower, { operation, body, timeoutMs }, now);
+  const read = () => callFollower(route, follower, { operation, body, timeoutMs }, now);
+  const response = await unlessSilent(route, leader, read).catch(() => undefined);
   if (response !== undefined) noteLatency(route, now() - started, now);
   return response && decodeAnswer(response).payload;
 }

@@ -1,19 +1,28 @@
 /**
  * Passive reads return what one replica has applied. They start no election, heartbeat or timer, so an idle cluster stays
- * idle. They are current unless the replica is cut off from the leader.
+ * idle. They come from the leader that a majority has named within 30 s, if there is one.
  */
+
 import type { GetResult, Revision } from '../protocol/keyspace.ts';
-import { type Answer, decodeAnswer, decodeGetAnswer, encodeGet } from '../protocol/messages.ts';
+import { type Answer, decodeAnswer, decodeGetAnswer } from '../protocol/messages.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Route } from './route.ts';
+import { callUnlessSilent, NO_KEYS } from './silence.ts';
 import { followTombstone } from './tombstone.ts';
 
 const TIMEOUT_MS = 2_000;
-const NO_KEYS = encodeGet({ keys: [], consistency: { type: 'any' } });
 
-export async function peek(route: Route, id: number, operation: string, body: Uint8Array): Promise<Answer | undefined> {
+/** `impatient`: gives up on a replica that is much slower than a majority. */
+export async function peek(
+  route: Route,
+  id: number,
+  operation: string,
+  body: Uint8Array,
+  mode?: 'impatient',
+): Promise<Answer | undefined> {
   try {
-    return decodeAnswer(await route.link(id).call(`peek${operation}`, body, TIMEOUT_MS * route.timeoutScale));
+    const call = [`peek${operation}`, body, TIMEOUT_MS * route.timeoutScale] as const;
+    return decodeAnswer(await (mode ? callUnlessSilent(route, id, ...call) : route.link(id).call(...call)));
   } catch (error) {
     logPlatformError(`passive read of replica ${route.shard}/${id}`, error);
     return undefined;
@@ -33,8 +42,46 @@ export async function appliedRevisions(
   return response?.status === 'ok' ? decodeGetAnswer(response.payload) : undefined;
 }
 
+/**
+ * Reads from all members. An isolate's first read takes the first response, and later ones that of the leader that a
+ * majority names. Undefined unless a replica serves it.
+ */
+function survey(route: Route, operation: string, body: Uint8Array): Promise<Uint8Array | undefined> {
+  const { memory, members } = route;
+  const { isFirst } = memory.contact;
+  const served = new Map<number, Answer>();
+  memory.contact.beginSurvey();
+  return new Promise((resolve) => {
+    const reads = members.map(async (id) => {
+      const response = await peek(route, id, operation, body, 'impatient');
+      if (response?.status !== 'ok') return;
+      const { leader } = response;
+      served.set(id, response);
+      const isAgreed = [...served.values()].filter((other) => other.leader === leader).length * 2 > members.length;
+      if (leader !== 0 && (isAgreed || memory.leader === 0)) memory.leader = leader;
+      if (isAgreed) memory.contact.confirm();
+      if (isFirst || (isAgreed && leader === 0)) resolve(response.payload);
+      else if (isAgreed && served.has(leader)) resolve(served.get(leader)!.payload);
+    });
+    const ended = Promise.all(reads).then(() =>
+      resolve((served.get(memory.leader) ?? [...served.values()][0])?.payload),
+    );
+    route.keep?.(ended);
+  });
+}
+
 /** Reads from the leader if possible. Undefined if it takes a normal read, as with replicas of an older version. */
 export async function readPassively(
+  route: Route,
+  operation: string,
+  body: Uint8Array,
+  now: number,
+): Promise<Uint8Array | undefined> {
+  const surveys = route.multiRegion && route.keep !== undefined && !route.memory.contact.isConfirmed;
+  return (surveys ? await survey(route, operation, body) : undefined) ?? readInTurn(route, operation, body, now);
+}
+
+async function readInTurn(
   route: Route,
   operation: string,
   body: Uint8Array,
@@ -46,10 +93,10 @@ export async function readPassively(
   while (untried.size > 0) {
     const id = untried.has(memory.leader) ? memory.leader : Math.min(...untried);
     untried.delete(id);
-    const response = await peek(route, id, operation, body);
+    const response = await peek(route, id, operation, body, 'impatient');
     if (response === undefined) route.failed(id, now);
     else if (followTombstone(route, response) && !route.members.includes(id))
-      return readPassively(route, operation, body, now);
+      return readInTurn(route, operation, body, now);
     // A replica that has lost its storage must not hide those that have not.
     else if (response.status === 'notReplica') continue;
     else if (response.status !== 'ok') return undefined;

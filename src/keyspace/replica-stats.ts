@@ -1,4 +1,5 @@
 import type { ReplicaStats } from '../protocol/stats.ts';
+import { faultIn } from '../protocol/storage-fault.ts';
 import { peek } from './passive.ts';
 import type { Route } from './route.ts';
 import { followTombstone } from './tombstone.ts';
@@ -8,10 +9,12 @@ export interface ReplicaReport {
   up: boolean;
   /** Absent if the replica is down, or runs a release without the operation. */
   stats?: ReplicaStats;
+  /** Why it is down, if its storage has failed. */
+  fault?: string | undefined;
 }
 
 /** Asks every member of a shard. Needs no leader and leaves an idle group idle. */
-export async function replicaReports(route: Route): Promise<ReplicaReport[]> {
+export async function replicaReports(route: Route, mode?: 'impatient'): Promise<ReplicaReport[]> {
   const reports = new Map<number, ReplicaReport>();
   for (;;) {
     const known = [...reports.values()].flatMap(({ stats }) => stats ?? []);
@@ -20,7 +23,7 @@ export async function replicaReports(route: Route): Promise<ReplicaReport[]> {
     const members = [...new Set([...route.members, ...(newest?.learners ?? [])])];
     const missing = members.filter((id) => !reports.has(id));
     if (missing.length === 0) return members.map((id) => reports.get(id)!);
-    await Promise.all(missing.map(async (id) => reports.set(id, await reportOf(route, id))));
+    await Promise.all(missing.map(async (id) => reports.set(id, await reportOf(route, id, mode))));
   }
 }
 
@@ -30,10 +33,11 @@ export async function keyCounts(route: Route, id: number, prefixes: readonly str
   return response?.status === 'ok' ? (JSON.parse(new TextDecoder().decode(response.payload)) as number[]) : undefined;
 }
 
-export async function reportOf(route: Route, id: number): Promise<ReplicaReport> {
-  const response = await peek(route, id, 'stats', new Uint8Array());
+export async function reportOf(route: Route, id: number, mode?: 'impatient'): Promise<ReplicaReport> {
+  const response = await peek(route, id, 'stats', new Uint8Array(), mode);
   if (response === undefined) route.failed(id, Date.now());
   else followTombstone(route, response);
-  if (response?.status !== 'ok') return { id, up: response?.status === 'malformed' };
+  if (response?.status !== 'ok')
+    return { id, up: response?.status === 'malformed', fault: response && faultIn(response, id)?.message };
   return { id, up: true, stats: JSON.parse(new TextDecoder().decode(response.payload)) as ReplicaStats };
 }

@@ -10,6 +10,7 @@ import { type Answer, decodeAnswer } from '../protocol/messages.ts';
 import { deployedPlacement, isSpread, type Location, locationOf, type Placement } from '../protocol/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Settlement } from '../util/settled-elsewhere.ts';
+import { Contact } from './contact.ts';
 import { Feeds } from './feeds.ts';
 import { found } from './founding.ts';
 import type { Lines } from './in-turn.ts';
@@ -18,6 +19,7 @@ import { RecentRecords } from './recent-records.ts';
 import { SharedLink } from './shared-link.ts';
 import { ListMemory } from './shared-lists.ts';
 import { type Floor, unknownFloor } from './side-shard.ts';
+import { callUnlessSilent } from './silence.ts';
 
 /** What an isolate remembers of a shard. */
 export interface ShardMemory {
@@ -25,6 +27,7 @@ export interface ShardMemory {
   leader: number;
   /** A follower that has passed on a call to a leader that this isolate could not reach. */
   relay?: { leader: number; follower: number; at: number } | undefined;
+  contact: Contact;
   /** Highest revision that this isolate has been answered with: later reads of any replica do not go below it. */
   seen: Revision;
   /** The same for the policy revision. */
@@ -244,6 +247,7 @@ export function newMemory(): ShardMemory {
   const [avoid, lines] = [new Map(), new Map()];
   return {
     leader: 0,
+    contact: new Contact(),
     seen: 0,
     policySeen: 0,
     ahead: 0,
@@ -271,10 +275,12 @@ export async function askMembers(
   id: number,
   request: MembersRequest,
   timeoutMs = CALL_MS * route.timeoutScale,
+  suspect = 0,
 ): Promise<(Answer & { members?: Members }) | undefined> {
   try {
     const body = new TextEncoder().encode(JSON.stringify(request));
-    const response = decodeAnswer(await route.link(id).call('members', body, timeoutMs));
+    const operation = suspect === 0 ? 'members' : `members?suspect=${suspect}`;
+    const response = decodeAnswer(await callUnlessSilent(route, id, operation, body, timeoutMs));
     if (response.status !== 'ok') return response;
     return { ...response, members: JSON.parse(new TextDecoder().decode(response.payload)) as Members };
   } catch (error) {

@@ -1,5 +1,7 @@
 import { channelTo, type ReplicaLink } from '../protocol/address.ts';
+import { readBatch, writeBatch } from '../protocol/batch.ts';
 import type { Channel, Keep } from '../protocol/channel.ts';
+import { decodeAnswer } from '../protocol/messages.ts';
 
 /** Calls that follow each other this closely are worth a socket. Leader election renews its lease every 2 s. */
 const BUSY_MS = 3_000;
@@ -11,14 +13,13 @@ const BUSY_MS = 3_000;
 export class SharedLink implements ReplicaLink {
   readonly #direct: () => ReplicaLink;
   readonly #channel: Channel;
-  /** For passive lists, which come by the dozen. Closed at once, since an open socket keeps the replica billed. */
-  readonly #burst: Channel;
+  /** Passive lists come by the dozen. Those of one microtask share a call. */
+  #batch: { bodies: Uint8Array[]; responses: Promise<Uint8Array[]> } | undefined;
   #busyUntil = 0;
 
   constructor(direct: () => ReplicaLink, keep: Keep) {
     this.#direct = direct;
     this.#channel = channelTo(direct, keep);
-    this.#burst = channelTo(direct, keep);
   }
 
   upgrade(operation: string, signal: AbortSignal): Promise<Response> {
@@ -31,7 +32,22 @@ export class SharedLink implements ReplicaLink {
     if (!passive && (now < this.#busyUntil || this.#channel.isOpen)) this.#channel.connect();
     if (!passive) this.#busyUntil = now + BUSY_MS;
     if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs);
-    if (operation === 'peeklist') return this.#burst.call(operation, body, timeoutMs).finally(() => this.#burst.rest());
-    return this.#direct().call(operation, body, timeoutMs);
+    return operation === 'peeklist' ? this.#list(body, timeoutMs) : this.#direct().call(operation, body, timeoutMs);
+  }
+
+  async #list(body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    this.#batch ??= { bodies: [], responses: Promise.resolve().then(() => this.#sendBatch(timeoutMs)) };
+    const index = this.#batch.bodies.push(body) - 1;
+    return (await this.#batch.responses)[index] ?? this.#direct().call('peeklist', body, timeoutMs);
+  }
+
+  async #sendBatch(timeoutMs: number): Promise<Uint8Array[]> {
+    const { bodies } = this.#batch!;
+    this.#batch = undefined;
+    if (bodies.length === 1) return [];
+    const response = await this.#direct().call('peeklists', writeBatch(bodies), timeoutMs);
+    const { status, payload } = decodeAnswer(response);
+    // A replica of an earlier release calls the batch malformed.
+    return status === 'ok' ? readBatch(payload) : status === 'malformed' ? [] : bodies.map(() => response);
   }
 }

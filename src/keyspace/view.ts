@@ -8,7 +8,7 @@ export interface KeyspaceView extends Store {
   /** The highest revision that this isolate has read or written. Absent if there are several shards. */
   readonly latestRevision?: (() => Revision) | undefined;
   /** Founds the main shard, as the first call would. */
-  found?(): Promise<unknown>;
+  found?(): Promise<boolean>;
   /** Releases the key that a `turn` read locked, when the write goes through another request's view. */
   endTurn?(): void;
   /** Waits until the replicas of all shards have applied what is acknowledged. Returns how many did not confirm that. */

@@ -13,6 +13,9 @@ export const loopsName = (tenant: string, instance: LoopsInstance): string =>
 /** The name of each of a tenant's Durable Objects starts with its uid. */
 export const tenantOfName = (name: string): string => name.split(/[/@]/)[0]!;
 
+/** Whether the object is named after a location, and belongs to no generation. */
+export const isStandIn = (name: string): boolean => Number.isNaN(generationOfName(name));
+
 export const generationOfName = (name: string): number => Number(name.split('@')[1] ?? 0);
 
 /** Undefined in a process that has no ControlLoops objects. */

@@ -1,7 +1,9 @@
 /** Messages between Worker isolates and a cluster's Telemetry object, as JSON over `fetch`. */
+
 import type { Activity, Interval } from './activity.ts';
 import type { Bindings } from './bindings.ts';
-import { type Placement, tenantObject } from './placement.ts';
+import { type LoopsInstance, loopsName } from './loops-object.ts';
+import { type Location, tenantObject } from './placement.ts';
 import { repeatIfRetryable } from './platform-errors.ts';
 import type { UsageReport } from './usage.ts';
 import { within } from './within.ts';
@@ -56,23 +58,35 @@ export function addSamples(base: readonly Sample[], other: readonly Sample[], fa
   return [...sums.values()];
 }
 
+export interface TelemetryAddress {
+  /** The generation of the controllers, or the location of a spare object that only queues audit events. */
+  instance: LoopsInstance;
+  /** Where a new object is created. */
+  location?: Location | undefined;
+  onFailure?(): void;
+}
+
 /** Undefined without the `TELEMETRY` binding, which a server with one isolate does not need. */
 export function telemetryClient(
   env: Bindings,
   tenant: string,
-  placement?: Placement,
+  address: () => TelemetryAddress = () => ({ instance: 0 }),
   namespace: DurableObjectNamespace | undefined = env.TELEMETRY,
 ): TelemetryClient | undefined {
   if (namespace === undefined) return undefined;
   const attempt = async (operation: string, body: string): Promise<string> => {
-    const stub = tenantObject(env, namespace, tenant, `${tenant}/telemetry`, placement?.locations[0]);
+    const { instance, location } = address();
+    const stub = tenantObject(env, namespace, tenant, loopsName(`${tenant}/telemetry`, instance), location);
     const response = await stub.fetch(`http://telemetry/v1/${operation}`, { method: 'POST', body });
     const text = await response.text();
     if (!response.ok) throw new Error(`the Telemetry object responded with ${response.status}: ${text}`);
     return text;
   };
   const post = (operation: string, message: unknown): Promise<string> =>
-    repeatIfRetryable(() => within(TIMEOUT_MS, attempt(operation, JSON.stringify(message))));
+    repeatIfRetryable(() => within(TIMEOUT_MS, attempt(operation, JSON.stringify(message)))).catch((error: unknown) => {
+      address().onFailure?.();
+      throw error;
+    });
   return {
     report: async (report) => void (await post('report', report)),
     scrape: async (report) => JSON.parse(await post('scrape', report)) as MetricsTotals,

@@ -63,6 +63,8 @@ export interface ClusterIdentity {
 export interface Reading {
   uid: string;
   traffic?: Traffic | undefined;
+  /** Of the meter, unless it is the first. Each counts traffic from zero. */
+  generation?: number | undefined;
   footprint?: Footprint | undefined;
   transfer?: Transfer & { id: string };
   /** The rest comes from the Cluster controller. */

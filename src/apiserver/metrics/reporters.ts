@@ -1,6 +1,6 @@
 import type { ShardedTenant } from '../../keyspace/tenant-routes.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import { telemetryClient } from '../../protocol/telemetry.ts';
+import { type TelemetryClient, telemetryClient } from '../../protocol/telemetry.ts';
 import type { ShardMap } from '../../protocol/usage.ts';
 import type { Metrics } from './metrics.ts';
 import { MetricsReporter, type ReporterRuntime } from './reporter.ts';
@@ -18,6 +18,7 @@ export function reportersOf(
   tenant: ShardedTenant,
   metrics: Metrics,
   runtime: ReporterRuntime,
+  telemetry: TelemetryClient | undefined,
 ): Reporters {
   const { uid, replicas, placement } = tenant;
   const map: ShardMap = {
@@ -25,9 +26,8 @@ export function reportersOf(
     placement,
     shards: tenant.shards.map(({ name, replicas }) => ({ name, replicas })),
   };
-  const telemetry = telemetryClient(env, uid, placement);
   if (telemetry !== undefined) return { reporter: new MetricsReporter(metrics, telemetry, runtime, map) };
-  const meter = telemetryClient(env, uid, placement, env.USAGE);
+  const meter = telemetryClient(env, uid, undefined, env.USAGE);
   const usageOnly = { samples: () => [], activity: { take: () => [] }, usage: metrics.usage };
   return { usageReporter: meter && new MetricsReporter(usageOnly, meter, runtime, map) };
 }

@@ -51,8 +51,11 @@ export class Tunnels {
    */
   async disconnect(agents: readonly NodeAgent[], reason?: string): Promise<string[]> {
     const path = `disconnect?${new URLSearchParams(reason && { reason })}`;
-    const responses = await inBatches(agents, (agent) =>
-      this.#attempt('closing a tunnel', async () => this.fetch(agent, path, { method: 'POST' })),
+    const close = (one: NodeAgent): Promise<Response | undefined> =>
+      this.#attempt('closing a tunnel', async () => this.fetch(one, path, { method: 'POST' }));
+    const responses = await inBatches(
+      agents,
+      async (agent) => (await Promise.all([close(agent), agent.replaced && close({ ...agent, ...agent.replaced })]))[0],
     );
     return agents.filter((_, i) => responses[i] === undefined).map(({ name }) => name);
   }

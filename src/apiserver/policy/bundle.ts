@@ -24,7 +24,7 @@ import {
   type Store,
   type StoredRecord,
 } from '../../protocol/keyspace.ts';
-import { GENERATION_KEY, parseGeneration } from '../../protocol/loops-generation.ts';
+import { FIRST_GENERATION, GENERATION_KEY, type Generation, parseGeneration } from '../../protocol/loops-generation.ts';
 import { within } from '../../protocol/within.ts';
 import { heapSize } from '../../util/heap-size.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
@@ -62,7 +62,7 @@ interface Parts {
   readonly settings: StoredRecord | undefined;
   readonly epoch: Epoch;
   /** Of the controllers. */
-  readonly generation: number;
+  readonly generation: Generation;
 }
 
 /** What a record gives to the part that it belongs to. */
@@ -79,7 +79,7 @@ interface Shares {
   flows: NonNullable<ReturnType<typeof flowEntry>>;
   settings: StoredRecord;
   epoch: Epoch;
-  generation: number;
+  generation: Generation;
 }
 
 type Part = keyof Parts;
@@ -104,7 +104,7 @@ const makers: { [P in Part]: (shares: Shares[P][]) => Parts[P] } = {
   flows: (entries) => new FlowIndex(entries),
   settings: ([record]) => record,
   epoch: ([epoch]) => epoch ?? FIRST_EPOCH,
-  generation: ([number = 0]) => number,
+  generation: ([generation]) => generation ?? FIRST_GENERATION,
 };
 
 /** What one policy record compiles to; kept between loads while its modRevision stays. */
@@ -169,7 +169,7 @@ async function shareOf(record: StoredRecord): Promise<Share> {
   if (key === SETTINGS_KEY)
     return { part: 'settings', share: { ...record, value: record.value.slice(), meta: PLAIN_META } };
   if (key === EPOCH_KEY) return { part: 'epoch', share: parseEpoch(record) };
-  if (key === GENERATION_KEY) return { part: 'generation', share: parseGeneration(record).number };
+  if (key === GENERATION_KEY) return { part: 'generation', share: parseGeneration(record) };
   const quota = quotaOfMark(key);
   if (quota !== undefined) return { part: 'quotas', share: quota };
   if (key.startsWith(CREDENTIALS_PREFIX)) return { part: 'credentials', share: parseCredential(record) };
@@ -399,6 +399,8 @@ export function notePolicyRevision(tenant: TenantUid, revision: Revision): void 
   const cached = cache.get(tenant);
   if (cached !== undefined && revision > cached.seen) cached.seen = revision;
 }
+
+export const cachedGeneration = (tenant: TenantUid): number | undefined => cache.get(tenant)?.bundle.generation.number;
 
 /** Forgets a tenant's bundle (a deleted tenant; tests). */
 export function forgetPolicy(tenant: TenantUid): void {

@@ -187,7 +187,7 @@ export class RequestPolicy {
   }
 
   #requireSettings({ settings, epoch, generation }: PolicyBundle): void {
-    if (generation > (this.#generation ?? Infinity)) throw new ReplacedError(generation);
+    if (generation.number > (this.#generation ?? Infinity)) throw new ReplacedError(generation.number);
     if (this.#epoch !== undefined && epoch.revision > this.#epoch) throw new EpochEndedError();
     if (this.#settingsRevision !== undefined && (settings?.modRevision ?? 0) !== this.#settingsRevision)
       throw tooManyRequests('the settings of the cluster changed, please try again', 1);

@@ -9,6 +9,8 @@ export interface NodeAgent {
   name: string;
   /** Names its Tunnel object. Random, and new at each join. */
   tunnel: string;
+  /** The object that it had until that could not be reached. Streams may still run through it. */
+  replaced?: { tunnel: string; at: number };
   serviceTraffic: boolean;
   joinedAt: string;
 }

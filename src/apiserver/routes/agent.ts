@@ -1,11 +1,14 @@
 /** The routes of `gunwale agent`. The credential alone decides which node a request speaks for. */
+
 import * as v from 'valibot';
-import { badRequest, forbiddenPath, noSuchResource, unauthorized } from '../../machinery/status/status.ts';
+import { badRequest, forbiddenPath, noSuchResource, StatusError, unauthorized } from '../../machinery/status/status.ts';
+import { logPlatformError, repeatIfRetryable } from '../../protocol/platform-errors.ts';
 import { TUNNEL_PROTOCOL } from '../../protocol/tunnel.ts';
+import { within } from '../../protocol/within.ts';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { readJson, respondJson } from '../management/json.ts';
-import { join, listNodes, renew } from '../management/nodes/store.ts';
+import { join, listNodes, renew, replaceTunnel } from '../management/nodes/store.ts';
 import { nodeName } from '../management/nodes/subresource.ts';
 import type { Tunnels } from '../nodes/tunnel.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
@@ -13,6 +16,8 @@ import type { NodeAgent } from '../policy/node-agents.ts';
 import { isWebSocket } from '../proxy/backend.ts';
 import { switchingProtocols } from '../proxy/bridge.ts';
 import type { AppDeps, PathHandler } from './deps.ts';
+
+const CONNECT_MS = 3_000;
 
 function tunnelsOf({ tunnels }: AppDeps): Tunnels {
   if (tunnels === undefined) throw noSuchResource();
@@ -51,13 +56,24 @@ export const serveSettings: PathHandler = async ({ request }, policy, { config }
   return respondJson(await (await import('../nodes/certificates.ts')).agentSettings(config, agent, publicKey));
 };
 
-export const serveTunnel: PathHandler = async ({ request }, policy, deps) => {
+export const serveTunnel: PathHandler = async (ctx, policy, deps) => {
+  const { request } = ctx;
   await policy.confirm();
   const agent = agentOf(policy);
   if (!isWebSocket(request)) throw badRequest('Upgrade request required');
   if (!offeredProtocols(request.headers).includes(TUNNEL_PROTOCOL))
     throw badRequest(`this server speaks ${TUNNEL_PROTOCOL}: run the agent of the same release`);
-  return upgrade(tunnelsOf(deps), agent, 'connect');
+  const connect = (to: NodeAgent): Promise<Response> => upgrade(tunnelsOf(deps), to, 'connect');
+  try {
+    return await within(
+      CONNECT_MS,
+      repeatIfRetryable(() => connect(agent)),
+    );
+  } catch (error) {
+    if (error instanceof StatusError) throw error;
+    logPlatformError('connecting a tunnel', error);
+    return connect(await replaceTunnel(storeOf(ctx, policy, deps), agent));
+  }
 };
 
 /** The policy is not confirmed: a ticket comes only from a call that has just checked the credential. */

@@ -42,7 +42,7 @@ async function collectState(policy: RequestPolicy, deps: AppDeps): Promise<Famil
   const { metrics, sources, config } = deps;
   const [storage, queues = [], process] = await Promise.all([
     collectStorage(policy, deps),
-    sources?.queues(policy.bundle.generation),
+    sources?.queues(policy.bundle.generation.number),
     sources?.process(),
   ]);
   metrics.flows.advance(deps.now().getTime());

@@ -54,7 +54,7 @@ export interface Tenant {
   updateSettingsInSteps(change: SettingsChange): Steps<StoredSettings>;
   /**
    * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. False if it
-   * has settings already.
+   * has settings already, or a replica is unreachable.
    */
   create(batchOf: FirstBatch): Promise<boolean>;
   /** A handle for one task, whose reads share a quorum round (`SharedRound`). */

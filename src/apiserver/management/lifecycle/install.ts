@@ -46,12 +46,19 @@ async function reportDefaultSettings(deployment: Deployment, tenant: Tenant): Pr
     await updateStatus(deployment, cluster, settingsStatus(tenant, await tenant.settings('passive')));
 }
 
-async function install(deployment: Deployment): Promise<void> {
-  const keyspace = deployment.system.keyspace();
+async function readInstalled(keyspace: Keyspace) {
   const { records } = await keyspace.get([VERSION_KEY, DIGEST_KEY], { type: 'linearizable' });
   const [version = '0', digest] = records.map((record) => record && new TextDecoder().decode(record.value));
   const wanted = hex(await crypto.subtle.digest('SHA-256', encode(JSON.stringify(DEFINITIONS))));
-  if (Number(version) <= DEFINITION_VERSION && digest !== wanted) {
+  return { version, digest, wanted, isCurrent: Number(version) > DEFINITION_VERSION || digest === wanted };
+}
+
+export const isInstalled = async (keyspace: Keyspace): Promise<boolean> => (await readInstalled(keyspace)).isCurrent;
+
+async function install(deployment: Deployment): Promise<void> {
+  const keyspace = deployment.system.keyspace();
+  const { version, digest, wanted, isCurrent } = await readInstalled(keyspace);
+  if (!isCurrent) {
     for (const definition of DEFINITIONS) await applyDefinition(deployment, definition);
     await Promise.all(BUILT_IN_CLUSTERS.map((name) => addBuiltIn(deployment, name)));
     // The controller fills in new parts of the status, and opens a usage account for each cluster that has none.

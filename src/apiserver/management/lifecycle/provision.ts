@@ -7,6 +7,7 @@ import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { type StoredSettings, withState } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
+import { withFounders } from '../placement/founders.ts';
 import { settingsStatus } from '../settings/status.ts';
 import { cloneInto } from '../snapshots/clone.ts';
 import { sourceOf } from './clone-source.ts';
@@ -15,7 +16,7 @@ import { applySettings, withSpec } from './spec-settings.ts';
 import { fencedChange, publishUnlessDeleted, requireCurrent } from './supersession.ts';
 import { applySuspension } from './suspension.ts';
 
-/** The first attempt stores all that it can in one batch. Undefined if an earlier one has stored settings. */
+/** The first attempt stores all that it can in one batch. Undefined if `Tenant.create` declines. */
 async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<StoredSettings | undefined> {
   let record: StoredSettings | undefined;
   const created = await tenant.create(async (first, configOf) => {
@@ -39,11 +40,15 @@ async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<
  */
 export async function provision(deployment: Deployment, cluster: ClusterObject): Promise<ManagedCluster & StepResult> {
   const published = await publishedTenant(deployment, cluster, 'asLastRead');
-  const opened = published ?? deployment.open(initialRef(cluster));
-  const tenant = opened.sharingRound();
-  const managed = { deployment, cluster, tenant };
   const isFirstAttempt = published === undefined && cluster.status === undefined && !cluster.spec.suspended;
-  const created = isFirstAttempt ? await create(managed) : undefined;
+  let opened = published ?? deployment.open(initialRef(cluster));
+  let tenant = opened.sharingRound();
+  const created = isFirstAttempt ? await create({ deployment, cluster, tenant }) : undefined;
+  if ((published ?? created) === undefined) {
+    opened = deployment.open(await withFounders(deployment.env, opened.ref));
+    tenant = opened.sharingRound();
+  }
+  const managed = { deployment, cluster, tenant };
   if (published === undefined) {
     if (created === undefined)
       await tenant.updateSettings(

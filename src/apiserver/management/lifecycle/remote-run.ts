@@ -20,7 +20,7 @@ const breaker = new CircuitBreaker(60_000);
 /** The cluster's first object, or else a stand-in in one of its locations. That of the first object comes last. */
 async function firstReachable(
   env: Bindings,
-  { uid, locations }: RunTarget,
+  { uid, locations, hasMoved }: RunTarget,
   url: string,
 ): Promise<Response | undefined> {
   const post = (instance: LoopsInstance, location: Location | undefined): Promise<Response | undefined> =>
@@ -30,7 +30,7 @@ async function firstReachable(
     );
   const [first, ...others] = new Set(locations);
   const hint = traitsOf(uid).inDirectory ? first : undefined;
-  for (const instance of [0 as const, ...others]) {
+  for (const instance of [(hasMoved && first) || (0 as const), ...others]) {
     try {
       return await breaker.call(loopsName(uid, instance), () => post(instance, instance || hint));
     } catch (error) {

@@ -17,6 +17,8 @@ export interface RunTarget {
   uid: string;
   generation: number;
   locations: Location[];
+  /** Whether its first replica is gone. Its first object may then be in a region that it has left. */
+  hasMoved: boolean;
   owner: string | undefined;
   /** Whether `system` is outside the cluster's jurisdiction. */
   isApart: boolean;
@@ -49,6 +51,7 @@ async function targetOf(deployment: Deployment, cluster: ClusterObject): Promise
     generation,
     uid: await tenantUidFor(deployment, cluster),
     locations: cluster.spec.locations ?? [],
+    hasMoved: cluster.status?.members?.includes(1) === false,
     owner: ownerOf(cluster),
     isApart: isApart(deployment, cluster.spec),
     stop: stopOf(cluster),

@@ -1,7 +1,15 @@
 /** Joins nodes, renews their credentials, marks them for Service traffic and lists them. */
 
-import { conflict, forbidden, notFound, tooManyRequests, unauthorized } from '../../../machinery/status/status.ts';
+import {
+  conflict,
+  forbidden,
+  notFound,
+  serviceUnavailable,
+  tooManyRequests,
+  unauthorized,
+} from '../../../machinery/status/status.ts';
 import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
+import { elapsedSince } from '../../../util/elapsed.ts';
 import { keys } from '../../authn/stored.ts';
 import { inBatches, type Tunnels } from '../../nodes/tunnel.ts';
 import type { PolicyBundle } from '../../policy/bundle.ts';
@@ -104,6 +112,23 @@ export async function renew(store: NodeStore, current: IssuedCredential, node: s
     return [...[...own.filter(({ id }) => id !== current.id), ...expired(bundle, now)].map(deletion), operation];
   });
   return credential;
+}
+
+/** Each replacement changes the policy. */
+const TUNNEL_TENURE_MS = 60_000;
+
+/** Gives an agent a new Tunnel object, which its next connection creates beside it. */
+export async function replaceTunnel(store: NodeStore, { name, tunnel }: NodeAgent): Promise<NodeAgent> {
+  const at = store.now.getTime();
+  let next: NodeAgent | undefined;
+  await updatePolicy(store, ({ agents }) => {
+    const agent = agents.get(name);
+    if (agent?.tunnel !== tunnel || elapsedSince(agent.replaced?.at ?? 0, at) < TUNNEL_TENURE_MS)
+      throw serviceUnavailable("the node's Tunnel object cannot be reached");
+    next = { ...agent, tunnel: crypto.randomUUID(), replaced: { tunnel, at } };
+    return [putAgent(next)];
+  });
+  return next!;
 }
 
 export async function markForServiceTraffic(store: NodeStore, name: string, serviceTraffic: boolean): Promise<void> {

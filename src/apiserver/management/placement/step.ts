@@ -14,17 +14,20 @@ import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource
 import { publishUnlessDeleted } from '../lifecycle/supersession.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
 import { recordCopy } from '../usage/transfers.ts';
+import { areFoundersReachable, lacksFounders } from './founders.ts';
 import { withRemedy } from './lost-replicas.ts';
 import { isSameMembers } from './members.ts';
 
 /** How long one run works on a move. */
 const WORK_MS = 2_000;
+const FOUNDERS_MS = 60_000;
 /** A move never founds a group. */
 const EXISTING = { create: false, existed: async () => true };
 
 export async function reconcilePlacement(managed: ManagedCluster): Promise<StepResult> {
   if (managed.isNew) return {};
-  return isReconciled(managed.cluster) && !isRepaired(managed) ? {} : replaceReplicas(managed, 0);
+  const isComplete = !isRepaired(managed) && !lacksFounders(managed.tenant.ref);
+  return isReconciled(managed.cluster) && isComplete ? {} : replaceReplicas(managed, 0);
 }
 
 /**
@@ -42,6 +45,7 @@ export async function replaceReplicas(managed: ManagedCluster, upToId: number): 
   const layout = (await new LayoutStore(tenant.keyspace()).update((stored) => stored ?? initial)) ?? first;
   if (layout.moving || !isSamePlacement(layout.placement, placement) || upToId > (layout.replaceThrough ?? 0))
     return move(managed, placement, upToId);
+  if (lacksFounders(ref)) return addFounders(managed, placement);
   const moved = (await tenant.settings())?.moved;
   const { members } = moved ?? ref;
   if (isSameMembers(members, cluster.status?.members ?? members) && !isRepaired(managed))
@@ -50,6 +54,13 @@ export async function replaceReplicas(managed: ManagedCluster, upToId: number): 
   // The first placement of `default` and `system` may be none, which `moved` cannot say.
   if (moved !== undefined || traitsOf(ref.uid).inDirectory) await publish(managed, placement, current);
   return { status: { placement, members: current.voters } };
+}
+
+/** The cluster counts as reconciled meanwhile, so that those who wait for it can use it. */
+async function addFounders(managed: ManagedCluster, placement: Placement): Promise<StepResult> {
+  const { deployment, tenant } = managed;
+  if (await areFoundersReachable(deployment.env, tenant.ref)) return move(managed, placement, 0);
+  return { status: { placement, members: tenant.ref.members }, dueAt: deployment.now().getTime() + FOUNDERS_MS };
 }
 
 /** A repair reports the new members in the status, ahead of the directory. */

@@ -19,11 +19,12 @@ const IMPORTS: Record<string, string[]> = {
   'state.ts': ['config', 'invariant', 'log', 'tracker', 'types'],
   'pairs.ts': ['state', 'tracker', 'types'],
   'replication.ts': ['invariant', 'log', 'pairs', 'state', 'tracker', 'types'],
+  'resume.ts': ['pairs', 'state', 'types'],
   'reads.ts': ['pairs', 'state', 'types'],
   'follower.ts': ['invariant', 'pairs', 'state', 'types'],
   'leader.ts': ['codec', 'membership', 'reads', 'replication', 'state', 'types'],
   'election.ts': ['leader', 'quorum', 'state', 'types'],
-  'raft.ts': ['election', 'follower', 'leader', 'reads', 'replication', 'state', 'types'],
+  'raft.ts': ['election', 'follower', 'leader', 'reads', 'replication', 'resume', 'state', 'types'],
 };
 
 const BANNED =

@@ -62,7 +62,7 @@ let link: Parameters<LoopNotifier['request']>[0];
 
 function notifierOf(fetch: () => Promise<Response>): LoopNotifier {
   const notifier: LoopNotifier = new LoopNotifier(() => setTimeout(() => void notifier.onAlarm(), 1));
-  link = { notify: () => fetch().then(() => false), replace: async () => false };
+  link = { notify: () => fetch().then(() => false), isRegionLost: false, replace: async () => false };
   notifier.request(link);
   return notifier;
 }

@@ -37,7 +37,7 @@ async function start(locations?: string) {
   };
   const trips = (...request: Parameters<typeof call>) => regions.roundTrips(() => ok(...request));
   await run(ok(1, 'POST', `${CORE}/serviceaccounts`, named('default')));
-  for (const region of [1, 2, 3]) await run(ok(region, 'GET', MAPS));
+  for (const region of [1, 2, 3, 1, 2, 3, 1, 2, 3]) await run(ok(region, 'GET', MAPS));
   await run(sleep(500));
   return { regions, call, ok, trips };
 }

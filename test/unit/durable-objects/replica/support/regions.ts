@@ -41,8 +41,6 @@ export class Regions {
     vi.clearAllTimers();
     const regions = new Regions(locations);
     for (const id of [1, 2, 3]) await run(regions.#startWorker(id, firstMembers(at(locations))));
-    // Loading the policy needs a socket, so the Workers avoid every replica for a while.
-    await run(sleep(11_000));
     return regions;
   }
 

@@ -1,0 +1,10 @@
+import { ATTEMPT_MS, Calls } from './calls.ts';
+import type { Route } from './route.ts';
+import { WORKER } from './surroundings.ts';
+
+/** Makes the leader call the cluster's controllers, or also its Telemetry object. It replaces both if either is lost. */
+export async function remindLeader(route: Route, suspect: 'controllers' | 'telemetry'): Promise<void> {
+  const calls = new Calls(route, WORKER, false);
+  const body = Uint8Array.of(Number(suspect === 'telemetry'));
+  await calls.call({ operation: 'remind', body, first: calls.leader(), attemptMs: ATTEMPT_MS, writes: false });
+}
