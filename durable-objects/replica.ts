@@ -22,6 +22,7 @@ import { Driver } from './replica/driver.ts';
 import { mayPurge, rejectStranger } from './replica/fence.ts';
 import type { Host } from './replica/host.ts';
 import { IdentityStore } from './replica/identity.ts';
+import { LastFault } from './replica/last-fault.ts';
 import { LoopNotifier } from './replica/loop-notifier.ts';
 import { generationIn, LoopsLink } from './replica/loops-link.ts';
 import { MIGRATIONS } from './replica/migrations.ts';
@@ -99,10 +100,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #callers = 0;
   /** Something on disk is corrupt: nothing is answered and no message taken in until it is repaired. */
   #damaged = false;
-  /** Not to be started before: its disk has just failed. */
-  #restAt = 0;
-  /** Why, as a code of `storage-fault.ts`. */
-  #fault = 0;
+  /** Not to be started: its disk has just failed. */
+  #isResting = false;
+  readonly #fault = new LastFault(this.ctx.storage.kv);
 
   constructor(ctx: DurableObjectState, env: Bindings) {
     super(ctx, env);
@@ -162,7 +162,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     if (this.#damaged) return encodeFailure('unavailable', 0);
     if (name === 'join') return this.#join(fromJson(body));
     if (this.#running === undefined)
-      return this.#restAt > Date.now() ? encodeFailure('unavailable', 0, this.#fault) : encodeFailure('notReplica', 0);
+      return this.#isResting ? encodeFailure('unavailable', 0, this.#fault.recent) : encodeFailure('notReplica', 0);
     const { driver, transport, log, peers, life } = this.#running;
     const peer = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
     const isPeer = name === 'raft' || name === 'state';
@@ -177,8 +177,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       if (name === 'peekstats') {
         const parts = { ...this.#running, writeCount: this.#writeCount };
         const stats = statsOf(parts, this.#bytes(), this.#dormant !== undefined);
+        const fault = this.#fault.lasting || undefined;
         const uptimeMs = Date.now() - this.#startedAt;
-        return jsonResponse({ ...stats, codeVersion: codeVersionOf(this.env), uptimeMs }, driver.leader);
+        return jsonResponse({ ...stats, codeVersion: codeVersionOf(this.env), uptimeMs, fault }, driver.leader);
       }
       if (name === 'peekcounts')
         return jsonResponse(await countsOf(driver.readServer, this.ctx.storage.kv, fromJson(body)), driver.leader);
@@ -198,6 +199,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       }
       if (error instanceof RangeError) return encodeFailure('malformed', driver.leader);
       if (faultCodeOf(error) === 0) throw error;
+      this.#fault.note(error);
       // A lone replica goes on serving what it can read.
       if (log.members.length > 1) this.#fail(error, life);
       else logPlatformError(`storage of ${this.ctx.id.name}`, error);
@@ -310,7 +312,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   #startIfMember(identity: Identity | undefined): void {
-    if (identity?.state !== 'started' || this.#running !== undefined || Date.now() < this.#restAt) return;
+    if (identity?.state !== 'started' || this.#running !== undefined || this.#isResting) return;
     this.#start(identity);
   }
 
@@ -338,12 +340,18 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     }
     console.error('the replica stops and will try again', error);
     this.#stop();
-    this.#fault = faultCodeOf(error);
-    this.#restAt = Date.now() + RETRY_MS;
-    setTimeout(() => {
-      this.#restAt = 0;
+    this.#fault.note(error);
+    this.#isResting = true;
+    setTimeout(() => this.#retry(), RETRY_MS);
+  }
+
+  #retry(): void {
+    this.#isResting = false;
+    try {
       this.#startIfMember(this.#identity.read());
-    }, RETRY_MS);
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   /** Builds everything anew from disk, once what is corrupt there is noted durably. */

@@ -10,6 +10,7 @@ import type { Revision } from '../../src/protocol/keyspace.ts';
 import { GENERATION_HEADER, ReplacedError } from '../../src/protocol/loops-generation.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
+import { isFromFuture } from '../../src/util/elapsed.ts';
 import { Acknowledgements } from './acknowledgements.ts';
 import { LoopAlarm } from './alarm.ts';
 import { attemptKey } from './attempts.ts';
@@ -129,13 +130,17 @@ export class ControlLoopsObject {
   }
 
   #restoreQueue(state: StoredState): void {
-    const stored = state.part('queue', (): { epoch: Revision; delays: StoredDelay[] } | undefined => {
-      const delays = this.#queue.delays(this.#now());
-      return delays.length > 0 ? { epoch: this.#runs.epoch, delays } : undefined;
+    let saved: { epoch: Revision; delays: StoredDelay[]; at?: number } | undefined;
+    saved = state.part('queue', () => {
+      const [{ epoch }, delays] = [this.#runs, this.#queue.delays(this.#now())];
+      // A new time alone is not worth a row.
+      const at = String(delays) === String(saved?.delays) ? saved?.at : this.#now();
+      saved = delays.length > 0 ? { epoch, delays, at } : undefined;
+      return saved;
     });
-    if (stored === undefined) return;
-    this.#runs.enter(stored.epoch);
-    this.#queue = new WorkQueue(stored.delays);
+    if (saved === undefined || isFromFuture(saved.at ?? 0, this.#now())) return;
+    this.#runs.enter(saved.epoch);
+    this.#queue = new WorkQueue(saved.delays);
   }
 
   /** `/purge`, `/stats`, `/report-sizes`, `/retry`, or a poke, which gets its response before the work is done. */

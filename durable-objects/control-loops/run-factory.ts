@@ -53,7 +53,9 @@ export class RunFactory {
       record: async (name, write) => (awaitsEvents ? write() : this.#events.add(name, write)),
     };
     const notes: RunOptions['notes'] = (onRead) =>
-      new Notes(this.#storage, options.epoch ?? this.#epoch, this.#mayStore, onRead);
+      new Notes(this.#storage, options.epoch ?? this.#epoch, this.#mayStore, onRead, () =>
+        this.#connection.now().getTime(),
+      );
     const defaults: RunOptions = {
       account: overhead,
       placement: (payer) => budget.account(placementOf(payer)),

@@ -3,6 +3,7 @@ import type { Cluster } from '../../src/controllers/cluster.ts';
 import type { LoopConnection } from '../../src/controllers/connection.ts';
 import type { Row } from '../../src/controllers/work-queue.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { isFromFuture } from '../../src/util/elapsed.ts';
 import { Attempts, attemptKey } from './attempts.ts';
 import { consumerOf } from './budget/consumers.ts';
 import { WAKE_COST } from './budget/costs.ts';
@@ -67,7 +68,8 @@ export class Supervisor {
   get #stoppedUntil(): number {
     const { stoppedAt } = this.#stored;
     if (stoppedAt === undefined) return 0;
-    return this.#connection.isBuiltIn ? stoppedAt + BUILT_IN_STOP_MS : Infinity;
+    if (!this.#connection.isBuiltIn) return Infinity;
+    return isFromFuture(stoppedAt, this.#now) ? 0 : stoppedAt + BUILT_IN_STOP_MS;
   }
 
   /** Setting work aside and holding it back go by which rows there are. */
@@ -170,6 +172,9 @@ export class Supervisor {
       return;
     if (!(await this.attempts.run(REPORT, () => reportHealth(health))) && text !== '{}') return;
     this.#stored.reported = text === '{}' ? undefined : text;
-    await this.checkpoint.write();
+    await this.checkpoint.write().catch((error: unknown) => {
+      this.#stored.reported = '';
+      throw error;
+    });
   }
 }

@@ -1,4 +1,5 @@
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { elapsedSince } from '../../src/util/elapsed.ts';
 
 /** An immediate alarm that has not fired after this long is set once more, in case it was lost. */
 const OVERDUE_MS = 1_000;
@@ -24,7 +25,7 @@ export class Alarm {
   immediately(): void {
     if (this.#timer !== undefined || this.#disabled) return;
     if (this.#pending === 'immediate') {
-      if (Date.now() - this.#at >= LOST_MS) this.#setImmediate();
+      if (elapsedSince(this.#at) >= LOST_MS) this.#setImmediate();
       this.#onOverdue?.();
       return;
     }

@@ -171,6 +171,10 @@ export class Driver {
     return this.#node;
   }
 
+  get hasJustResumed(): boolean {
+    return this.#owesGreeting && this.#node.isQuiescent && this.roundTrips.list().length === 0;
+  }
+
   /** Whether no timer runs: until the next input nothing changes, and the replica may be evicted. */
   get asleep(): boolean {
     return this.#asleep;

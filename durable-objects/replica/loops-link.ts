@@ -15,6 +15,7 @@ import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { telemetryClient } from '../../src/protocol/telemetry.ts';
 import { within } from '../../src/protocol/within.ts';
+import { elapsedSince } from '../../src/util/elapsed.ts';
 import type { Driver } from './driver.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -141,4 +142,4 @@ export class LoopsLink {
   }
 }
 
-const isYoung = ({ startedAt }: Generation): boolean => Math.abs(Date.now() - startedAt) < TENURE_MS;
+const isYoung = ({ startedAt }: Generation): boolean => elapsedSince(startedAt) < TENURE_MS;

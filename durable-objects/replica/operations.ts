@@ -119,6 +119,8 @@ const LOCAL = new Map<string, Operation>([
     async (driver, body, suspect) => {
       const request = parseRequest(body);
       if (suspect !== 0 && driver.leader === suspect) await driver.reading.readable({ type: 'leader' }, suspect);
+      // A resumed leader has measured no round trip, and may have been deposed.
+      if (driver.isLeader && driver.hasJustResumed) await driver.confirm();
       if (request.action !== 'show' && !driver.isLeader) throw new Refusal('notLeader');
       const text = JSON.stringify(serveMembers(driver, request));
       return answerWriter(driver.leader).raw(new TextEncoder().encode(text)).finish();

@@ -56,7 +56,7 @@ export function withReport(state: MeterState | undefined, report: UsageReport, n
     intervals,
     map,
     readAt,
-    dueAt: Math.min(state?.dueAt ?? Infinity, Math.max(now, readAt + PERIOD_MS)),
+    dueAt: Math.min(state?.dueAt ?? Infinity, Math.max(now, Math.min(readAt, now) + PERIOD_MS)),
   };
 }
 

@@ -21,7 +21,9 @@ export interface MembersResponse {
   /** The id of the upload that the Worker runs. */
   codeVersion?: string | undefined;
   /** `roundTripMs` is measured by the Worker, and null for an unreachable replica. */
-  replicas?: { id: number; roundTripMs: number | null; codeVersion?: string; uptimeMs?: number }[] | undefined;
+  replicas?:
+    | { id: number; roundTripMs: number | null; codeVersion?: string; uptimeMs?: number; fault?: string }[]
+    | undefined;
 }
 
 export const membersPath = (shard: string): string => `/gunwale/shards/${encodeURIComponent(shard)}/replicas`;

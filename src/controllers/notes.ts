@@ -1,4 +1,5 @@
 import type { Revision } from '../protocol/keyspace.ts';
+import { isFromFuture } from '../util/elapsed.ts';
 
 type Storage = Pick<DurableObjectStorage, 'get' | 'put' | 'delete'>;
 
@@ -6,30 +7,45 @@ const lastUpdates = new WeakMap<Storage, Promise<void>>();
 
 /**
  * What a controller has observed and no object records, such as when it first saw a taint. Upstream keeps this in memory.
- * Notes survive hibernation and restarts, but not a restore or the loss of this object's disk: without its note a controller
- * must take the cautious course. Whoever sets a note also removes it.
+ * Notes survive hibernation and restarts, but not a restore, a failover or a step back of the clock: without its note
+ * a controller must take the cautious course. Whoever sets a note also removes it.
  */
 export class Notes {
   readonly #storage: Storage;
   readonly #epoch: Revision;
   readonly #mayWrite: () => boolean;
+  readonly #now: () => number;
   readonly #onRead: ((bytes: number) => void) | undefined;
 
-  constructor(storage: Storage, epoch: Revision, mayWrite: () => boolean, onRead?: (bytes: number) => void) {
+  constructor(
+    storage: Storage,
+    epoch: Revision,
+    mayWrite: () => boolean,
+    onRead?: (bytes: number) => void,
+    now: () => number = Date.now,
+  ) {
+    this.#now = now;
     [this.#storage, this.#epoch, this.#mayWrite, this.#onRead] = [storage, epoch, mayWrite, onRead];
   }
 
   async get<T>(key: string): Promise<T | undefined> {
     const text = await this.#storage.get<string>(`note ${key}`);
     this.#onRead?.(text?.length ?? 0);
-    const [epoch, value] = JSON.parse(text ?? '[]') as [Revision?, T?];
-    return epoch === this.#epoch ? value : undefined;
+    return this.#valueIn(text) as T | undefined;
+  }
+
+  #valueIn(text = '[]'): unknown {
+    const [epoch, value, at = 0] = JSON.parse(text) as [Revision?, unknown?, number?];
+    return epoch === this.#epoch && !isFromFuture(at, this.#now()) ? value : undefined;
   }
 
   /** Takes JSON, or undefined to remove the note. Writes a row only if it changes. */
   async set(key: string, value: unknown): Promise<void> {
-    const text = value === undefined ? undefined : JSON.stringify([this.#epoch, value]);
-    if (text === (await this.#storage.get<string>(`note ${key}`)) || !this.#mayWrite()) return;
+    const text = value === undefined ? undefined : JSON.stringify([this.#epoch, value, this.#now()]);
+    const stored = await this.#storage.get<string>(`note ${key}`);
+    const isSame =
+      text === undefined ? stored === undefined : JSON.stringify(this.#valueIn(stored)) === JSON.stringify(value);
+    if (isSame || !this.#mayWrite()) return;
     await (text === undefined ? this.#storage.delete(`note ${key}`) : this.#storage.put(`note ${key}`, text));
   }
 

@@ -14,7 +14,7 @@ import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import { type Batch, type Outbox, PLAIN_META, type ProposeResult, type Revision } from '../protocol/keyspace.ts';
-import { GENERATION_HEADER, inGeneration, ReplacedError, readGeneration } from '../protocol/loops-generation.ts';
+import { GENERATION_HEADER, proposeAs, ReplacedError, readGeneration } from '../protocol/loops-generation.ts';
 import { loopsObject } from '../protocol/loops-object.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -53,15 +53,8 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
     if (current !== generation) throw new ReplacedError(current);
   }
 
-  async function propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
-    const fence = inGeneration(generation);
-    const result = await runtime()
-      .keyspace()
-      .propose({ ...batch, conditions: [fence, ...batch.conditions] }, policyRevision);
-    if ('failed' in result && result.failed === fence)
-      throw new ReplacedError(await readGeneration(runtime().keyspace()));
-    return result;
-  }
+  const propose = (batch: Batch, policyRevision?: Revision): Promise<ProposeResult> =>
+    proposeAs(generation, runtime().keyspace(), batch, policyRevision);
 
   async function readCheckpoint(): Promise<string | undefined> {
     ref ??= await findRef(deployment, uid);

@@ -1,4 +1,6 @@
 /** A replica that has responded this recently gets a call's whole timeout, so that a busy one is not taken for lost. */
+import { elapsedSince } from '../util/elapsed.ts';
+
 const RECENT_MS = 10_000;
 /** How long the result of a survey stands. */
 const SURVEY_MS = 4_000;
@@ -7,7 +9,7 @@ const GRACE_MS = 400;
 const NEARER_MS = 40;
 const CONFIRMED_MS = 30_000;
 
-const isWithin = (ms: number, at: number | undefined): boolean => at !== undefined && Math.abs(Date.now() - at) < ms;
+const isWithin = (ms: number, at: number | undefined): boolean => at !== undefined && elapsedSince(at) < ms;
 
 /** When an isolate has heard from a shard's replicas. A *survey* calls all of them at once. */
 export class Contact {

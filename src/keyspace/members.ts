@@ -38,6 +38,7 @@ export interface ReplicaLocations {
     roundTripMs: number | null;
     codeVersion?: string | undefined;
     uptimeMs?: number | undefined;
+    fault?: string | undefined;
   }[];
   nearest: number | null;
   jurisdiction?: string;
@@ -81,10 +82,10 @@ export class ShardMembers {
     const { placement } = this.#route;
     const replicas = await Promise.all(
       [...new Set([...voters, ...votersOutgoing, ...learners])].map(async (id) => {
-        const roundTripMs = (await measureRoundTrip(this.#route, id, this.#surroundings.now)) ?? null;
-        const report = roundTripMs === null ? undefined : await reportOf(this.#route, id);
-        const { codeVersion, uptimeMs } = report?.stats ?? {};
-        return { id, location: locationIn(this.#route, id), roundTripMs, codeVersion, uptimeMs };
+        const measuring = measureRoundTrip(this.#route, id, this.#surroundings.now);
+        const [roundTripMs = null, { stats, fault }] = await Promise.all([measuring, reportOf(this.#route, id)]);
+        const { codeVersion, uptimeMs } = stats ?? {};
+        return { id, location: locationIn(this.#route, id), roundTripMs, codeVersion, uptimeMs, fault };
       }),
     );
     const serving = replicas.filter(({ id, roundTripMs }) => roundTripMs !== null && !learners.includes(id));

@@ -4,8 +4,9 @@
  */
 
 import type { GetResult, Revision } from '../protocol/keyspace.ts';
-import { type Answer, decodeAnswer, decodeGetAnswer } from '../protocol/messages.ts';
+import { type Answer, decodeAnswer, decodeGetAnswer, encodeFailure } from '../protocol/messages.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
+import { faultCodeOf, faultIn } from '../protocol/storage-fault.ts';
 import type { Route } from './route.ts';
 import { callUnlessSilent, NO_KEYS } from './silence.ts';
 import { followTombstone } from './tombstone.ts';
@@ -25,7 +26,9 @@ export async function peek(
     return decodeAnswer(await (mode ? callUnlessSilent(route, id, ...call) : route.link(id).call(...call)));
   } catch (error) {
     logPlatformError(`passive read of replica ${route.shard}/${id}`, error);
-    return undefined;
+    // An object whose database cannot be opened throws.
+    const fault = faultCodeOf(error);
+    return fault === 0 ? undefined : decodeAnswer(encodeFailure('unavailable', 0, fault));
   }
 }
 
@@ -94,7 +97,7 @@ async function readInTurn(
     const id = untried.has(memory.leader) ? memory.leader : Math.min(...untried);
     untried.delete(id);
     const response = await peek(route, id, operation, body, 'impatient');
-    if (response === undefined) route.failed(id, now);
+    if (response === undefined || faultIn(response, id)) route.failed(id, now);
     else if (followTombstone(route, response) && !route.members.includes(id))
       return readInTurn(route, operation, body, now);
     // A replica that has lost its storage must not hide those that have not.

@@ -1,5 +1,5 @@
 import type { ReplicaStats } from '../protocol/stats.ts';
-import { faultIn } from '../protocol/storage-fault.ts';
+import { describeFault, faultIn } from '../protocol/storage-fault.ts';
 import { peek } from './passive.ts';
 import type { Route } from './route.ts';
 import { followTombstone } from './tombstone.ts';
@@ -9,7 +9,7 @@ export interface ReplicaReport {
   up: boolean;
   /** Absent if the replica is down, or runs a release without the operation. */
   stats?: ReplicaStats;
-  /** Why it is down, if its storage has failed. */
+  /** What is wrong with its storage. */
   fault?: string | undefined;
 }
 
@@ -38,6 +38,11 @@ export async function reportOf(route: Route, id: number, mode?: 'impatient'): Pr
   if (response === undefined) route.failed(id, Date.now());
   else followTombstone(route, response);
   if (response?.status !== 'ok')
-    return { id, up: response?.status === 'malformed', fault: response && faultIn(response, id)?.message };
-  return { id, up: true, stats: JSON.parse(new TextDecoder().decode(response.payload)) as ReplicaStats };
+    return {
+      id,
+      up: response?.status === 'malformed',
+      fault: response && faultIn(response, id) && describeFault(response.revision),
+    };
+  const stats = JSON.parse(new TextDecoder().decode(response.payload)) as ReplicaStats;
+  return { id, up: true, stats, fault: describeFault(stats.fault ?? 0) };
 }

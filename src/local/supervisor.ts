@@ -1,7 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
+import { watchClock } from './clock-watch.ts';
 import { ProcessLog } from './process-log.ts';
 import { activityOf } from './process-stats.ts';
+import { storageWarning } from './storage-warning.ts';
 import { CHECK_MS, Watchdog, type Watched } from './watchdog.ts';
 
 /** A workerd process to keep running. */
@@ -44,22 +46,31 @@ export class Supervisor {
   readonly #slots: Slot[];
   readonly #say: (line: string) => void;
   readonly #onChange: OnChange;
+  readonly #warnOfStorage: (lines: string) => void;
+  #unwatchClock: (() => void) | undefined;
   #stopping = false;
 
   constructor(specs: ProcessSpec[], say: (line: string) => void, onChange: OnChange) {
     this.#slots = specs.map((spec) => ({ spec, child: undefined, backoffMs: FIRST_BACKOFF_MS, timer: undefined }));
     this.#say = say;
+    this.#warnOfStorage = storageWarning(say);
     this.#onChange = onChange;
   }
 
   /** Starts every process. */
   start(): void {
     for (const slot of this.#slots) this.#launch(slot);
+    // A Worker has no monotonic clock, so its caches, rate limits and timeouts would wait for the old time to return.
+    this.#unwatchClock = watchClock((ms) => {
+      this.#say(`The clock stepped back by ${Math.round(ms / 1000)} s, so the server restarts.`);
+      for (const slot of this.#slots) if (slot.child !== undefined) void end(slot);
+    });
   }
 
   /** Ends every process: SIGTERM, a short grace, SIGKILL. Resolves when all are gone. */
   async stop(): Promise<void> {
     this.#stopping = true;
+    this.#unwatchClock?.();
     await Promise.all(this.#slots.map((slot) => end(slot)));
   }
 
@@ -67,7 +78,10 @@ export class Supervisor {
     const { spec } = slot;
     for (const path of spec.sockets) rmSync(path, { force: true });
     const log = new ProcessLog(spec.logFile, spec.marker);
-    log.onLines = spec.onLines;
+    log.onLines = (lines) => {
+      this.#warnOfStorage(lines);
+      spec.onLines?.(lines);
+    };
     const child = spawn(spec.binary, spec.args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
     for (const stream of [child.stdout, child.stderr]) log.read(stream);
     slot.child = child;

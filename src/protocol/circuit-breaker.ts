@@ -1,4 +1,5 @@
 import { LRUCache } from 'lru-cache';
+import { elapsedSince } from '../util/elapsed.ts';
 
 const MAX_OBJECTS = 1_000;
 
@@ -13,7 +14,7 @@ export class CircuitBreaker {
 
   async call<T>(object: string, call: () => Promise<T>): Promise<T> {
     const last = this.#failures.get(object);
-    if (last !== undefined && Math.abs(Date.now() - last.at) < this.#openMs) throw last.error;
+    if (last !== undefined && elapsedSince(last.at) < this.#openMs) throw last.error;
     try {
       return await call();
     } catch (error) {

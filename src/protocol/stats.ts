@@ -18,6 +18,8 @@ export interface ReplicaStats
   codeVersion?: string | undefined;
   /** How long its object has been in memory. Absent in older releases. */
   uptimeMs?: number;
+  /** A code of `storage-fault.ts`. */
+  fault?: number | undefined;
 }
 
 export interface QueueStats {

@@ -9,14 +9,18 @@ const FAULTS: readonly [result: RegExp, description: string][] = [
   [/SQLITE_IOERR|disk I\/O error/, 'its disk reports an I/O error'],
 ];
 
+export const CORRUPT = 2;
+
+export const describeFault = (code: number): string | undefined => FAULTS[code - 1]?.[1];
+
 export class StorageFaultError extends UnavailableError {}
 
 /** 0 for any other error. */
 export const faultCodeOf = (error: unknown): number => FAULTS.findIndex(([result]) => result.test(String(error))) + 1;
 
 export function faultOf(code: number, replica: number): StorageFaultError | undefined {
-  const fault = FAULTS[code - 1];
-  return fault && new StorageFaultError(`replica ${replica} cannot serve, because ${fault[1]}`);
+  const fault = describeFault(code);
+  return fault === undefined ? undefined : new StorageFaultError(`replica ${replica} cannot serve, because ${fault}`);
 }
 
 export const faultIn = ({ status, revision }: Answer, replica: number): StorageFaultError | undefined =>

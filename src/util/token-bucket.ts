@@ -10,6 +10,8 @@ export class TokenBucket {
   }
 
   take(now: number): boolean {
+    // The clock may have stepped back.
+    this.#emptyAt = Math.min(this.#emptyAt, now);
     const next = Math.max(this.#emptyAt, now - this.#burst * this.#intervalMs) + this.#intervalMs;
     if (next > now) return false;
     this.#emptyAt = next;

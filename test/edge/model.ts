@@ -13,8 +13,8 @@ export const LIMITS = {
 
 /** Fails the calls that match. An omitted `from` or `to` matches every party. */
 export interface Fault {
-  /** A `silent` fault loses calls and messages without an error. */
-  kind: 'overloaded' | 'retryable' | 'silent';
+  /** A `silent` fault loses calls and messages without an error. A `slow` one adds 1.2 s to each round trip. */
+  kind: 'overloaded' | 'retryable' | 'silent' | 'slow';
   /** Matches only what enters or leaves this region. */
   region?: Location;
   from?: string;
@@ -91,6 +91,8 @@ export interface Rules {
   faults: Fault[];
   /** https://developers.cloudflare.com/durable-objects/api/alarms/ */
   alarms: AlarmFault[];
+  /** Objects whose every access to storage fails. */
+  damaged: string[];
 }
 
 export const DEFAULT_RULES: Rules = {
@@ -107,6 +109,7 @@ export const DEFAULT_RULES: Rules = {
   databaseBytes: 1e10,
   faults: [],
   alarms: [],
+  damaged: [],
 };
 
 /** A Worker isolate or a Durable Object. */
@@ -115,10 +118,23 @@ export interface Party {
   region: Location;
 }
 
+const SLOW_MS = 600;
+
+export const faultsBetween = ({ faults }: Rules, caller: Party, callee: Party): Fault[] =>
+  faults.filter(
+    ({ from = caller.name, to = callee.name, region }) =>
+      (region === undefined || (caller.region === region) !== (callee.region === region)) &&
+      from === caller.name &&
+      to === callee.name,
+  );
+
 /** https://developers.cloudflare.com/durable-objects/reference/data-location/ */
-export function latencyMs({ rtt }: Rules, { region: a }: Party, { region: b }: Party): number {
-  if (a === b) return 0;
-  return (typeof rtt === 'number' ? rtt : (rtt[`${a}-${b}`] ?? rtt[`${b}-${a}`] ?? rtt.default ?? 0)) / 2;
+export function latencyMs(rules: Rules, from: Party, to: Party): number {
+  const [{ rtt }, a, b] = [rules, from.region, to.region];
+  const faults = [...faultsBetween(rules, from, to), ...faultsBetween(rules, to, from)];
+  const added = faults.some(({ kind }) => kind === 'slow') ? SLOW_MS : 0;
+  if (a === b) return added;
+  return added + (typeof rtt === 'number' ? rtt : (rtt[`${a}-${b}`] ?? rtt[`${b}-${a}`] ?? rtt.default ?? 0)) / 2;
 }
 
 export interface ObjectAddress {
@@ -225,6 +241,7 @@ export interface Commands {
   /** By `objectKey`, the versions of the objects that are in memory. */
   awake(): Record<string, string>;
   restart(object: PlacedObject): Promise<void>;
+  empty(object: PlacedObject): Promise<void>;
   startById(object: PlacedObject): Promise<number>;
   /** Calls an operation of a replica, exempt from all rules. */
   call(request: { object: PlacedObject; operation: string; body: number[] }): Promise<number[]>;

@@ -1,10 +1,12 @@
 /** The suites that run on the edge rig. */
+
 import { LATER_RELEASES } from '../reference/release.ts';
 import type { Command } from '../runner/execute.ts';
 import { networkNamespace, program, type Requirement } from '../runner/requirements.ts';
 import { mostlyWaiting, node, type Suite, vitest } from '../runner/suite.ts';
 import { applyManifests, downloadManifests } from '../upstream/suites.ts';
 import { helmSource, ROLLOUT } from './acceptance/helm.ts';
+import { buildPorcupine } from './outages/porcupine.ts';
 
 const SHORT_RTT = ['--rtt', '20'];
 const FULL_RTT = ['--rtt', '100'];
@@ -21,6 +23,7 @@ const SLOW = [
   'destroy-guards',
   'doctor',
   'doctor-full',
+  'first-command',
   'indexes',
   'jurisdiction',
   'lists',
@@ -97,6 +100,9 @@ export function edgeFull(): Suite[] {
     { ...edgeTests(FEATURES), name: 'edge-features' },
     { ...edgeTests([DELETION]), name: 'edge-deletion' },
     { ...edgeTests([AGENT]), name: 'edge-agent' },
+    outages('outages'),
+    outages('outages-isolated', ISOLATED, '--only=all wnam'),
+    outages('outages-sensitivity', '--released'),
     { name: 'edge-mutations', command: node('test/faults/mutations.ts', '--rig'), isolate: true },
     clients('edge-clients-far', FULL_RTT),
     clients('edge-rollout-far', [...FULL_RTT, '--simulated-nodes=3'], ROLLOUT),
@@ -112,6 +118,11 @@ export function edgeFull(): Suite[] {
     { ...edgeTests(['deletion.edge']), name: 'edge-deletion-pods', env: { COLLECTION: 'pods' } },
     { ...edgeTests(['deletion.edge']), name: 'edge-deletion-secrets', env: { COLLECTION: 'secrets' } },
   ];
+}
+
+function outages(name: string, ...flags: string[]): Suite {
+  const command = node('test/edge/outages/main.ts', ...flags);
+  return { name, command, isolate: true, prepare: [buildPorcupine], requires: [networkNamespace, program('go')] };
 }
 
 function clients(name: string, flags: string[], filter = `--exclude=${ROLLOUT}`): Suite {

@@ -1,3 +1,4 @@
+import { isFromFuture } from '../../../src/util/elapsed.ts';
 import type { StoredState } from '../stored-state.ts';
 import type { Consumer, Priority } from './consumers.ts';
 import { FairBucket, type StoredUsage } from './fair-bucket.ts';
@@ -243,6 +244,8 @@ export class WriteBudget {
 
   #refill(): void {
     const now = this.#now();
+    if (isFromFuture(this.#refilledAt, now))
+      [this.#refilledAt, this.#throttledUntil, this.#retryAt] = [now, 0, { failover: 0, other: 0 }];
     if (now < this.#refilledAt + REFILL_MS) return;
     const hours = (now - this.#refilledAt) / HOUR_MS;
     for (const name of NAMES) this.#buckets[name].refill(hours * ALLOWANCES[name].rate(this.#limit));

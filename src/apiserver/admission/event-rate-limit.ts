@@ -47,7 +47,7 @@ class Buckets {
     const now = attributes.ctx.now().getTime();
     const id = key.length > MAX_KEY_LENGTH ? createHash('sha256').update(key).digest('base64') : key;
     const known = this.#buckets.get(id) ?? { tokens: burst, at: now };
-    const tokens = Math.min(burst, known.tokens + ((now - known.at) / 1000) * qps);
+    const tokens = Math.min(burst, known.tokens + (Math.max(0, now - known.at) / 1000) * qps);
     this.#buckets.set(id, { tokens: tokens >= 1 ? tokens - 1 : tokens, at: now });
     return tokens >= 1 ? undefined : `limit reached on type ${type} for key ${key}`;
   }

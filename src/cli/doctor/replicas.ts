@@ -17,6 +17,8 @@ export function describeGroup({ members, replicas }: MembersResponse, placement:
     (voter) => !replicas?.some(({ id, roundTripMs }) => id === voter && roundTripMs !== null),
   );
   if (replicas === undefined) throw new Error('this server does not report on its replicas: upgrade it');
+  const faulty = replicas.find(({ fault }) => fault !== undefined);
+  if (faulty !== undefined) throw new Error(`replica ${faulty.id}: ${faulty.fault}`);
   if (lost !== undefined)
     throw new Error(`the Worker cannot reach replica ${lost}: if that lasts, run gunwale replicas replace ${lost}`);
   if (placement !== undefined) return describeLocations(members, members.layout?.placement ?? placement);

@@ -220,6 +220,12 @@ export class Platform {
     await Promise.all(objects.map((object) => isolates.send(object.isolate, 'restart', object)));
   }
 
+  /** Resets an object, and erases its storage and its alarm. */
+  async empty(name: string): Promise<void> {
+    const object = this.directory.named(name);
+    await (await this.isolates()).send(object.isolate, 'empty', object);
+  }
+
   /** Restarts an object as the dashboard's Data Studio would start it: without its name. Returns the start's number. */
   async startById(name: string): Promise<number> {
     const object = this.directory.named(name);

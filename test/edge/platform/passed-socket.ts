@@ -1,9 +1,10 @@
-/** Latency and billing for a client's WebSocket that the Worker has passed on to an object. */
+/** Latency, faults and billing for a client's WebSocket that the Worker has passed on to an object. */
 import type { Duplex } from 'node:stream';
-import type { Usage } from '../model.ts';
+import type { Fault, Usage } from '../model.ts';
 
 export interface Path {
   oneWayMs(): number;
+  fault(): Fault['kind'] | undefined;
   /** Bytes in flight in each direction, beyond which the sender is paused. */
   windowBytes(): number;
 }
@@ -12,6 +13,7 @@ export interface Path {
 export function forward(from: Duplex, to: Duplex, path: Path): void {
   const queue: { due: number; chunk: Buffer | undefined }[] = [];
   let bytes = 0;
+  let hasGap = false;
   let timer: NodeJS.Timeout | undefined;
   const flush = (): void => {
     clearTimeout(timer);
@@ -28,6 +30,10 @@ export function forward(from: Duplex, to: Duplex, path: Path): void {
     else from.resume();
   };
   const enqueue = (chunk?: Buffer): void => {
+    const fault = path.fault();
+    hasGap ||= fault === 'silent';
+    if (fault === 'silent') return;
+    if (hasGap || fault === 'retryable') for (const end of [from, to]) end.destroy();
     queue.push({ due: Date.now() + path.oneWayMs(), chunk });
     bytes += chunk?.length ?? 0;
     flush();

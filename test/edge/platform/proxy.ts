@@ -11,7 +11,15 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
 import type { KeyPair } from '../../../src/apiserver/tenants/pki.ts';
 import { pipeTo } from '../../../src/egress/pipe-to.ts';
-import { LIMITS, latencyMs, type Party, type PassedSocket, type Rules, SOCKET_HEADER } from '../model.ts';
+import {
+  faultsBetween,
+  LIMITS,
+  latencyMs,
+  type Party,
+  type PassedSocket,
+  type Rules,
+  SOCKET_HEADER,
+} from '../model.ts';
 import { CoupledSockets, forward } from './passed-socket.ts';
 import { cfOf, forwardedHeaders, ISOLATE_HEADER, Rejection, requireSizeLimits, responseHeaders } from './request.ts';
 import { UpstreamAgent } from './upstream-agent.ts';
@@ -136,7 +144,12 @@ export class EdgeProxy {
       return;
     }
     const { rules } = this.#options;
-    const path = { oneWayMs: () => latencyMs(rules, worker, object), windowBytes: () => rules.socketWindowBytes };
+    const fault = () => faultsBetween(rules, worker, object).find(({ attempts }) => attempts === undefined)?.kind;
+    const path = {
+      oneWayMs: () => latencyMs(rules, worker, object),
+      windowBytes: () => rules.socketWindowBytes,
+      fault,
+    };
     if (object.isCoupled) this.coupled.add(object.name, client);
     forward(client, server, path);
     forward(server, client, path);

@@ -89,6 +89,7 @@ const commands: Commands = {
   awake: awakeObjects,
   // The call fails because the object aborts.
   restart: (object) => hostOf(object).restart().catch(tick),
+  empty: (object) => hostOf(object).empty().catch(tick),
   async startById(object) {
     await commands.restart(object);
     startsById.add(objectKey(object));

@@ -1,9 +1,9 @@
 /** Latency and faults between two parties. */
-import { latencyMs, type Party } from '../model.ts';
+import { faultsBetween, latencyMs, type Party } from '../model.ts';
 import { tick } from './clock.ts';
 import { isolate } from './isolate.ts';
 
-const FAULT_MESSAGES = {
+const FAULT_MESSAGES: Record<string, string> = {
   overloaded: 'Durable Object is overloaded. Too many requests queued.',
   retryable: 'Network connection lost.',
   silent: 'The connection timed out.',
@@ -18,12 +18,8 @@ export async function travel(from: Party, to: Party): Promise<void> {
 }
 
 export function injectedError(caller: Party, callee: Party, isCall = false): Error | undefined {
-  const fault = isolate.rules.faults.find(
-    ({ from = caller.name, to = callee.name, attempts, region }) =>
-      (region === undefined || (caller.region === region) !== (callee.region === region)) &&
-      from === caller.name &&
-      to === callee.name &&
-      (attempts === undefined || (isCall && attempts > 0)),
+  const fault = faultsBetween(isolate.rules, caller, callee).find(
+    ({ kind, attempts }) => kind !== 'slow' && (attempts === undefined || (isCall && attempts > 0)),
   );
   if (fault?.attempts !== undefined) fault.attempts--;
   return fault && Object.assign(new Error(FAULT_MESSAGES[fault.kind]), { [fault.kind]: true });

@@ -112,6 +112,14 @@ export class ObjectHost extends DurableObject<unknown> implements HostCalls {
     this.ctx.abort('Durable Object reset by the edge rig.');
   }
 
+  empty(): Promise<void> {
+    return this.ctx.blockConcurrencyWhile(async () => {
+      await Promise.all([this.ctx.storage.deleteAlarm(), this.ctx.storage.deleteAll()]);
+      await this.ctx.storage.sync();
+      await this.restart();
+    });
+  }
+
   override async fetch(request: Request): Promise<Response> {
     const response = (await this.invoke('fetch', [request], Number(request.headers.get(DEPTH_HEADER)))) as Response;
     const { webSocket } = response;

@@ -11,6 +11,7 @@ const GROWS = /^\s*(INSERT|REPLACE|UPDATE)\b/i;
 export function limitStorage(storage: DurableObjectStorage, name: string): void {
   limitSql(storage.sql);
   limitKeyValues(storage);
+  for (const api of [storage, storage.kv, storage.sql]) failIfDamaged(api, name);
   const setAlarm = storage.setAlarm.bind(storage);
   storage.setAlarm = (time, options) => {
     isolate.usage.rowsWritten++;
@@ -19,6 +20,17 @@ export function limitStorage(storage: DurableObjectStorage, name: string): void 
     return fault.lateMs === undefined ? storage.deleteAlarm() : setAlarm(Number(time) + fault.lateMs, options);
   };
   tickWhenSettled(storage, 'sync');
+}
+
+function failIfDamaged(api: object, name: string): void {
+  const methods = api as Record<string, (...args: unknown[]) => unknown>;
+  for (const method of ['get', 'list', 'put', 'exec'].filter((one) => one in api)) {
+    const original = methods[method]!.bind(api);
+    methods[method] = (...args) => {
+      if (isolate.rules.damaged.includes(name)) throw new Error('database disk image is malformed: SQLITE_CORRUPT');
+      return original(...args);
+    };
+  }
 }
 
 function limitSql(sql: SqlStorage): void {

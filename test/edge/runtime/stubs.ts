@@ -22,6 +22,7 @@ export interface HostCalls {
   /** Without a depth, the call is not counted. */
   invoke(method: string, args: unknown[], depth?: number): Promise<unknown>;
   restart(): Promise<void>;
+  empty(): Promise<void>;
 }
 
 type Call = Pick<TraceEvent, 'kind' | 'operation' | 'bytes'>;

@@ -1,4 +1,5 @@
 import { MAX_QUOTA_BYTES } from '../../../src/protocol/replica-settings.ts';
+import type { Controllers } from './controllers.ts';
 import type { Isolate } from './isolate.ts';
 import type { Network } from './network.ts';
 import type { Operator } from './operator.ts';
@@ -17,6 +18,7 @@ interface Field {
   objects: readonly ReplicaObject[];
   isolates: readonly Isolate[];
   operator: Operator;
+  controllers: Controllers;
 }
 
 /**
@@ -138,6 +140,15 @@ const FAULTS: Weighted<(field: Field) => unknown> = [
     ({ world, objects }) => jump(world, world.pick(objects), world.chance(0.2) ? 400_000 : world.between(10, 9_000)),
   ],
   ['clock jumps back', 2, ({ world, objects }) => jump(world, world.pick(objects), -world.between(10, 1_500))],
+  [
+    'clock steps by hours',
+    1,
+    ({ world, objects }) => {
+      const ms = world.pick([-24, -1, 1, 24]) * 3_600_000;
+      for (const object of world.chance(0.5) ? objects : [world.pick(objects)]) jump(world, object, ms);
+    },
+  ],
+  ['controllers are cut off', 3, ({ controllers }) => controllers.cutOff()],
   [
     'stall',
     3,

@@ -121,6 +121,7 @@ export function replaceGlobals(): void {
   }
   // A replica reports here why it starts anew: only the simulation's own faults are a reason.
   console.error = (...parts: unknown[]) => present().reported(parts.find((part) => part instanceof Error) ?? parts[0]);
+  console.warn = (line: unknown) => present().tell(() => `warning: ${String(line)}`);
   Date.now = () => present().clock();
   Math.random = () => present().random();
 }

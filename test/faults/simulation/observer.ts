@@ -217,9 +217,8 @@ export class Observer {
     const check = () => {
       for (const [at, entry] of entries.entries()) this.#checkMatching(seen.object, entry, facts[at]!);
     };
-    // A sole voter leads before its term is on disk. A crash may undo the term with its entries, which nobody has seen.
-    const { voters, votersOutgoing } = log.membership;
-    if (voters.join() === String(seen.object.id) && votersOutgoing.length === 0) seen.object.disk.note(check);
+    // A crash may undo a leader's entries before anybody has seen them: a sole voter's, or the first after a resume point.
+    if (seen.driver?.isLeader) seen.object.disk.note(check);
     else check();
     seen.complete = Math.min(seen.complete, first - 1);
     seen.object.disk.note(() => {

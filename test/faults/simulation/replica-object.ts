@@ -16,7 +16,7 @@ const MAX_ALARM_TRIES = 6;
 const MAX_DEPTH = 8;
 const NEARBY = /^(near\w+|outcome)$/;
 
-/** `storage.kv` holds only statistics, so a crash does not roll it back here. */
+/** `storage.kv` holds only statistics and hints, so a crash does not roll it back here. */
 const keyValues = new WeakMap<Disk, Map<string, unknown>>();
 
 /** One life of the object's code. */
@@ -44,6 +44,8 @@ export interface Surroundings {
   world: World;
   network: Network;
   observer: Pick<Observer, 'starting' | 'ended' | 'driverOf'>;
+  /** Absent: notifications have no effect. */
+  controllers?: { fetch(name: string, url: string): Promise<object> };
   /** The `GUNWALE_CONFIG` binding. */
   config: string;
   /** The `GUNWALE_PLACEMENT` binding. */
@@ -266,6 +268,7 @@ export class ReplicaObject implements Server {
       if (this.indexLost) this.disk.loseIndex();
       this.indexLost = false;
       life.replica = new Replica(this.#context(life) as never, this.#environment(life) as never);
+      if (this.leads()) world.count('role: leader resumed');
     } catch (error) {
       world.tell(() => `${this.name}: does not start: ${String(error)}`);
       if (this.life === life) this.#end(life);
@@ -382,18 +385,19 @@ export class ReplicaObject implements Server {
       const reached = stubOf(from, at(name), world, network);
       return peerSockets ? reached : { ...reached, fetch: () => Promise.reject(new Error('no socket')) };
     };
-    const loops = {
-      fetch: async () => {
-        if (life.depth > 1) world.fail(new Violation('call depth: the control loops are called outside an alarm'));
+    const loops = (name: string) => ({
+      fetch: async (url: string) => {
+        if (life.depth > 1 && url.includes('/poke'))
+          world.fail(new Violation('call depth: the control loops are called outside an alarm'));
         world.count('pokes of the control loops');
-        return new Response('');
+        return this.#around.controllers?.fetch(name, url) ?? { headers: { has: () => false } };
       },
-    };
+    });
     return {
       GUNWALE_CONFIG: config,
       GUNWALE_PLACEMENT: placement,
       REPLICA: { getByName: stub },
-      LOOPS: { getByName: () => loops },
+      LOOPS: { getByName: loops },
     };
   }
 

@@ -4,6 +4,7 @@ import { Truth } from '../../support/history/index.ts';
 import { liveKeys } from '../../support/whole-page.ts';
 import { Adversary, FAULT_NAMES } from './adversary.ts';
 import { type Plan, SimulatedClient } from './client.ts';
+import { Controllers } from './controllers.ts';
 import { Death, DiskError } from './disk.ts';
 import { enter } from './globals.ts';
 import { History } from './history.ts';
@@ -89,6 +90,7 @@ class Simulation {
   readonly #clients: SimulatedClient[] = [];
   readonly #adversary: Adversary;
   readonly #plan: Plan;
+  readonly #controllers: Controllers;
 
   constructor(world: World, { seed, operations, files }: Options) {
     this.#world = world;
@@ -101,6 +103,7 @@ class Simulation {
       } else if (!(error instanceof DiskError || error instanceof Death)) world.fail(error);
     };
     this.#observer = new Observer(world, (id) => this.#shard.replica(id).knewNext);
+    this.#controllers = new Controllers(world);
     this.#network = new Network(world);
     this.#shard = this.#newShard(seed, files);
     this.#operator = new Operator(world, this.#network, this.#shard);
@@ -118,7 +121,7 @@ class Simulation {
     const isolates = Array.from({ length: 2 + Math.floor(world.random() * 4) }, (_, at) => {
       return new Isolate(`isolate-${at}`, world, this.#network, this.#shard, seed % 8 === 1);
     });
-    this.#isolates = isolates;
+    this.#isolates = this.#controllers.isolates = isolates;
     const clients = isolates.length * world.pick([4, 8, 12]);
     for (let at = 0; at < clients; at++) {
       const isolate = isolates[at % isolates.length]!;
@@ -127,7 +130,7 @@ class Simulation {
     // Each run has some faults only: those that never meet hide nothing from one another.
     const faults = FAULT_NAMES.filter(() => world.chance(0.5));
     const [network, shard, operator] = [this.#network, this.#shard, this.#operator];
-    const field = { world, network, shard, isolates, operator };
+    const field = { world, network, shard, isolates, operator, controllers: this.#controllers };
     this.#adversary = new Adversary(field, faults, world.pick([500, 1_500, 4_000, 10_000]));
     this.#observer.changing = () => this.#burst();
     world.afterEvent = (actor) => {
@@ -157,6 +160,7 @@ class Simulation {
       world,
       network: this.#network,
       observer: this.#observer,
+      controllers: this.#controllers,
       config: configuration(world.pick([1, 1, 10, 60]), seed % 4 === 2),
       at: (name: string) => this.#shard.at(name),
       sleepy: () => sleepy,
@@ -189,6 +193,7 @@ class Simulation {
     world.run(() => plan.working === 0, LONGEST_MS);
     if (plan.working > 0) throw new Violation('liveness: the clients never got done');
     this.#adversary.rest();
+    this.#controllers.rest();
     world.run(() => !this.#operator.busy, world.now + SETTLE_MS);
     if (this.#operator.busy) throw new Violation('liveness: the operator of the healed cluster never gets done');
     if (world.chance(0.5)) for (const object of this.#shard.forgettable) object.loseDisk();
@@ -196,6 +201,7 @@ class Simulation {
     const final = this.#settle();
     const truth = new Truth([...this.#observer.changes.values()]);
     this.#checkStates(truth);
+    this.#controllers.check(truth);
     this.record.check(truth, this.#observer.jumps, final);
   }
 

@@ -9,7 +9,7 @@ import {
   unauthorized,
 } from '../../../machinery/status/status.ts';
 import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
-import { elapsedSince } from '../../../util/elapsed.ts';
+import { elapsedSince, isFromFuture } from '../../../util/elapsed.ts';
 import { keys } from '../../authn/stored.ts';
 import { inBatches, type Tunnels } from '../../nodes/tunnel.ts';
 import type { PolicyBundle } from '../../policy/bundle.ts';
@@ -108,7 +108,8 @@ export async function renew(store: NodeStore, current: IssuedCredential, node: s
     const own = nodeCredentials(bundle.credentials, node, now);
     const newest = Math.max(...own.map(({ issuedAt }) => Date.parse(issuedAt)));
     const waitMs = newest + Math.min(RENEWAL_INTERVAL_MS, lifetimeMs / 4) - now.getTime();
-    if (waitMs > 0) throw tooManyRequests('the credential was renewed a moment ago', Math.ceil(waitMs / 1000));
+    if (waitMs > 0 && !isFromFuture(newest, now.getTime()))
+      throw tooManyRequests('the credential was renewed a moment ago', Math.ceil(waitMs / 1000));
     return [...[...own.filter(({ id }) => id !== current.id), ...expired(bundle, now)].map(deletion), operation];
   });
   return credential;

@@ -5,6 +5,7 @@ import { SHARDABLE } from '../../../keyspace/shards.ts';
 import { passiveOf } from '../../../keyspace/view.ts';
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
 import { REGISTRY_PREFIX } from '../../../protocol/keyspace.ts';
+import { isFromFuture } from '../../../util/elapsed.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import type { Limits } from '../../config/restrictions.ts';
 import type { ClusterCondition } from '../../tenants/cluster-resource.ts';
@@ -70,7 +71,8 @@ export const scheduledSnapshots: ReconcileStep = async (managed) => {
     return result.pending === undefined ? pruned({ ...result, dueAt }, lowered) : result;
   };
   if (intervalMs === Infinity) return unsaved(Infinity);
-  const dueAt = last === undefined ? now : Date.parse(last.time) + intervalMs;
+  const dueAt =
+    last === undefined || isFromFuture(Date.parse(last.time), now) ? now : Date.parse(last.time) + intervalMs;
   if (now < dueAt) return unsaved(dueAt);
   const revision = await passiveRevision(managed.tenant);
   if (revision === last?.revision && !hasFailed(managed))

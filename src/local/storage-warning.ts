@@ -1,0 +1,14 @@
+import { describeFault, faultCodeOf } from '../protocol/storage-fault.ts';
+
+const REPEAT_MS = 60_000;
+
+/** Names the storage errors in a process's output. Its log may be on the disk that has failed. */
+export function storageWarning(say: (line: string) => void): (lines: string) => void {
+  const saidAt = new Map<string, number>();
+  return (lines) => {
+    const fault = describeFault(faultCodeOf(lines));
+    if (fault === undefined || performance.now() < (saidAt.get(fault) ?? -Infinity) + REPEAT_MS) return;
+    saidAt.set(fault, performance.now());
+    say(`Storage in the data folder has failed, because ${fault}. "gunwale doctor" names the replica.`);
+  };
+}

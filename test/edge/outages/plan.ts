@@ -1,0 +1,63 @@
+/** Which outages a seed has, and how each is caused. */
+import type { Location } from '../../../src/protocol/placement.ts';
+import { seededRandom } from '../../support/seeded-random.ts';
+import type { Fault } from '../model.ts';
+import { DEFAULT_REGIONS } from '../platform/index.ts';
+import type { Rig } from '../rig.ts';
+
+const CLASSES = ['Replica', 'ControlLoops', 'Telemetry', 'Tunnel'];
+const KINDS = ['silent', 'refusing', 'slow', 'emptied', 'damaged'] as const;
+
+export interface Outage {
+  name: string;
+  /** Absent: everything in the region. */
+  className: string | undefined;
+  region: Location;
+  /** Where the users are. */
+  survivor: Location;
+  kind: (typeof KINDS)[number];
+  isBusy: boolean;
+  isBrief: boolean;
+  /** For replicas: whether Workers still reach them. */
+  sparesWorkers: boolean;
+  random(): number;
+}
+
+/** Every target has every kind of fault. Four consecutive seeds give each of those every load and duration. */
+export function plan(seed: number): Outage[] {
+  return [...DEFAULT_REGIONS, ...CLASSES].flatMap((target, row) =>
+    KINDS.map((kind, column) => {
+      const random = seededRandom(seed * 1_000 + row * 10 + column);
+      const pick = <T>(choices: readonly T[]) => choices[Math.floor(random() * choices.length)]!;
+      const className = CLASSES.find((name) => name === target);
+      const region = DEFAULT_REGIONS[row] ?? pick(target === 'Replica' ? DEFAULT_REGIONS : DEFAULT_REGIONS.slice(0, 1));
+      const variant = (seed + row + column) % 4;
+      const [isBusy, isBrief] = [variant % 2 === 1, variant >= 2];
+      const name = [
+        seed,
+        className ?? 'all',
+        region,
+        kind,
+        isBusy ? 'busy' : 'hibernated',
+        isBrief ? 'brief' : 'long',
+      ].join(' ');
+      const survivor = pick(DEFAULT_REGIONS.filter((other) => other !== region));
+      return { name, className, region, survivor, kind, isBusy, isBrief, sparesWorkers: random() < 0.5, random };
+    }),
+  );
+}
+
+export async function strike(rig: Rig, { className, region, kind, sparesWorkers }: Outage): Promise<void> {
+  const ofClass = rig.objects().filter((object) => object.className === (className ?? object.className));
+  const names = ofClass.filter((object) => object.region === region).map(({ name }) => name);
+  if (names.length === 0) throw new Error('the fault has no victim');
+  if (kind === 'emptied') return void (await Promise.all(names.map((name) => rig.empty(name))));
+  if (kind === 'damaged') return rig.configure({ damaged: names });
+  const fault: Fault = { kind: kind === 'refusing' ? 'retryable' : kind };
+  if (className === undefined) return rig.configure({ faults: [{ ...fault, region }] });
+  const callers = className === 'Replica' && sparesWorkers ? ofClass.map(({ name }) => name) : [undefined];
+  const around = (to: string) => [{ ...fault, from: to }, ...callers.map((from) => ({ ...fault, from, to }))];
+  return rig.configure({ faults: names.flatMap(around) });
+}
+
+export const heal = (rig: Rig): Promise<void> => rig.configure({ faults: [], damaged: [] });
