@@ -11,6 +11,7 @@ import {
   deleteCluster,
   type RigCluster,
   systemOf,
+  updateCluster,
 } from './tenant-support.ts';
 
 const settings = { simulatedNodes: 2 };
@@ -54,7 +55,8 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
       report('pods run');
     };
     const created = createCluster(rig, 'new', { locations: ['weur'] }).then(() => report('a new cluster is ready'));
-    await Promise.all([rollOut(team, 4), rollOut(rig, 2), created]);
+    const partial = createCluster(rig, 'partial').then(({ object }) => expect(object.status?.members).toEqual([2, 3]));
+    await Promise.all([rollOut(team, 4), rollOut(rig, 2), created, partial]);
     expect(await runningPods(team)).toEqual(expect.arrayContaining(before));
     for (const uid of [team.uid, 'default', 'system']) expect(controllersOf(uid), uid).toHaveLength(1);
   });
@@ -64,9 +66,9 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
     const text = await (await team.fetch('/metrics')).text();
     report('a scrape ends');
     expect(text).toContain('gunwale_raft_replica_up{replica="1",shard="main"} 0');
-    expect(text).toContain('gunwale_telemetry_up 0');
+    expect(text).toContain('gunwale_telemetry_up 1');
     expect(text).toContain('workqueue_depth');
-    expect(text).not.toContain('apiserver_request_total');
+    expect(text).toContain('apiserver_request_total');
   });
 
   test('clusters are deleted and expire', async () => {
@@ -105,7 +107,16 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
     });
     expect(new Set(writers.map(({ from }) => from))).toEqual(new Set([`${team.uid}@1`]));
     expect(await (await team.fetch('/metrics')).text()).toContain('apiserver_request_total');
+    await updateCluster(rig, 'team', { limits: { watches: 500 } });
+    const leftBehind = rig.objects().filter(({ name, region }) => name.startsWith(team.uid) && region === 'wnam');
+    for (const { name } of leftBehind) expect(await rig.trace({ to: name, kind: 'fetch' }), name).toEqual([]);
     await deleteCluster(rig, 'team');
-    expect(await rig.trace({ to: `${team.uid}@1`, operation: 'purge' })).not.toEqual([]);
+    for (const to of [`${team.uid}@1`, `${team.uid}/telemetry`, `${team.uid}/telemetry@1`])
+      expect(await rig.trace({ to, operation: 'purge' }), to).not.toEqual([]);
+  });
+
+  test('a cluster that was created meanwhile gets its third replica', async () => {
+    const { status } = await awaitCluster(rig, 'partial', (cluster) => cluster.status?.members?.length === 3);
+    expect(status?.members).toEqual([2, 3, 4]);
   });
 });

@@ -112,7 +112,7 @@ it('a healthy audit webhook costs no object request', async () => {
 
 it('counts audit events that neither the webhook nor the queue accepts', async () => {
   behaviour = 'fail';
-  await rig.configure({ faults: [{ kind: 'overloaded', to: TELEMETRY }] });
+  await rig.configure({ faults: [TELEMETRY, `${TELEMETRY}@weur`].map((to) => ({ kind: 'overloaded', to })) });
   await audited('lost', 0);
   await expect.poll(() => rig.logs.some(({ message }) => message.includes('1 audit events were lost'))).toBe(true);
   await rig.configure({ faults: [] });

@@ -74,3 +74,29 @@ test('failovers refill no allowance, and a successor clears the condition', asyn
   await loops.run(60_000);
   expect(await host.condition('a', 'ControllersThrottled')).toMatchObject({ status: 'False' });
 });
+
+const DAY_MS = 86_400_000;
+
+test('after a step back of the clock, the allowance refills at its rate', async () => {
+  const loops = await host.create('a', { settings, limits: { controllerWritesPerHour: 300 } });
+  await replicate(loops, 2_000);
+  await loops.run(60_000);
+  const pods = await loops.count(PODS);
+  host.now -= DAY_MS;
+  loops.evict();
+  await loops.run(DAY_MS / 24);
+  expect((await loops.count(PODS)) - pods).toSatisfy((more: number) => more > 10 && more <= 300);
+});
+
+test('after a step back of the clock, a namespace that was in its grace period is deleted', async () => {
+  const loops = await host.create('a', {});
+  const path = '/api/v1/namespaces/doomed';
+  await loops.api.create('/api/v1/namespaces', { metadata: { name: 'doomed' } });
+  await loops.api.delete(path);
+  await loops.run();
+  expect(await loops.find(path)).toBeDefined();
+  host.now -= DAY_MS;
+  loops.evict();
+  await loops.run(60_000);
+  expect(await loops.find(path)).toBeUndefined();
+});

@@ -1,6 +1,10 @@
 /** Replicas that are alive, but lag, cannot be reached by one Worker, are far away, or have a bad disk or clock. Replica 1 leads. */
 
 import { expect, test, vi } from 'vitest';
+import { describeGroup } from '../../../../src/cli/doctor/replicas.ts';
+import { ShardMembers } from '../../../../src/keyspace/members.ts';
+import { routeTo } from '../../../../src/keyspace/route.ts';
+import { WORKER } from '../../../../src/keyspace/surroundings.ts';
 import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
@@ -112,6 +116,18 @@ test('leadership returns to the first location only once that is near again', as
   expect(await leaderAfter(10)).toBe(1);
 });
 
+test.each([
+  ['its own region', [1], false],
+  ['every region', [1, 2, 3], true],
+])('a leader that is slow because of %s', async (_, slow, stays) => {
+  const { regions, call } = await start();
+  const { transit } = regions.objects;
+  const isSlow = (id = 0) => slow.includes(id);
+  regions.objects.transit = (from, to) => (from !== to && [from, to].some(isSlow) ? sleep(350) : transit!(from, to));
+  for (const end = Date.now() + 10_000; Date.now() < end; ) await call(2, 'GET', MAPS);
+  expect((await regions.objects.get(2)!.replica.call('status', new Uint8Array()))[1] === 1).toBe(stays);
+});
+
 async function withFailingReads(ids: number[], result: string) {
   const { regions, call } = await start();
   await call(2, 'POST', MAPS, named('a'));
@@ -122,11 +138,21 @@ async function withFailingReads(ids: number[], result: string) {
     regions.objects.get(id)!.onQuery = (query) => {
       if (/^SELECT.*versions/s.test(query)) throw new Error(result);
     };
-  return call(1, 'PATCH', `${MAPS}/a`, { data: { a: 'b' } }, MERGE);
+  return { ...(await call(1, 'PATCH', `${MAPS}/a`, { data: { a: 'b' } }, MERGE)), regions };
 }
 
 test('a leader with a corrupt page steps down', async () => {
   expect((await withFailingReads([1], 'SQLITE_CORRUPT')).status).toBe(200);
+});
+
+test('doctor names a corrupt page, also after the replica has hibernated', async () => {
+  const { regions } = await withFailingReads([1], 'SQLITE_CORRUPT');
+  regions.objects.get(1)!.onQuery = undefined;
+  await regions.coolDown(1);
+  const shard = new ShardMembers(routeTo(regions.objects.env(), 'default', 'main', [1, 2, 3]), WORKER);
+  const members = await run(shard.show(Infinity));
+  const group = { members, ...(await run(shard.locate(members))) };
+  expect(() => describeGroup(group, undefined)).toThrow('replica 1: its database has a corrupt page');
 });
 
 test.each([

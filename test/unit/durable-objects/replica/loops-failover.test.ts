@@ -1,6 +1,9 @@
 /** When a leader starts another generation of the controllers. */
+
 import { expect, test } from 'vitest';
 import { keyspaceClient } from '../../../../src/keyspace/connect.ts';
+import { remindLeader } from '../../../../src/keyspace/remind.ts';
+import { routeTo } from '../../../../src/keyspace/route.ts';
 import { enqueue, WAKE_LOOPS } from '../../../../src/protocol/controller-work.ts';
 import { GENERATION_HEADER, readGeneration } from '../../../../src/protocol/loops-generation.ts';
 import { Objects, run, sleep } from './support/objects.ts';
@@ -19,7 +22,7 @@ const FAULTS: Record<string, Behavior> = {
   unhealthy: async (path) => (path === '/ready' ? healthy(path) : new Response(null, { status: 503 })),
 };
 
-function start(behaviorOf: (name: string) => Behavior) {
+function start(behaviorOf: (name: string) => Behavior, telemetry = async (_name: string) => Response.json({})) {
   const locations = new Map<string, string>();
   const getByName = (name: string, { locationHint }: { locationHint: string }) => {
     if (!locations.has(name)) locations.set(name, locationHint);
@@ -27,6 +30,7 @@ function start(behaviorOf: (name: string) => Behavior) {
   };
   const objects = new Objects({
     GUNWALE_PLACEMENT: JSON.stringify(at('wnam enam weur')),
+    TELEMETRY: { getByName: (name: string) => ({ fetch: () => telemetry(name) }) } as never,
     LOOPS: { getByName } as never,
   });
   const tenant = { uid: 'default', replicas: [1, 2, 3], together: false, shards: [] };
@@ -70,10 +74,23 @@ test('the controllers leave a lost region, and follow the leader back after ten 
   );
   await generationAfter(5);
   isLost = objects.get(1)!.unreachable = true;
-  expect(await generationAfter(20)).toBe(1);
+  expect(await generationAfter(6)).toBe(1);
   isLost = objects.get(1)!.unreachable = false;
   expect(await generationAfter(300)).toBe(1);
   await generationAfter(300);
   expect(await generationAfter(5)).toBe(2);
   expect([...locations.values()]).toEqual(['wnam', expect.stringMatching(/enam|weur/), 'wnam']);
+});
+
+test.each([
+  ['telemetry', 'default/telemetry', 1],
+  ['telemetry', 'none', 0],
+  ['controllers', 'default/telemetry', 0],
+] as const)('a reminder of the %s, with %s lost, leads to generation %i', async (suspect, lost, generation) => {
+  const { objects, generationAfter } = start(
+    () => healthy,
+    async (name) => Response.json({}, { status: name === lost ? 500 : 200 }),
+  );
+  await run(remindLeader(routeTo(objects.env(), 'default', 'main', [1, 2, 3]), suspect));
+  expect(await generationAfter(20)).toBe(generation);
 });

@@ -32,6 +32,13 @@ test('a repeated or late reading counts nothing and writes nothing', () => {
   expect(entries('2026-03-04')).toMatchObject([{ totals: { requests: 8, writes: 101, replicaWrites: 303 } }]);
 });
 
+test('the meters of all generations add up', () => {
+  const { record, entries } = ledgerOver();
+  for (const [requests, generation] of [[7], [2, 1], [8], [2, 1], [3, 1]])
+    record('2026-03-01', { ...owned('ann'), ...served(requests!), generation });
+  expect(entries('2026-03-02')).toMatchObject([{ totals: { requests: 11 } }]);
+});
+
 test('a transfer counts once, also before the owner is known, and a copied record is a write of one replica', () => {
   const { record, entries } = ledgerOver();
   for (const id of ['x', 'y', 'x']) record('2026-03-01', { transfer: { id, bytes: 50, records: 3, copiedRecords: 2 } });

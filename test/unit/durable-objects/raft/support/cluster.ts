@@ -1,7 +1,14 @@
 import { decodeFrame, encodeFrame } from '../../../../../durable-objects/raft/codec.ts';
 import { initialMembership } from '../../../../../durable-objects/raft/membership.ts';
 import { RawNode } from '../../../../../durable-objects/raft/node.ts';
-import type { Config, Membership, Message, NodeId, Ready } from '../../../../../durable-objects/raft/types.ts';
+import type {
+  Config,
+  Membership,
+  Message,
+  NodeId,
+  Ready,
+  ResumePoint,
+} from '../../../../../durable-objects/raft/types.ts';
 import { MemoryStorage } from './memory-storage.ts';
 
 export type Options = Omit<Config, 'id' | 'storage' | 'applied' | 'random' | 'now'>;
@@ -56,11 +63,14 @@ export class Cluster {
     return [...this.replicas.values()].filter(({ node }) => node !== undefined).sort((a, b) => a.id - b.id);
   }
 
-  start(id: NodeId): void {
+  start(id: NodeId, resumeAt?: ResumePoint): void {
     const replica = this.replica(id);
     const { storage } = replica;
     const random = this.#random(id);
-    replica.node = new RawNode({ ...this.#options, id, storage, applied: storage.applied, random, now: this.now });
+    replica.node = new RawNode(
+      { ...this.#options, id, storage, applied: storage.applied, random, now: this.now },
+      resumeAt,
+    );
   }
 
   /** Loses whatever is not on disk. */

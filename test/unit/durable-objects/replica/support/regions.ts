@@ -52,7 +52,19 @@ export class Regions {
     return Math.round((await run(act().then(() => Date.now() - started))) / HOP_MS) / 2;
   }
 
-  async #startWorker(region: number, replicas: number[]): Promise<void> {
+  /** Lets the replicas leave memory, and gives the region a new isolate. A region above 3 has no replica. */
+  async coolDown(region: number): Promise<TestApp> {
+    await run(sleep(20_000));
+    for (const object of this.objects.values()) object.crash();
+    return this.newIsolate(region);
+  }
+
+  async newIsolate(region: number): Promise<TestApp> {
+    await run(this.#startWorker(region, [...this.objects.keys()], []));
+    return this.apps.get(region)!;
+  }
+
+  async #startWorker(region: number, replicas: number[], namespaces = ['default']): Promise<void> {
     const { REPLICA } = this.objects.env(undefined, region);
     const getByName = (name: string) => {
       const stub = REPLICA!.getByName(name) as unknown as { call(...args: unknown[]): Promise<Uint8Array> };
@@ -76,7 +88,7 @@ export class Regions {
       };
       return view;
     };
-    const app = await testApp(['default'], undefined, {}, { keyspace });
+    const app = await testApp(namespaces, undefined, {}, { keyspace });
     this.apps.set(region, { ...app, keyspace: keyspace() });
   }
 }
