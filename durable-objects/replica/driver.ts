@@ -83,8 +83,8 @@ export class Driver {
   #stopped = false;
   #asleep = false;
   #soon = false;
-  /** A resumed follower has called no peer, so it has not met the fence of a recovery. */
-  #owesGreeting: boolean;
+  /** A resumed replica that has exchanged no message may have been deposed, or fenced by a recovery. */
+  #hasJustResumed: boolean;
   #activeAt: number;
   #triedRestAt = Number.NEGATIVE_INFINITY;
 
@@ -111,7 +111,7 @@ export class Driver {
     const config = { ...RAFT_SETTINGS, id: host.id, storage: log, applied, random, now, yieldsTo, pairsWith };
     const resumeAt = host.resume?.take();
     this.#node = new RawNode(config, resumeAt);
-    this.#owesGreeting = this.#node.isQuiescent;
+    this.#hasJustResumed = this.#node.isQuiescent;
     this.#replayTo = log.lastIndex();
     this.#preferred = new PreferredLeader(this.#node, prefers, this.roundTrips);
     this.transfer = new StateTransfer(host, this.#transferOwner(), staging);
@@ -172,7 +172,7 @@ export class Driver {
   }
 
   get hasJustResumed(): boolean {
-    return this.#owesGreeting && this.#node.isQuiescent && this.roundTrips.list().length === 0;
+    return this.#hasJustResumed;
   }
 
   /** Whether no timer runs: until the next input nothing changes, and the replica may be evicted. */
@@ -257,6 +257,7 @@ export class Driver {
       this.#search.contest(message, now);
       this.#node.step(message, now);
     }
+    this.#hasJustResumed &&= messages.length === 0;
     this.turn();
     await this.#running;
   }
@@ -356,8 +357,8 @@ export class Driver {
       // itself only afterwards, so the two may overlap, and the output gate lets go what was sent a macrotask before.
       const ready = this.#node.ready();
       this.#host.send(ready.messages);
-      if (this.#owesGreeting && ready.messages.some(({ type }) => type === 'read-index')) {
-        this.#owesGreeting = false;
+      if (this.#hasJustResumed && ready.messages.some(({ type }) => type === 'read-index')) {
+        this.#hasJustResumed = false;
         this.#host.greetPeers?.();
       }
       yielded = ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader;

@@ -39,6 +39,8 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
   const print: (listing: Listing) => void = flags.output === 'json' ? printJson : printTable;
   if (action === 'list') {
     const { members, codeVersion, replicas } = await send('GET');
+    for (const { id, fault } of replicas ?? [])
+      if (fault) process.stderr.write(`Warning: replica ${id}: ${oneLine(fault)}\n`);
     print({ ...members!, ...(codeVersion !== undefined && { codeVersion, replicas }) });
     return 0;
   }
@@ -80,8 +82,6 @@ function parse([action = 'list', id]: string[]): { action: string; id: number } 
 
 function printTable({ leader, voters, learners, codeVersion, replicas }: Listing): void {
   if (codeVersion !== undefined) process.stderr.write(`The Worker runs version ${oneLine(codeVersion)}\n`);
-  for (const { id, fault } of replicas ?? [])
-    if (fault) process.stderr.write(`Warning: replica ${id}: ${oneLine(fault)}\n`);
   const lines = [...voters, ...learners].map((id) => {
     const role = id === leader ? 'leader' : voters.includes(id) ? 'follower' : 'without a vote yet';
     if (codeVersion === undefined) return `${id}\t${role}\n`;

@@ -9,6 +9,6 @@ export function storageWarning(say: (line: string) => void): (lines: string) => 
     const fault = describeFault(faultCodeOf(lines));
     if (fault === undefined || performance.now() < (saidAt.get(fault) ?? -Infinity) + REPEAT_MS) return;
     saidAt.set(fault, performance.now());
-    say(`Storage in the data folder has failed, because ${fault}. "gunwale doctor" names the replica.`);
+    say(`A replica cannot serve, because ${fault}. "gunwale doctor" shows which one.`);
   };
 }

@@ -12,7 +12,7 @@ export const PING = 'ping';
 export const PONG = 'pong';
 export const PING_INTERVAL_MS = 10_000;
 /** Either end gives up a connection that was silent for this long. */
-export const SILENCE_MS = 25_000;
+export const SILENCE_MS = 20_000;
 
 /** The reason of a call that no agent has received, which may therefore go to another. */
 export const NOT_CONNECTED = 'its agent is not connected';

@@ -81,7 +81,7 @@ export function requestChecks(site: Site): Record<string, Check> {
     async exec() {
       const options = { ca: rig.ca, headers: { authorization: `Bearer ${rig.adminToken}` } };
       const socket = new WebSocket(`${rig.url}${CORE}/pods/node/exec?command=c&stdout=1`, 'v5.channel.k8s.io', options);
-      const [data] = await within(10_000, once(socket, 'message')).finally(() =>
+      const [data] = await within(6_000, once(socket, 'message')).finally(() =>
         socket.on('error', () => {}).terminate(),
       );
       assert.match(String(data), /output/);

@@ -2,6 +2,7 @@
 
 import { expect, test, vi } from 'vitest';
 import { describeGroup } from '../../../../src/cli/doctor/replicas.ts';
+import { Freshness } from '../../../../src/keyspace/freshness.ts';
 import { ShardMembers } from '../../../../src/keyspace/members.ts';
 import { routeTo } from '../../../../src/keyspace/route.ts';
 import { WORKER } from '../../../../src/keyspace/surroundings.ts';
@@ -98,6 +99,15 @@ test('a read at resourceVersion=0 is at most 30 s stale', async () => {
   expect(await read()).toBe(0);
   await run(sleep(30_000));
   expect(await read()).toBe(1);
+});
+
+test('a replica that has missed a write is found to be stale', async () => {
+  const shard = new TenantShard('wnam enam weur');
+  await run(shard.write().then(() => sleep(6_000)));
+  shard.objects.reaches = (from, to) => from !== 3 && to !== 3;
+  await run(shard.write());
+  const isStale = (id: number) => run(new Freshness().isStale(shard.route(), WORKER, id, 0));
+  expect([await isStale(2), await isStale(3)]).toEqual([false, true]);
 });
 
 test('leadership returns to the first location only once that is near again', async () => {
