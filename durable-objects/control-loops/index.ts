@@ -9,6 +9,7 @@ import { QUEUES } from '../../src/protocol/control-loops.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { GENERATION_HEADER, ReplacedError } from '../../src/protocol/loops-generation.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { faultCodeOf } from '../../src/protocol/storage-fault.ts';
 import { within } from '../../src/protocol/within.ts';
 import { isFromFuture } from '../../src/util/elapsed.ts';
 import { Acknowledgements } from './acknowledgements.ts';
@@ -240,7 +241,7 @@ export class ControlLoopsObject {
     const next = await this.#work(supervisor).catch((error: unknown) => {
       logPlatformError('control loops', error);
       this.#poked = false;
-      this.#failingSince = Math.min(this.#failingSince, this.#now());
+      this.#noteFailure(error);
       return error instanceof ReplacedError ? error : this.#now() + RETRY_MS;
     });
     if (next instanceof ReplacedError)
@@ -254,6 +255,15 @@ export class ControlLoopsObject {
     if (this.#standby && this.#failingSince === Infinity && !this.#purged)
       this.#ctx.waitUntil(this.#standby.cover(at, this.#now()));
     await this.#alarm.set(at);
+  }
+
+  /** Storage does not mend, so an object with a storage error asks for its replacement at once. */
+  #noteFailure(error: unknown): void {
+    if (faultCodeOf(error) !== 0 && this.#failingSince > 0) {
+      this.#failingSince = 0;
+      this.#connection.succession?.remindLeader().catch((cause) => logPlatformError('reminding the leader', cause));
+    }
+    this.#failingSince = Math.min(this.#failingSince, this.#now());
   }
 
   /** Returns when there is more to do. */

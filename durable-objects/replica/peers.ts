@@ -5,6 +5,7 @@ import { tagOf, withTag } from '../../src/protocol/group.ts';
 import type { Forwarding, Identity } from '../../src/protocol/join.ts';
 import { isOverloaded, logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
+import { elapsedSince } from '../../src/util/elapsed.ts';
 import { isolateMemory } from '../../src/util/memory-budget.ts';
 import type { CallDepth } from './call-depth.ts';
 import { successorIn } from './fence.ts';
@@ -26,7 +27,7 @@ interface Peer {
   /** The last call failed: no connection is dialled until one succeeds. */
   failing: boolean;
   called: boolean;
-  overload: { error: unknown; until: number } | undefined;
+  overload: { error: unknown; at: number } | undefined;
 }
 
 /** All calls from one replica to the others of its group: bounded in depth, logged on failure, paused on overload. */
@@ -107,7 +108,7 @@ export class Peers {
 
   async #guarded(id: number, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const peer = this.#peer(id);
-    if (peer.overload !== undefined && Date.now() < peer.overload.until) throw peer.overload.error;
+    if (peer.overload !== undefined && elapsedSince(peer.overload.at) < OVERLOAD_PAUSE_MS) throw peer.overload.error;
     try {
       const response = await send();
       peer.failing = false;
@@ -116,7 +117,7 @@ export class Peers {
       return response;
     } catch (error) {
       peer.failing = true;
-      if (isOverloaded(error)) peer.overload = { error, until: Date.now() + OVERLOAD_PAUSE_MS };
+      if (isOverloaded(error)) peer.overload = { error, at: Date.now() };
       const { tenant, shard, id: self } = this.#identity;
       logPlatformError(`call from ${replicaName(tenant, shard, self)} to replica ${id}`, error);
       throw error;

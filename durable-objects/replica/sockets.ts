@@ -125,7 +125,7 @@ export class WatchSockets implements HubSink {
   wake(): void {
     if (this.#pumps > 0) return;
     const now = Date.now();
-    this.#pumpAt = Math.max(now, this.#pumpAt + FRAME_MS);
+    this.#pumpAt = Math.max(now, Math.min(this.#pumpAt, now) + FRAME_MS);
     this.#pumps++;
     setTimeout(() => this.#pump(), this.#pumpAt - now);
   }

@@ -30,7 +30,7 @@ export interface Succession {
   notify(generation: number): Promise<void>;
   /** Sets the alarm that reminds the leader, if the cluster has another region for it. Infinity removes it. */
   setStandby(delayMs: number): Promise<void>;
-  /** For the object that has that alarm. */
+  /** Makes the leader notify the controllers, and replace them if that fails. */
   remindLeader(): Promise<void>;
 }
 

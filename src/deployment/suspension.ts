@@ -3,7 +3,14 @@
 import { notePolicyRevision } from '../apiserver/policy/bundle.ts';
 import { type KeyspaceView, layered, passiveOf } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
-import { type Keyspace, SETTINGS_KEY, type Store, type StoredRecord } from '../protocol/keyspace.ts';
+import {
+  type Keyspace,
+  type ListRequest,
+  SETTINGS_KEY,
+  SETTINGS_PREFIX,
+  type Store,
+  type StoredRecord,
+} from '../protocol/keyspace.ts';
 
 export type SettingsReader = (
   uid: TenantUid,
@@ -32,6 +39,14 @@ export function whileSuspended(): SettingsReader {
   };
 }
 
+/** A list, so that it shares a call with the policy's. */
+const SETTINGS_PAGE: ListRequest = {
+  prefix: SETTINGS_PREFIX,
+  after: SETTINGS_KEY.slice(0, -1),
+  limit: 1,
+  consistency: { type: 'linearizable' },
+};
+
 /** For the first load of a policy. The settings are read beside its first pages, so this adds no round trip. */
 export const unlessSuspended =
   (source: SettingsReader, isSuspended: (record: StoredRecord) => Promise<boolean>): SettingsReader =>
@@ -39,7 +54,7 @@ export const unlessSuspended =
     let settings: StoredRecord | undefined;
     let checking: Promise<void> | undefined;
     const check = async (): Promise<void> => {
-      ({ settings } = await readSettings(uid, passiveOf(keyspace)));
+      settings = (await passiveOf(keyspace).list(SETTINGS_PAGE)).records.find(({ key }) => key === SETTINGS_KEY);
       if (settings !== undefined && (await isSuspended(settings))) throw new SuspendedError();
     };
     const gate = (): Promise<void> => (checking ??= check());

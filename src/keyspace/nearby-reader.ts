@@ -25,6 +25,7 @@ export class NearbyReader {
 
   get(keys: readonly string[], encode: Encode, consistency: Consistency): Served {
     if (consistency.type === 'linearizable' && this.endTurns(keys)) return undefined;
+    if (this.#passive && 'nearby' in consistency) return this.#ask('peekget', () => encode(consistency));
     return this.#read('nearget', encode, consistency);
   }
 

@@ -53,7 +53,6 @@ function survey(route: Route, operation: string, body: Uint8Array): Promise<Uint
   const { memory, members } = route;
   const { isFirst } = memory.contact;
   const served = new Map<number, Answer>();
-  memory.contact.beginSurvey();
   return new Promise((resolve) => {
     const reads = members.map(async (id) => {
       const response = await peek(route, id, operation, body, 'impatient');
@@ -80,7 +79,9 @@ export async function readPassively(
   body: Uint8Array,
   now: number,
 ): Promise<Uint8Array | undefined> {
-  const surveys = route.multiRegion && route.keep !== undefined && !route.memory.contact.isConfirmed;
+  const { contact } = route.memory;
+  const isDue = route.multiRegion && route.keep !== undefined && !contact.isConfirmed;
+  const surveys = isDue && (contact.beginSurvey() || contact.isFirst);
   return (surveys ? await survey(route, operation, body) : undefined) ?? readInTurn(route, operation, body, now);
 }
 

@@ -287,7 +287,7 @@ export const REGISTRY_PREFIX = '/registry/';
 /** An uploaded snapshot. It is encrypted like Secrets, and counts against the storage quota. */
 export const STAGING_PREFIX = '/gunwale/encrypted/restore/';
 
-const SETTINGS_PREFIX = '/gunwale/settings/';
+export const SETTINGS_PREFIX = '/gunwale/settings/';
 /** A cluster's encrypted settings and keys. Outside `/registry/`, so no API path leads to it. */
 export const SETTINGS_KEY = `${SETTINGS_PREFIX}cluster`;
 

@@ -15,7 +15,12 @@ let clusters: Record<string, ClusterClient>;
 
 beforeAll(async () => {
   rig = await startRig({ regions: ['wnam', 'enam', 'weur', 'apac'] });
-  clusters = { team: await createCluster(rig, 'team'), default: rig, system: systemOf(rig) };
+  clusters = {
+    team: await createCluster(rig, 'team'),
+    other: await createCluster(rig, 'other'),
+    default: rig,
+    system: systemOf(rig),
+  };
   await sleep(5_000);
   await rig.configure({ rtt: RTT_MS });
 });
@@ -36,4 +41,12 @@ test.each([
   const [list] = await rig.trace({ from: /^worker/, operation: /^(near)?list$/ });
   expect(Math.floor((endedAt - first!.at) / RTT_MS)).toBe(trips);
   expect(await rig.replicaStatus(1, list!.to.split('/')[0])).toMatchObject({ role: 'leader', term: 1 });
+});
+
+test('an isolate that has served another cluster reads the directory nearby', async () => {
+  await rig.redeploy();
+  await clusters.other!.json(`${CORE}/secrets`, { region: 'weur' });
+  await rig.resetCounts();
+  await clusters.team!.json(`${CORE}/secrets`, { region: 'weur' });
+  expect(await rig.trace({ from: /^worker/, to: /^system/ })).toMatchObject([{ to: 'system/main/3' }]);
 });

@@ -33,13 +33,13 @@ beforeAll(async () => {
 }, 900_000);
 afterAll(() => rig?.stop());
 
-it('the first request to a cluster makes four billed calls: directory, policy, settings and its own', async () => {
+it('the first request to a cluster makes three billed calls: directory, policy and its own', async () => {
   await clusters[0]!.json(CONFIG_MAPS, { isolate: 1 });
   await rig.resetCounts();
   await clusters[1]!.json(CONFIG_MAPS, { isolate: 1 });
   const kinds = /^(rpc|fetch|upgrade)$/;
   const billed = await rig.trace({ from: 'worker-1', to: `${clusters[1]!.uid}/main/1`, kind: kinds });
-  expect(billed.map(({ operation }) => operation)).toEqual(['calls', 'peekget', 'list']);
+  expect(billed.map(({ operation }) => operation)).toEqual(['peeklists', 'list']);
   expect((await rig.trace({ from: 'worker-1', to: /^system\// })).map(({ operation }) => operation)).toEqual([
     'peekget',
   ]);

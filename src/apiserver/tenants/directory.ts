@@ -3,7 +3,14 @@ import { LRUCache } from 'lru-cache';
 import { readFrom } from '../../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
-import { type Condition, type Keyspace, type Operation, PLAIN_META, type Revision } from '../../protocol/keyspace.ts';
+import {
+  type Condition,
+  type GetResult,
+  type Keyspace,
+  type Operation,
+  PLAIN_META,
+  type Revision,
+} from '../../protocol/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 import { PacedReads } from './paced-reads.ts';
@@ -23,15 +30,17 @@ export const isSameRef = (a: TenantRef | undefined, b: TenantRef | undefined): b
   a === b || JSON.stringify([a?.uid, a?.placement, a?.members]) === JSON.stringify([b?.uid, b?.placement, b?.members]);
 
 async function readRefs(keyspace: Keyspace, keys: string[], from?: Revision): Promise<(TenantRef | undefined)[]> {
-  const result = await readFrom(from, (consistency) => keyspace.get(keys, consistency)).catch(ifAbsent);
-  return (result?.records ?? []).map((record) => record && JSON.parse(new TextDecoder().decode(record.value)));
+  return refsIn(await readFrom(from, (consistency) => keyspace.get(keys, consistency)).catch(ifAbsent));
 }
+
+const refsIn = (result: GetResult | undefined): (TenantRef | undefined)[] =>
+  (result?.records ?? []).map((record) => record && JSON.parse(new TextDecoder().decode(record.value)));
 
 export class Directory {
   readonly #keyspace: () => KeyspaceView;
   readonly #entries = new LRUCache<string, TenantRef>({ max: MAX_ENTRIES });
   readonly #unknown = new ExpiringCache<true>(500, UNKNOWN_MS, 256);
-  readonly #reads = new PacedReads((names: string[]) => readRefs(passiveOf(this.#keyspace()), names.map(nameKey)));
+  readonly #reads = new PacedReads((names: string[]) => this.#readPassively(names));
   /** A quorum read wakes `system`, so misses cause one only rarely. */
   readonly #confirmations = new TokenBucket(2, CONFIRM_INTERVAL_MS);
   /** The error of the last such read, which stands for further misses until it is repeated. */
@@ -55,6 +64,14 @@ export class Directory {
     else if (!isSameRef(ref, this.cached(name))) this.#reads.refund();
     this.#entries.set(name, ref);
     return ref;
+  }
+
+  /** A nearby follower may lag, so it neither denies a cluster nor confirms an entry that is in doubt. */
+  async #readPassively(names: string[]): Promise<(TenantRef | undefined)[]> {
+    const [passive, keys] = [passiveOf(this.#keyspace()), names.map(nameKey)];
+    if (names.some((name) => this.#entries.has(name))) return readRefs(passive, keys);
+    const result = await passive.get(keys, { type: 'leader', nearby: true }).catch(ifAbsent);
+    return result?.nearby && result.records.includes(undefined) ? readRefs(passive, keys) : refsIn(result);
   }
 
   /** Throws while `system` has no quorum, because the cluster may exist. */

@@ -1,6 +1,8 @@
 /** Clients in every region that use ConfigMaps as registers, and record what they saw. */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Location } from '../../../src/protocol/placement.ts';
+import { within } from '../../../src/protocol/within.ts';
 import { CORE } from '../api-support.ts';
 import { DEFAULT_REGIONS, type FetchOptions } from '../platform/index.ts';
 import type { Rig } from '../rig.ts';
@@ -9,6 +11,8 @@ export const MAPS = `${CORE}/configmaps`;
 export const REGISTERS = `${MAPS}?labelSelector=register`;
 const KEYS = ['a', 'b', 'c'];
 const PAUSE_MS = 500;
+/** The share of writes whose client gives up early. Faults alone leave few outcomes unknown. */
+const IMPATIENT = 0.05;
 
 interface Operation {
   key: string;
@@ -97,8 +101,8 @@ export class History {
 
   async #send(path: string, options: FetchOptions) {
     const start = microseconds();
-    const response = await this.#rig
-      .fetch(path, options)
+    const patienceMs = options.method && this.#random() < IMPATIENT ? 200 * this.#random() : Infinity;
+    const response = await within(patienceMs, this.#rig.fetch(path, options))
       .then(async (received) => ({ status: received.status, body: JSON.parse(await received.text()) }))
       .catch(() => ({ status: 504, body: undefined }));
     return { ...response, start, end: microseconds() };

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
 import type { Driver } from '../../../../durable-objects/replica/driver.ts';
@@ -75,6 +75,18 @@ it('goes on after an eviction right where a watch was, also when it moved while 
   const second = new Sleeper(state, [socket]);
   await second.put('/registry/c');
   expect(socket.events).toEqual(['/registry/a', '/registry/b', '/registry/c']);
+});
+
+it('frames do not wait for a clock that has stepped back', async () => {
+  const { sockets } = new Sleeper(new StateMachine(new MapStorage()), []);
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  for (const step of [0, -3_600_000]) {
+    vi.setSystemTime(Date.now() + step);
+    sockets.wake();
+    vi.advanceTimersByTime(1_000);
+    expect(sockets.timers).toBe(0);
+  }
 });
 
 it('remembers over an eviction that a watch ran out of credit', async () => {
