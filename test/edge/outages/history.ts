@@ -7,7 +7,7 @@ import { CORE } from '../api-support.ts';
 import { DEFAULT_REGIONS, type FetchOptions } from '../platform/index.ts';
 import type { Rig } from '../rig.ts';
 
-export const MAPS = `${CORE}/configmaps`;
+const MAPS = `${CORE}/configmaps`;
 export const REGISTERS = `${MAPS}?labelSelector=register`;
 const KEYS = ['a', 'b', 'c'];
 const PAUSE_MS = 500;

@@ -92,7 +92,7 @@ test('after a step back of the clock, a namespace that was in its grace period i
   const loops = await host.create('a', {});
   const path = '/api/v1/namespaces/doomed';
   await loops.api.create('/api/v1/namespaces', { metadata: { name: 'doomed' } });
-  await loops.api.delete(path);
+  await loops.api.delete(path, {});
   await loops.run();
   expect(await loops.find(path)).toBeDefined();
   host.now -= DAY_MS;
