@@ -75,7 +75,9 @@ export const gatewayClass = (environmentOf: (caller: Caller) => object) =>
     override async fetch(request: Request): Promise<Response> {
       const response = (await this.#inner().fetch!(request)) as Response;
       const isReplica = request.headers.get(TARGET_HEADER)?.includes('"REPLICA"');
-      return response.webSocket && isReplica ? relay(response.webSocket) : response;
+      return response.webSocket && (isReplica || request.url === 'http://tunnel/connect')
+        ? relay(response.webSocket)
+        : response;
     }
 
     callReplica(...args: unknown[]): Promise<unknown> {

@@ -1,4 +1,5 @@
 /** Leaves the cluster alone until it hibernates, then writes to it. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { unexpectedEvent, Watch } from './connections.ts';
 import { CONFIG_MAPS, type FullCheck, seconds, type TemporaryCluster } from './temporary-cluster.ts';
 import { unlessWatchesAreCut } from './watches.ts';
@@ -6,7 +7,7 @@ import { unlessWatchesAreCut } from './watches.ts';
 /** A group stops its timers after 3 s, and leaves memory 10 s later. A late alarm may wake it once more. */
 const IDLE_MS = [20_000, 30_000, 45_000];
 const MAX_START_MS = 5_000;
-/** Waking takes an election and new connections, which grow with the distances as a write does. */
+/** Waking can take an election and new connections, which grow with the distances as a write does. */
 const WRITES_PER_WAKE = 10;
 const CLOCK_SLACK_MS = 1_000;
 
@@ -18,8 +19,10 @@ export const wake: FullCheck = unlessWatchesAreCut(async (cluster) => {
   const watch = await Watch.overHttp(cluster, CONFIG_MAPS, object);
   try {
     for (const idleMs of IDLE_MS) {
-      const { writeMs, slept } = await writeAfter(idleMs, limitMs, cluster, watch);
-      const observed = `a write after ${seconds(idleMs)} took ${Math.round(writeMs)} ms; the watch and the data survived`;
+      // The Worker checks a watch's replicas every 20 s, which can load them just before the write.
+      const watching = idleMs === IDLE_MS[0] ? watch : void watch.close();
+      const { writeMs, slept } = await writeAfter(idleMs, limitMs, cluster, watching);
+      const observed = `a write after ${seconds(idleMs)} took ${Math.round(writeMs)} ms; ${watching ? 'the watch and ' : ''}the data survived`;
       if (slept === undefined) return { skipped: `this server does not report whether it slept, but ${observed}` };
       if (slept) return `the replicas had left memory; ${observed}`;
       if (cluster.options.isLocal) return { skipped: `the local replicas stayed in memory, but ${observed}` };
@@ -36,9 +39,9 @@ async function writeAfter(
   idleMs: number,
   limitMs: number,
   cluster: TemporaryCluster,
-  watch: Watch,
+  watch: Watch | undefined,
 ): Promise<{ writeMs: number; slept: boolean | undefined }> {
-  const early = await watch.next(idleMs);
+  const early = await (watch?.next(idleMs) ?? sleep(idleMs, undefined, { signal: cluster.options.signal }));
   if (early !== undefined) throw unexpectedEvent(early);
   const started = performance.now();
   const resourceVersion = await cluster.changeConfigMap('wake', String(idleMs)).catch(({ message }: Error) => {
@@ -47,7 +50,7 @@ async function writeAfter(
   const writeMs = performance.now() - started;
   if (writeMs > limitMs)
     throw new Error(`the write that woke the cluster took ${seconds(writeMs)}, more than ${seconds(limitMs)}`);
-  await watch.expectChange(resourceVersion);
+  await watch?.expectChange(resourceVersion);
   const { data } = await cluster.client.json<{ data?: { value: string } }>('GET', `${CONFIG_MAPS}/kept`);
   if (data?.value !== 'kept') throw new Error('an object changed while the cluster slept');
   const uptimes = (await cluster.group()).replicas?.flatMap(({ uptimeMs }) => uptimeMs ?? []) ?? [];
