@@ -51,6 +51,8 @@ export interface Member {
 
 /** How a leader reaches its cluster's controllers, and replaces them and the Telemetry object by new ones beside itself. */
 export class LoopsLink {
+  /** As of the last notification: whether this leader reached other replicas, but none where the controllers are. */
+  isRegionLost = false;
   readonly #env: Bindings;
   readonly #member: Member;
   /** A number whose object did not respond may have been placed in a region that is lost now. */
@@ -66,20 +68,21 @@ export class LoopsLink {
     this.#checksTelemetry = this.#env.TELEMETRY !== undefined;
   }
 
-  /** Whether this leader reaches other replicas, but none in the location of the controllers. */
-  get isRegionLost(): boolean {
-    const { own, controllers, reached } = this.#places(generationIn(this.#member.driver));
-    return controllers !== own && reached.length > 0 && !reached.includes(controllers);
+  #checkRegion(generation: Generation): void {
+    const { own, controllers, reached } = this.#places(generation);
+    this.isRegionLost = controllers !== own && reached.length > 0 && !reached.includes(controllers);
   }
 
   /** Throws if the controllers cannot work. Returns whether they should move to this leader. */
   async notify(query: string): Promise<boolean> {
     const generation = generationIn(this.#member.driver);
+    this.#checkRegion(generation);
     const calls = Promise.all([
       this.#post(generation.number, `poke${query}`),
       this.#checksTelemetry && this.#callTelemetry(generation.number),
     ]);
-    const [response] = await within(this.isRegionLost ? LOST_REGION_MS : Infinity, calls);
+    const timeoutMs = this.isRegionLost ? LOST_REGION_MS : Infinity;
+    const [response] = await within(timeoutMs, calls).finally(() => this.#checkRegion(generation));
     if (response?.ok === false) throw new Error(`status ${response.status}`);
     // An object of an earlier release would go on writing beside its successor.
     return response?.headers.has(GENERATION_HEADER) === true && this.#isMisplaced(generation);

@@ -54,8 +54,8 @@ export class History {
       });
   }
 
-  start(): void {
-    this.#clients = DEFAULT_REGIONS.flatMap((region) => [
+  start(except?: Location): void {
+    this.#clients = DEFAULT_REGIONS.filter((region) => region !== except).flatMap((region) => [
       this.#repeat(() => this.#act(region)),
       this.#repeat(() => this.#read(region, `${REGISTERS}&resourceVersion=0`, this.relaxedReads), 4 * PAUSE_MS),
     ]);

@@ -5,13 +5,14 @@ import type { Fault } from '../model.ts';
 import { DEFAULT_REGIONS } from '../platform/index.ts';
 import type { Rig } from '../rig.ts';
 
-const CLASSES = ['Replica', 'ControlLoops', 'Telemetry', 'Tunnel'];
-const KINDS = ['silent', 'refusing', 'slow', 'emptied', 'damaged'] as const;
+const SINGLE_CLASSES = ['ControlLoops', 'Telemetry', 'Tunnel'];
+const NETWORK_KINDS = ['silent', 'refusing', 'slow'] as const;
+const KINDS = [...NETWORK_KINDS, 'emptied', 'damaged'] as const;
 
 export interface Outage {
   name: string;
   /** Absent: everything in the region. */
-  className: string | undefined;
+  className?: string;
   region: Location;
   /** Where the users are. */
   survivor: Location;
@@ -19,30 +20,36 @@ export interface Outage {
   isBusy: boolean;
   isBrief: boolean;
   /** For replicas: whether Workers still reach them. */
-  sparesWorkers: boolean;
+  sparesWorkers?: boolean;
   random(): number;
 }
 
+type Target = Pick<Outage, 'className' | 'sparesWorkers'> & { label: string; regions: readonly Location[] };
+
+const TARGETS: Target[] = [
+  ...DEFAULT_REGIONS.map((region) => ({ label: 'all', regions: [region] })),
+  { label: 'Replica', className: 'Replica', regions: DEFAULT_REGIONS },
+  ...SINGLE_CLASSES.map((className) => ({ label: className, className, regions: DEFAULT_REGIONS.slice(0, 1) })),
+  ...DEFAULT_REGIONS.map((region) => ({
+    label: 'peers',
+    className: 'Replica',
+    regions: [region],
+    sparesWorkers: true,
+  })),
+];
+
 /** Every target has every kind of fault. Four consecutive seeds give each of those every load and duration. */
 export function plan(seed: number): Outage[] {
-  return [...DEFAULT_REGIONS, ...CLASSES].flatMap((target, row) =>
-    KINDS.map((kind, column) => {
+  return TARGETS.flatMap(({ label, regions, ...target }, row) =>
+    (target.sparesWorkers ? NETWORK_KINDS : KINDS).map((kind, column) => {
       const random = seededRandom(seed * 1_000 + row * 10 + column);
       const pick = <T>(choices: readonly T[]) => choices[Math.floor(random() * choices.length)]!;
-      const className = CLASSES.find((name) => name === target);
-      const region = DEFAULT_REGIONS[row] ?? pick(target === 'Replica' ? DEFAULT_REGIONS : DEFAULT_REGIONS.slice(0, 1));
+      const region = pick(regions);
+      const survivor = pick(DEFAULT_REGIONS.filter((other) => other !== region));
       const variant = (seed + row + column) % 4;
       const [isBusy, isBrief] = [variant % 2 === 1, variant >= 2];
-      const name = [
-        seed,
-        className ?? 'all',
-        region,
-        kind,
-        isBusy ? 'busy' : 'hibernated',
-        isBrief ? 'brief' : 'long',
-      ].join(' ');
-      const survivor = pick(DEFAULT_REGIONS.filter((other) => other !== region));
-      return { name, className, region, survivor, kind, isBusy, isBrief, sparesWorkers: random() < 0.5, random };
+      const name = `${seed} ${label} ${region} ${kind} ${isBusy ? 'busy' : 'hibernated'} ${isBrief ? 'brief' : 'long'}`;
+      return { ...target, name, region, survivor, kind, isBusy, isBrief, random };
     }),
   );
 }
@@ -55,7 +62,7 @@ export async function strike(rig: Rig, { className, region, kind, sparesWorkers 
   if (kind === 'damaged') return rig.configure({ damaged: names });
   const fault: Fault = { kind: kind === 'refusing' ? 'retryable' : kind };
   if (className === undefined) return rig.configure({ faults: [{ ...fault, region }] });
-  const callers = className === 'Replica' && sparesWorkers ? ofClass.map(({ name }) => name) : [undefined];
+  const callers = sparesWorkers ? ofClass.map(({ name }) => name) : [undefined];
   const around = (to: string) => [{ ...fault, from: to }, ...callers.map((from) => ({ ...fault, from, to }))];
   return rig.configure({ faults: names.flatMap(around) });
 }

@@ -61,7 +61,8 @@ export async function play(outage: Outage, bundle: Bundle, verbose: boolean): Pr
     // A request would wake the clusters, so the first look must find the work done.
     await sleep(TIMERS_MS + UNATTENDED_MS);
     await verify(timers, 0);
-    history.start();
+    // The struck region stays idle, but for its watch.
+    history.start(outage.region);
   }
   await Promise.all([verify({ ...(outage.isBusy && timers), ...requestChecks(site) }, CHECK_MS), healed]);
 

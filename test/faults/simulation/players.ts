@@ -31,7 +31,7 @@ export class Player {
     const outcome = this.#busy.then(() => {
       const answered = this.#answer();
       this.#process.send(options);
-      return answered as Promise<Outcome>;
+      return answered.catch((error) => Promise.reject(new Error(`seed ${options.seed}: ${error}`))) as Promise<Outcome>;
     });
     this.#busy = outcome.catch(() => undefined);
     return outcome;
