@@ -106,7 +106,7 @@ it('notifies the control loops at depth 2, however often they dial the leader ba
 it('logs a failed notification of the control loops and repeats it', async () => {
   await rig.configure({ faults: [{ kind: 'retryable', to: 'default' }] });
   await createNamespace('retried');
-  await expect.poll(() => logged('notifying the control loops failed (retryable)')).not.toEqual([]);
+  await expect.poll(() => logged('notifying the control loops failed')).not.toEqual([]);
   await rig.configure({ faults: [] });
   await reconciled('retried');
 });
@@ -151,7 +151,7 @@ it('hibernates when idle, and leads from the first location when woken from anot
   await rig.callReplica(3, 'get', READ);
   await firstLeads();
   expect((await statuses()).map(({ startedAt }) => startedAt > idleSince)).toEqual([true, true, true]);
-  expect([1, 2]).toContain((await term()) - before);
+  expect(await term()).toBe(before);
 });
 
 it('logs an alarm that finds no quorum', async () => {

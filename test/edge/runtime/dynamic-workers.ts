@@ -76,7 +76,7 @@ export const gatewayClass = (environmentOf: (caller: Caller) => object) =>
       const response = (await this.#inner().fetch!(request)) as Response;
       const isReplica = request.headers.get(TARGET_HEADER)?.includes('"REPLICA"');
       return response.webSocket && (isReplica || request.url === 'http://tunnel/connect')
-        ? relay(response.webSocket)
+        ? relay(response.webSocket, response.headers)
         : response;
     }
 
@@ -90,7 +90,7 @@ export const gatewayClass = (environmentOf: (caller: Caller) => object) =>
   };
 
 /** The rig's rules are in the socket's methods, so a socket that is passed through would escape them. */
-function relay(upstream: WebSocket): Response {
+function relay(upstream: WebSocket, headers: Headers): Response {
   const { 0: client, 1: server } = new WebSocketPair();
   for (const [from, to] of [
     [upstream, server],
@@ -104,5 +104,5 @@ function relay(upstream: WebSocket): Response {
     from.addEventListener('error', () => to.close(1011));
     from.accept();
   }
-  return new Response(null, { status: 101, webSocket: client });
+  return new Response(null, { status: 101, webSocket: client, headers });
 }
