@@ -1,6 +1,8 @@
 /** `gunwale doctor --full` on a healthy rig, and with each of its assumptions broken. */
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { CLUSTERS_PATH, type ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Result } from '../../src/cli/doctor/result.ts';
@@ -90,8 +92,10 @@ describe('with a root key', () => {
   });
 
   test('slow starts fail the wake check', async () => {
-    const running = doctor('--only alarm-delay,wake');
+    const running = doctor('--only wake');
     await running.printed('temporary cluster');
+    // After the last report of metrics, whose timeout would make the leader wake up to replace that object.
+    await sleep(18_000);
     await rig.configure({ wakeMs: 16_000 });
     await running.printed('wake  ');
     await rig.configure({ wakeMs: 0 });

@@ -4,8 +4,8 @@ import { unexpectedEvent, Watch } from './connections.ts';
 import { CONFIG_MAPS, type FullCheck, seconds, type TemporaryCluster } from './temporary-cluster.ts';
 import { unlessWatchesAreCut } from './watches.ts';
 
-/** A group stops its timers after 3 s, and leaves memory 10 s later. A late alarm may wake it once more. */
-const IDLE_MS = [20_000, 30_000, 45_000];
+/** Replicas leave memory 10 s after a watch's first check, which comes after 10 s. A late alarm may wake them once more. */
+const IDLE_MS = [25_000, 30_000, 45_000];
 const MAX_START_MS = 5_000;
 /** Waking can take an election and new connections, which grow with the distances as a write does. */
 const WRITES_PER_WAKE = 10;
