@@ -59,6 +59,7 @@ interface Progress {
   fault?: StorageFaultError | undefined;
   /** The last replica that knew no leader. */
   leaderless?: number;
+  leaderRefuses?: boolean;
 }
 
 export class Calls {
@@ -125,6 +126,8 @@ export class Calls {
       if (!redirected || progress.failures > 3) await this.#backOff(progress.failures);
       progress.failures++;
     }
+    // Some writes need every member, and an interrupted founding may have left one that nobody has started.
+    if (call.writes && progress.leaderRefuses) await this.#route.join();
     throw (
       lossOf(this.#route, now()) ??
       progress.fault ??
@@ -142,6 +145,7 @@ export class Calls {
       if (answer.leader !== 0 && answer.leader !== progress.suspect) this.#route.memory.leader = answer.leader;
       if (progress.suspect !== 0 && this.#route.multiRegion) this.#noteRelay(progress, answer);
       progress.fault = faultIn(answer, progress.target) ?? progress.fault;
+      progress.leaderRefuses ||= answer.status === 'unavailable' && answer.leader === progress.target;
       if (answer.status === 'unknown') progress.mayBeDone ||= call.writes;
       if (answer.status === 'unsupportedVersion')
         this.#log(progress, new Error(`the replica reads protocol versions up to ${answer.revision}`));

@@ -28,3 +28,14 @@ test.each([1, 3])('a cluster starts without replica %i, keeps that choice, and i
 test('a minority founds nothing', async () => {
   expect(await foundersWithout(new TenantShard(LOCATIONS), 1, 2)).toEqual([1, 2, 3]);
 });
+
+test('a write that needs every member completes an interrupted founding', async () => {
+  const shard = new TenantShard(LOCATIONS);
+  const env = shard.objects.env((_, body, to) => {
+    if (to === 3 && new TextDecoder().decode(body).includes('"start"')) throw new Error('lost');
+  });
+  expect(await run(shard.route(env).join())).toBe(false);
+  const compact = () =>
+    shard.client().propose({ conditions: [], operations: [{ type: 'compact', key: '/registry/' }] });
+  expect(await run(compact().catch(compact))).toMatchObject({ ok: true });
+});
