@@ -1,4 +1,5 @@
 import { type Consistency, isUnconfirmed, type Revision } from '../../src/protocol/keyspace.ts';
+import { elapsedSince } from '../../src/util/elapsed.ts';
 import type { Ready } from '../raft/types.ts';
 import type { Core } from './core.ts';
 import { PendingWrites } from './pending-writes.ts';
@@ -65,7 +66,7 @@ export class Reading {
 
   /** An applied entry proves that every write acknowledged before its time is applied too. */
   get #isFresh(): boolean {
-    const isRecent = (time: number): boolean => Math.abs(this.#core.now() - time) < MAX_STALE_MS;
+    const isRecent = (time: number): boolean => elapsedSince(time, this.#core.now()) < MAX_STALE_MS;
     return this.#current && (isRecent(this.#confirmedAt) || isRecent(this.#core.state().scalars.time));
   }
 

@@ -52,9 +52,8 @@ export function decodeReport(bytes: Uint8Array): Report {
     return index === 0 ? undefined : { index, digest };
   };
   const [checkpoint, confirmed] = [read(), read()];
-  const [roundTrip, paged, pinned, pairs, quorumMs] = Array.from({ length: 5 }, () =>
-    reader.done ? undefined : reader.varint() || undefined,
-  );
+  const optional = (): number | undefined => (reader.done ? undefined : reader.varint() || undefined);
+  const [roundTrip, paged, pinned, pairs, quorumMs] = [optional(), optional(), optional(), optional(), optional()];
   return { level, checkpoint, confirmed, paged, pinned, pairs, quorumMs, roundTripMs: roundTrip && roundTrip - 1 };
 }
 

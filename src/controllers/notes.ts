@@ -41,12 +41,12 @@ export class Notes {
 
   /** Takes JSON, or undefined to remove the note. Writes a row only if it changes. */
   async set(key: string, value: unknown): Promise<void> {
-    const text = value === undefined ? undefined : JSON.stringify([this.#epoch, value, this.#now()]);
+    const text = value === undefined ? undefined : JSON.stringify(value);
     const stored = await this.#storage.get<string>(`note ${key}`);
-    const isSame =
-      text === undefined ? stored === undefined : JSON.stringify(this.#valueIn(stored)) === JSON.stringify(value);
+    const isSame = text === undefined ? stored === undefined : JSON.stringify(this.#valueIn(stored)) === text;
     if (isSame || !this.#mayWrite()) return;
-    await (text === undefined ? this.#storage.delete(`note ${key}`) : this.#storage.put(`note ${key}`, text));
+    if (text === undefined) await this.#storage.delete(`note ${key}`);
+    else await this.#storage.put(`note ${key}`, `[${this.#epoch},${text},${this.#now()}]`);
   }
 
   /** For a note that several items change. Updates take turns, so none is lost. */

@@ -12,6 +12,7 @@ import {
 import { type Answer, decodeAnswer, type Status } from '../protocol/messages.ts';
 import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
 import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../protocol/storage-fault.ts';
+import { elapsedSince } from '../util/elapsed.ts';
 import { ResponseTooLargeError } from './bounded-get.ts';
 import { nearbyFollower, noteLatency, raceOutcome } from './nearby.ts';
 import { readPassively } from './passive.ts';
@@ -89,7 +90,7 @@ export class Calls {
     const progress: Progress = { target: call.first, suspect: 0, mayBeDone: false, failures: 0, overloaded: [] };
     const started = now();
     const { relay } = this.#route.memory;
-    if (relay?.leader === call.first && Math.abs(started - relay.at) < RELAY_MS)
+    if (relay?.leader === call.first && elapsedSince(relay.at, started) < RELAY_MS)
       [progress.target, progress.suspect] = [relay.follower, relay.leader];
     try {
       const served = await this.#attempts(call, progress);

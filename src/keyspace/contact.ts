@@ -1,6 +1,6 @@
-/** A replica that has responded this recently gets a call's whole timeout, so that a busy one is not taken for lost. */
 import { elapsedSince } from '../util/elapsed.ts';
 
+/** A replica that has responded this recently gets a call's whole timeout, so that a busy one is not taken for lost. */
 const RECENT_MS = 10_000;
 /** How long the result of a survey stands. */
 const SURVEY_MS = 4_000;

@@ -2,7 +2,9 @@
  * Finds replicas that miss writes without knowing it: an idle one runs no timer, so it never notices that it is cut off.
  * While an isolate has watches on a shard, it compares the replicas' revisions by passive reads.
  */
+
 import type { Revision } from '../protocol/keyspace.ts';
+import { elapsedSince } from '../util/elapsed.ts';
 import { appliedRevisions } from './passive.ts';
 import type { Route } from './route.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -45,7 +47,7 @@ export class Freshness {
   async isStale(route: Route, { now, sleep }: Surroundings, id: number, openedAt: number): Promise<boolean> {
     if (route.together || route.members.length === 1) return false;
     const startedAt = now();
-    if (Math.abs(startedAt - this.#startedAt) >= INTERVAL_MS) {
+    if (elapsedSince(this.#startedAt, startedAt) >= INTERVAL_MS) {
       this.#startedAt = startedAt;
       const comparison = currentReplicas(route, sleep).then((current) => {
         this.#last = { startedAt, current };

@@ -16,6 +16,10 @@ import { followTombstone } from './tombstone.ts';
 
 const POLL_MS = 100;
 
+/** Whether a follower passed on its leader's response. Only a leader knows how far behind its peers are. */
+const isForwarded = (id: number, members: Members | undefined): boolean =>
+  members !== undefined && members.leader !== id && members.behind.length > 0;
+
 /** The change that was asked for makes no sense for the group. */
 export class MembershipError extends Error {}
 
@@ -233,7 +237,8 @@ export class ShardMembers {
       const members = [...new Set([...this.#route.members, ...named])];
       const id = this.#relay || memory.leader || members[tries % members.length]!;
       const answer = await this.#send(id, request);
-      if (this.#isFromLeader(id, answer?.members) && answer?.members) {
+      this.#relay = isForwarded(id, answer?.members) ? id : 0;
+      if (answer?.members !== undefined && (answer.members.leader === id || this.#relay !== 0)) {
         this.#route.know(answer.members);
         memory.leader = answer.members.leader;
         return answer.members;
@@ -248,12 +253,6 @@ export class ShardMembers {
       if (answer?.status === 'notReplica' && !forwarded) await findGroup(this.#route, this.#surroundings.now());
       await this.#pause(deadline);
     }
-  }
-
-  /** Only a leader knows how far its peers are. */
-  #isFromLeader(id: number, members: Members | undefined): boolean {
-    this.#relay = members !== undefined && members.leader !== id && members.behind.length > 0 ? id : 0;
-    return members?.leader === id || this.#relay !== 0;
   }
 
   async #pause(deadline: number): Promise<void> {

@@ -1,8 +1,10 @@
 /** Finds a group whose known replicas are gone without a forwarding address, or tells that its storage is lost. */
+
 import { compareViews } from '../protocol/group.ts';
 import type { JoinAnswer } from '../protocol/join.ts';
 import { isTotalLoss, StorageLostError } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
+import { elapsedSince } from '../util/elapsed.ts';
 import { peekIdentity } from './join.ts';
 import { purgeRemoved } from './purge.ts';
 import { askMembers, type Route } from './route.ts';
@@ -56,7 +58,7 @@ export async function findGroup(route: Route, now: number): Promise<boolean> {
   const { memory } = route;
   const before = route.members.join();
   const { at = -Infinity, loss: earlier } = memory.search ?? {};
-  if (Math.abs(now - at) >= (earlier?.loss.unreachable.length === 0 ? LOSS_MS : PAUSE_MS)) {
+  if (elapsedSince(at, now) >= (earlier?.loss.unreachable.length === 0 ? LOSS_MS : PAUSE_MS)) {
     memory.search = { at: now, loss: earlier };
     memory.search = { at: now, loss: await search(route) };
   }

@@ -106,7 +106,8 @@ it('notifies the control loops at depth 2, however often they dial the leader ba
 it('logs a failed notification of the control loops and repeats it', async () => {
   await rig.configure({ faults: [{ kind: 'retryable', to: 'default' }] });
   await createNamespace('retried');
-  await expect.poll(() => logged('notifying the control loops failed')).not.toEqual([]);
+  // The platform's own retries outlast the notification's timeout.
+  await expect.poll(() => logged('notifying the control loops failed: Error: timed out')).not.toEqual([]);
   await rig.configure({ faults: [] });
   await reconciled('retried');
 });
