@@ -287,6 +287,8 @@ export class StateMachine {
   /** Whether nothing in a range of keys has changed after a revision; false where that cannot be told at once. */
   isUnchanged(after: Revision, range: Range): boolean {
     if (after >= this.#scalars.revision) return after === this.#scalars.revision;
+    // A revision before a jump may be that of members that a recovery left behind.
+    if (after < this.#scalars.compacted) return false;
     for (const _ of this.#recent.after(after, range) ?? [undefined]) return false;
     return true;
   }

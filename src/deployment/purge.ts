@@ -11,9 +11,12 @@ const TIMEOUT_MS = 5_000;
 /** Besides the first. */
 const MAX_REPLACED = 64;
 
-async function purgeGeneration(env: Bindings, { uid, placement }: TenantRef, generation: number): Promise<void> {
+async function purgeLoops(env: Bindings, { uid }: TenantRef, generation: number): Promise<void> {
   const response = await loopsObject(env, uid, generation)?.fetch('http://loops/purge', { method: 'POST' });
   if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
+}
+
+async function purgeTelemetry(env: Bindings, { uid, placement }: TenantRef, generation: number): Promise<void> {
   const address = { instance: generation, location: placement.locations[0] };
   await telemetryClient(env, uid, () => address, usageNamespace(env))?.purge();
 }
@@ -25,9 +28,11 @@ async function purgeGeneration(env: Bindings, { uid, placement }: TenantRef, gen
 export async function purge(env: Bindings, ref: TenantRef, lost?: readonly number[]): Promise<void> {
   const generation = await purgeShard(env, ref, lost);
   const replaced = Array.from({ length: Math.min(generation, MAX_REPLACED + 1) }, (_, index) =>
-    within(TIMEOUT_MS, purgeGeneration(env, ref, index && generation - index)).catch((error: unknown) =>
-      logPlatformError('erasing replaced objects', error),
+    [purgeLoops, purgeTelemetry].map((erase) =>
+      within(TIMEOUT_MS, erase(env, ref, index && generation - index)).catch((error: unknown) =>
+        logPlatformError('erasing replaced objects', error),
+      ),
     ),
-  );
-  await Promise.all([purgeGeneration(env, ref, generation), ...replaced]);
+  ).flat();
+  await Promise.all([purgeLoops(env, ref, generation).then(() => purgeTelemetry(env, ref, generation)), ...replaced]);
 }

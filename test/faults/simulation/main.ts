@@ -40,6 +40,7 @@ const { values } = parseArgs({
 });
 /** Of so many seeds one is played twice, to see that nothing but the seed decides the run. */
 const AGAIN_EVERY = 100;
+const PROGRESS_EVERY = 100;
 const first = Number(values.seed ?? (values.random ? randomInt(1, 2 ** 31) : 1));
 const seeds = Number(values.seeds ?? (values.seed === undefined ? (values.sqlite ? 20 : 1_000) : 1));
 const operations = Number(values.operations);
@@ -88,6 +89,10 @@ async function playOn(): Promise<void> {
     const outcome = await play(player, seed);
     const isRepeated = seeds > 1 && seed % AGAIN_EVERY === 0 && outcome.error === undefined;
     report.add(scenarioFor(seed), isRepeated ? await repeat(outcome) : outcome);
+    if (report.seeds % PROGRESS_EVERY === 0)
+      console.error(
+        `${report.seeds} seeds so far; failing: ${report.failed.map((each) => each.seed).join() || 'none'}`,
+      );
   }
   player.end();
 }

@@ -59,6 +59,11 @@ export class Timeline {
   /** From when on its members can reach their successor. */
   fencedAt = Number.POSITIVE_INFINITY;
 
+  /** When its members last took a restore's revision jump although they were superseded. Such writes are lost. */
+  strayRestoreAt = Number.NEGATIVE_INFINITY;
+  /** The revision that it had reached without such a jump. */
+  ownRevision = 0;
+
   /** The most that its records' values ever took. */
   peakBytes = 0;
   #bytes = 0;
@@ -97,6 +102,9 @@ export class Timeline {
       else this.live.delete(key);
       this.changes.push(change);
     }
+    const jumps = step.revision > this.revision + step.changes.length;
+    if (jumps && partial && this.fork !== undefined) this.strayRestoreAt = time;
+    if (this.strayRestoreAt < 0) this.ownRevision = step.revision;
     this.moments.push({ ...step, time, objects, partial });
     return true;
   }
@@ -180,7 +188,7 @@ export class History {
 
   /** No revision after a recovery was ever used by the group before it. */
   checkRevisions(): void {
-    for (const { fork, revision } of this.timelines) {
+    for (const { fork, ownRevision: revision } of this.timelines) {
       if (fork !== undefined && fork.revision <= revision)
         throw new Violation(`revision jump: a recovery goes on at ${fork.revision}, and the old group had ${revision}`);
     }

@@ -23,6 +23,7 @@ interface Deletion extends Write {
 interface Start {
   timeline: Timeline;
   revision: number;
+  time: number;
 }
 
 /** Checks the history of one cluster against what its clients and its operator did. */
@@ -114,7 +115,11 @@ export class Ledger {
     const main = this.#histories[0]!.current;
     if (main.json<StoredSettings>(SETTINGS_KEY)?.state === 'restoring') {
       this.#startedId = main.json<RestoreStatus>(RESTORE_KEY)?.id;
-      this.#starts ??= this.#histories.map(({ current }) => ({ timeline: current, revision: current.revision }));
+      this.#starts ??= this.#histories.map(({ current }) => ({
+        timeline: current,
+        revision: current.revision,
+        time: this.#site.world.now,
+      }));
       // The revision has jumped in this very step.
       if (this.#starts[0]!.revision === main.revision) this.#starts[0]!.revision = main.moments.at(-2)!.revision;
       return;
@@ -148,13 +153,14 @@ export class Ledger {
     return value ? this.#puts.get(`${key} ${checksum}`) : this.#deletions.findLast(({ covers }) => covers(key));
   }
 
-  #checkRestored(shard: number, { timeline, revision }: Start, snapshot: Objects): void {
+  #checkRestored(shard: number, { timeline, revision, time }: Start, snapshot: Objects): void {
     const history = this.#histories[shard]!;
     const { current } = history;
     current.moments.at(-1)!.partial = false;
     current.barriers.push({ from: revision, to: current.revision, what: 'restore' });
     // Only `main` knows how far the restore has come, so what a recovery of another shard drops stays lost.
     if (shard > 0 && timeline.fork !== undefined && timeline.at(timeline.fork.index + 1) !== undefined) return;
+    if (shard > 0 && history.timelines.some(({ strayRestoreAt }) => strayRestoreAt >= time)) return;
     const detail = difference(current.objects(), this.#within(history, snapshot));
     if (detail) throw new Violation(`restored state: shard ${this.shards[shard]} ${detail}`);
   }

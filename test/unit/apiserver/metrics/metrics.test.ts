@@ -3,6 +3,7 @@ import { QueueMeter } from '../../../../durable-objects/control-loops/queue-mete
 import { FlowControl } from '../../../../src/apiserver/flowcontrol/index.ts';
 import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
 import { Histogram, Series } from '../../../../src/apiserver/metrics/prometheus.ts';
+import { MetricsReporter } from '../../../../src/apiserver/metrics/reporter.ts';
 import { metricSources } from '../../../../src/apiserver/metrics/sources.ts';
 import type { Outbound } from '../../../../src/apiserver/outbound/index.ts';
 import { requestInfo } from '../../../../src/apiserver/request/info.ts';
@@ -35,6 +36,17 @@ it.each([
   await app.call(method, path, undefined, { 'content-type': 'application/apply-patch+yaml' });
   const labels = `scope="${scope}",subresource="${subresource}",verb="${verb}"`;
   expect(valuesOf(await scrape(app), 'apiserver_request_total', labels).filter(Boolean)).toEqual([1]);
+});
+
+it('says that the sums are missing while Telemetry is down, and shows no reset counters', async () => {
+  const down = () => Promise.reject(new Error('lost'));
+  const metrics = new Metrics(new Date());
+  const clock = { now: Date.now, sleep: () => new Promise<void>(() => undefined), keep: vi.fn() };
+  const reporter = new MetricsReporter(metrics, { report: down, activity: down, scrape: down }, clock);
+  const text = await scrape(await testApp(['default'], undefined, {}, { metrics, reporter }));
+  expect(text).toContain('\ngunwale_telemetry_up 0\n');
+  expect(text).toContain('kubernetes_build_info');
+  expect(text).not.toContain('apiserver_request_total');
 });
 
 it('keeps dry runs out of the SLI, and measures the sizes of reads', async () => {

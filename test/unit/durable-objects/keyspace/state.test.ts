@@ -189,6 +189,13 @@ describe.each([
     );
   });
 
+  it('confirms no cached page from a revision that it skipped', () => {
+    const subject = new Subject(storage());
+    subject.propose({ conditions: [], operations: [put(KEYS[0]!, 1)] });
+    subject.propose({ conditions: [], operations: [{ type: 'compact', key: '', advanceTo: 100 }] });
+    expect([50, 100].map((revision) => subject.state.isUnchanged(revision, rangeOf(PREFIX)))).toEqual([false, true]);
+  });
+
   it('keeps values that are larger than a row', () => {
     const subject = new Subject(storage());
     const value = new Uint8Array(4_500_000).map((_, i) => i % 251);

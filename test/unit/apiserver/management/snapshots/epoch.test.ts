@@ -1,6 +1,8 @@
 /** Work that began before a restore has no effect after it. */
+
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { MeteredConnection } from '../../../../../durable-objects/control-loops/run-connection.ts';
+import { RestoreRecord } from '../../../../../src/apiserver/management/snapshots/restore-record.ts';
 import { ConnectionQueue } from '../../../../../src/apiserver/outbound/connection-queue.ts';
 import { currentPolicy } from '../../../../../src/apiserver/policy/bundle.ts';
 import { ApiClient } from '../../../../../src/controllers/connection.ts';
@@ -202,6 +204,36 @@ describe('with two shards', () => {
       const served = await cluster.records();
       await release();
       expect(await cluster.records(), `at write ${nth}`).toEqual(served);
+    }
+    expect(nth).toBeGreaterThan(3);
+  }, 60_000);
+
+  it('a late write changes nothing between the end in main and its arrival in the second shard', async () => {
+    const { cluster, storage, file } = await start();
+    vi.spyOn(isolateMemory, 'reserve').mockImplementation(async () => isolateMemory.charge(0, 'page'));
+    const lease = async () =>
+      (await storage.keyspace(SIDE).get(['/registry/leases/team/old'], { type: 'linearizable' })).records[0]!
+        .modRevision;
+    let nth = 1;
+    for (; ; nth++) {
+      let atEnd: number | undefined;
+      await cluster.upload(file);
+      const release = await hold(storage, SIDE, nth, () => cluster.reconcile().catch(() => undefined));
+      if (release === undefined) break;
+      storage.intercept = (uid, method) => {
+        if (uid !== SIDE || method !== 'propose') return undefined;
+        return RestoreRecord.read(cluster.tenant).then(async (record) => {
+          if (record?.value.phase !== 'Done') return;
+          storage.intercept = undefined;
+          atEnd = await lease();
+          await release();
+        });
+      };
+      await cluster.reconcile();
+      storage.intercept = undefined;
+      atEnd ??= await lease();
+      await release();
+      expect(await lease(), `at write ${nth}`).toBe(atEnd);
     }
     expect(nth).toBeGreaterThan(3);
   }, 60_000);
