@@ -109,7 +109,7 @@ async function* rollForward(managed: ManagedCluster, record: RestoreRecord, conf
   }
   yield* removeStaged(managed, record);
   // Another shard learns of the end only after `main`, so an earlier run's late writes are fenced there first.
-  if (shardKeys(config).length > 1) await enter('restoring', []);
+  if (shardKeys(config).length > 1) await enter('restoring', advance());
   const stored = await enter(undefined, [putJson(RESTORE_KEY, { ...record.value, phase: 'Done' })]);
   return protections.length > 0 ? { status: settingsStatus(tenant, stored) } : {};
 }
