@@ -7,9 +7,9 @@
  * with its callers' answers and with nothing that was acknowledged; an alarm comes at least once, and never again after
  * six failures, so waking is idempotent and any request does what a lost alarm would have done.
  */
+
 import { encodeEntry, FORMAT, type Format } from '../../src/protocol/commands.ts';
 import type { ProposalHead } from '../../src/protocol/nearby.ts';
-import { SUSPENDED_KEY } from '../../src/protocol/suspension.ts';
 import type { RetentionLimits } from '../keyspace/retention.ts';
 import { type Outcome, StateMachine } from '../keyspace/state.ts';
 import type { Storage } from '../keyspace/storage.ts';
@@ -23,6 +23,7 @@ import { Forwarder } from './forwarder.ts';
 import type { Host } from './host.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { IndexBuilder } from './index-builder.ts';
+import { earliest, isSuspended, leaderAlarm } from './leader-alarm.ts';
 import { LeaderSearch, outranks } from './leader-search.ts';
 import { Membership } from './members.ts';
 import { Pairing } from './pairing.ts';
@@ -577,33 +578,11 @@ export class Driver {
     this.#log.cache.clear();
     const point = this.#isSpread ? this.#node.takeResumePoint() : undefined;
     if (point !== undefined) this.#host.resume?.save({ ...point, pairs: this.pairing.followsActive });
-    this.#host.sleep(this.#node.isLeader ? this.#leaderAlarm() : undefined);
-  }
-
-  /** A suspended cluster catches up when it is resumed. */
-  #leaderAlarm(): number | undefined {
-    const housekeeping = this.#host.defersCompaction?.() ? this.state.nextExpiry : this.#housekeeping.alarm;
-    const reminder = this.state.hasWork() ? reminderAt(this.#host.now(), this.state.scalars.time) : undefined;
-    const at = earliest(housekeeping, reminder);
-    return at === undefined || this.#isSuspended ? undefined : at;
-  }
-
-  get #isSuspended(): boolean {
-    return this.state.get(SUSPENDED_KEY)?.record !== undefined;
+    this.#host.sleep(this.#node.isLeader ? leaderAlarm(this.#host, this.state, this.#housekeeping) : undefined);
   }
 
   /** Whether the control loops may have something to do. */
   get hasWork(): boolean {
-    return this.state.hasWork() && !this.#isSuspended;
+    return this.state.hasWork() && !isSuspended(this.state);
   }
-}
-
-const FIRST_REMINDER_MS = 120_000;
-
-/** Backs up the alarm of the control loops. The interval grows with the time since the last write, so it costs little. */
-const reminderAt = (now: number, lastWrite: number): number => now + Math.max(FIRST_REMINDER_MS, now - lastWrite);
-
-function earliest(a: number | undefined, b: number | undefined): number | undefined {
-  if (a === undefined || b === undefined) return a ?? b;
-  return Math.min(a, b);
 }
