@@ -1,6 +1,8 @@
 /** A deployment that mixes release 0.2.0 with the current code. */
+
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
+import { statusOf } from './api-support.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
 import { expectNothingLost, lead, watchLoad } from './rolling-support.ts';
@@ -56,4 +58,21 @@ it('manages clusters whose objects have another version than the dispatcher', as
     expect((await older.fetch(CONFIG_MAPS)).status).toBe(503);
     await deleteCluster(rig, 'older');
   }
+});
+
+it('replaces lost controllers in a group with a released replica and Worker', async () => {
+  for (const name of ['default/main/1', 'default/main/2', 'default@1', 'default/telemetry@1'])
+    await rig.switchVersion(name, 'current');
+  await lead(rig, 1);
+  await rig.configure({
+    faults: [
+      { kind: 'retryable', to: 'default' },
+      { kind: 'retryable', from: 'default' },
+    ],
+  });
+  await rig.json('/api/v1/namespaces', { body: { metadata: { name: 'during' } }, isolate: 0 });
+  const path = '/api/v1/namespaces/during';
+  await rig.json(path, { method: 'DELETE', isolate: 0 });
+  for (const isolate of [0, 1]) await expect.poll(() => statusOf(rig, path, { isolate })).toBe(404);
+  expect(await rig.trace({ from: 'default@1', operation: /^propose/ })).not.toEqual([]);
 });

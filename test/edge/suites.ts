@@ -11,7 +11,7 @@ import { buildPorcupine } from './outages/porcupine.ts';
 const SHORT_RTT = ['--rtt', '20'];
 const FULL_RTT = ['--rtt', '100'];
 const SHORT_TRANSCRIPTS = ['audit', 'authn', 'patch', 'watch'];
-/** Long files that tolerate a busy machine. */
+/** Long files, with a suite each. */
 const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge.ts'];
 /** Files for the full tier: they fill an isolate's memory, or wait for hibernation and compaction. */
 const SLOW = [
@@ -55,6 +55,7 @@ const FEATURES = [
   'quota',
   'repair',
   'rules',
+  'settings',
   'snapshots',
   'suspension',
   'telemetry',
@@ -75,14 +76,11 @@ function isolated(name: string, files: readonly string[]): Suite {
 
 export const edgeSmoke = (): Suite => ({ ...edgeTests([SMOKE]), name: 'deploy-bundle' });
 
-export const edgeIsolated = (): Suite => isolated('edge-isolated', [ISOLATION]);
-
 export const edgeRollout = (): Suite => clients('edge-rollout', [...SHORT_RTT, '--simulated-nodes=3'], ROLLOUT);
 
 export function edgeShort(): Suite[] {
   return [
     mostlyWaiting(edgeTests([SMOKE, DEPLOY, DELETION, AGENT, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`))),
-    { ...edgeTests([DEPLOY]), name: 'edge-deploy' },
     {
       name: 'egress',
       command: vitest('egress'),
@@ -98,7 +96,9 @@ export function edgeFull(): Suite[] {
   return [
     { ...edgeTests(SLOW), name: 'edge-slow', requires: [networkNamespace, program('script')] },
     { ...edgeTests(FEATURES), name: 'edge-features' },
+    { ...edgeTests([DEPLOY]), name: 'edge-deploy' },
     { ...edgeTests([DELETION]), name: 'edge-deletion' },
+    isolated('edge-isolated', [ISOLATION]),
     { ...edgeTests([AGENT]), name: 'edge-agent' },
     outages('outages'),
     outages('outages-isolated', ISOLATED, '--only=all wnam'),

@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
-import { edgeFull, edgeIsolated, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
+import { edgeFull, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { tables } from '../generator/suite.ts';
 import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
 import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
@@ -30,6 +30,7 @@ const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
 const SLOW_E2E = [
   'agent',
+  'content-and-sizes',
   'defrag',
   'hang',
   'lost-quorum',
@@ -41,6 +42,12 @@ const SLOW_E2E = [
   'watches',
 ].map((name) => `test/e2e/${name}.e2e.ts`);
 const SLOW_CONSOLE = ['clusters', 'contents', 'overview'].map((name) => `test/console/${name}.browser.ts`);
+const SLOW_SCENARIOS = [
+  'denials/matrix',
+  'set-aside',
+  'workloads/failover-under-limit',
+  'workloads/ordinary-cluster',
+].map((name) => `test/unit/controllers/${name}.test.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
@@ -132,7 +139,6 @@ export function ciTier(): Groups {
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
       ...previewSuites,
       webConsole(excluding(SLOW_CONSOLE)),
-      edgeIsolated(),
       suite('sign-in', vitest('cli', 'sign-in.e2e')),
       edgeRollout(),
       importFromMock(),
@@ -151,7 +157,7 @@ export function ciTier(): Groups {
     ]),
     releases: sideBySide(25, [...laterTranscripts('transcripts', QUICK_AREAS), ...permissionsShort()]),
     scenarios: sideBySide(25, [
-      computing(suite('scenarios', vitest(['scenarios', 'scenarios-isolated']))),
+      computing(suite('scenarios', vitest(['scenarios', 'scenarios-isolated'], ...excluding(SLOW_SCENARIOS)))),
       computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150'))),
       suite(
         'simulation-sqlite',
@@ -168,12 +174,14 @@ export function fullTier(): Groups {
   return {
     slow: withTimeout(120, [
       dialing(endToEnd('e2e-slow', SLOW_E2E)),
+      suite('scenarios-slow', vitest([], ...SLOW_SCENARIOS)),
       ...laterTranscripts('transcripts-slow', slowAreas()),
       { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
       suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
       suite('action', vitest('cli', '/action.e2e')),
-      // Not isolated: it installs from the npm registry.
+      // Not isolated: these install from the npm registry.
+      { name: 'package-git', command: vitest('cli', 'package-git.e2e') },
       { name: 'action-install', command: vitest('cli', 'action-install.e2e') },
       // It installs from the npm registry, and then isolates each runner.
       { name: 'testing-runners', command: vitest('cli', 'testing-runners.e2e'), requires: [networkNamespace] },

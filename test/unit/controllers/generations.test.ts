@@ -57,6 +57,16 @@ test('a replaced object of system starts no run', async () => {
   expect(await host.condition('a', 'Reconciled')).toMatchObject({ observedGeneration: 2 });
 });
 
+test('an object with damaged storage asks for its replacement once, and fails the next notification', async () => {
+  const loops = await host.create('a', { settings });
+  const reminded = vi.spyOn(loops.succession, 'remindLeader').mockResolvedValue();
+  await replicate(loops, 2);
+  loops.isCorrupt = true;
+  await loops.run(2_000);
+  expect(reminded).toHaveBeenCalledOnce();
+  expect((await loops.fetch('http://loops/poke')).ok).toBe(false);
+});
+
 test('failovers refill no allowance, and a successor clears the condition', async () => {
   let loops = await host.create('a', { settings, limits: { controllerWritesPerHour: 30 } });
   await replicate(loops, 2_000);

@@ -31,6 +31,8 @@ export class HostedLoops {
   hangsAt: (action: string) => boolean = () => false;
   /** As `hangsAt`, for a call that ends at the CPU limit of the cluster's own isolate. */
   exceedsLimitAt: (action: string) => boolean = () => false;
+  /** Makes every write to its storage fail. */
+  isCorrupt = false;
   readonly #host: Host;
   readonly #connection: LoopConnection;
   #disk = new Map<string, unknown>();
@@ -59,6 +61,10 @@ export class HostedLoops {
 
   async outbox(): Promise<string[]> {
     return (await this.#connection.outbox.work(10_000)).map(({ item }) => item);
+  }
+
+  get succession() {
+    return this.#connection.succession!;
   }
 
   get storedKeys(): string[] {
@@ -132,7 +138,10 @@ export class HostedLoops {
       };
     const storage = {
       get: live((key: string) => cache.get(key)),
-      put: live((key: string, value: unknown) => ++counts.rows && cache.set(key, value)),
+      put: live((key: string, value: unknown) => {
+        if (this.isCorrupt) throw new Error('SQLITE_CORRUPT');
+        return ++counts.rows && cache.set(key, value);
+      }),
       delete: live((key: string) => ++counts.rows && cache.delete(key)),
       deleteAll: live(() => {
         cache.clear();
