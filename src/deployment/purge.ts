@@ -21,18 +21,21 @@ async function purgeTelemetry(env: Bindings, { uid, placement }: TenantRef, gene
   await telemetryClient(env, uid, () => address, usageNamespace(env))?.purge();
 }
 
+const bestEffort = (erasure: Promise<void>): Promise<void> =>
+  within(TIMEOUT_MS, erasure).catch((error: unknown) => logPlatformError('erasing replaced objects', error));
+
 /**
  * Erases a tenant's objects. The replicas go first, so that nothing notifies the control loops afterwards. An object that
  * was replaced may be gone for good, so it cannot fail the purge.
  */
 export async function purge(env: Bindings, ref: TenantRef, lost?: readonly number[]): Promise<void> {
   const generation = await purgeShard(env, ref, lost);
-  const replaced = Array.from({ length: Math.min(generation, MAX_REPLACED + 1) }, (_, index) =>
-    [purgeLoops, purgeTelemetry].map((erase) =>
-      within(TIMEOUT_MS, erase(env, ref, index && generation - index)).catch((error: unknown) =>
-        logPlatformError('erasing replaced objects', error),
-      ),
-    ),
-  ).flat();
-  await Promise.all([purgeLoops(env, ref, generation).then(() => purgeTelemetry(env, ref, generation)), ...replaced]);
+  const replaced = Array.from(
+    { length: Math.min(generation, MAX_REPLACED + 1) },
+    (_, index) => index && generation - index,
+  );
+  const attempts = replaced
+    .flatMap((each) => [purgeLoops(env, ref, each), purgeTelemetry(env, ref, each)])
+    .map(bestEffort);
+  await Promise.all([purgeLoops(env, ref, generation).then(() => purgeTelemetry(env, ref, generation)), ...attempts]);
 }

@@ -7,6 +7,7 @@ import manifest from '../../../package.json' with { type: 'json' };
 import { isolated } from '../../runner/requirements.ts';
 import { codeBlocksOf, readPage } from '../../support/markdown.ts';
 import { copyCheckout, PATH } from './checkout.ts';
+import { npm } from './installation.ts';
 import { launch, outputOf } from './run.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
@@ -35,11 +36,6 @@ const FILES = {
       return (await cluster.clone()).kubeconfig;
     }`,
 };
-
-function npm(cwd: string, ...args: string[]): Promise<string> {
-  const flags = ['--prefer-offline', '--no-audit', '--no-fund'];
-  return outputOf(launch(['npm', ...args, ...flags], cwd, { ...process.env, PATH }));
-}
 
 beforeAll(async () => {
   const checkout = join(folder, 'checkout');

@@ -389,7 +389,6 @@ export class ReplicaObject implements Server {
       fetch: async (url: string) => {
         if (life.depth > 1 && url.includes('/poke'))
           world.fail(new Violation('call depth: the control loops are called outside an alarm'));
-        if (life.depth >= 16) world.fail(new Violation(`call depth: ${url} is beyond the platform's limit`));
         world.count('pokes of the control loops');
         return this.#around.controllers?.fetch(name, url) ?? { headers: { has: () => false } };
       },

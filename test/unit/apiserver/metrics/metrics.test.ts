@@ -43,7 +43,9 @@ it('says that the sums are missing while Telemetry is down, and shows no reset c
   const metrics = new Metrics(new Date());
   const clock = { now: Date.now, sleep: () => new Promise<void>(() => undefined), keep: vi.fn() };
   const reporter = new MetricsReporter(metrics, { report: down, activity: down, scrape: down }, clock);
-  const text = await scrape(await testApp(['default'], undefined, {}, { metrics, reporter }));
+  const app = await testApp(['default'], undefined, {}, { metrics, reporter });
+  await app.call('GET', MAPS);
+  const text = await scrape(app);
   expect(text).toContain('\ngunwale_telemetry_up 0\n');
   expect(text).toContain('kubernetes_build_info');
   expect(text).not.toContain('apiserver_request_total');
