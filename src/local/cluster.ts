@@ -9,7 +9,7 @@ import { parseAuditPolicy, passedOver } from '../apiserver/config/audit/policy.t
 import { operatorToken } from '../apiserver/tenants/root-key.ts';
 import { openEgress } from '../egress/index.ts';
 import { openAuditLog } from './audit-log.ts';
-import { createdShards, openCreations } from './creations.ts';
+import { createdShards, openCreations, SYSTEM } from './creations.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
 import { defragmentAtStart } from './defrag.ts';
 import { drain } from './drain.ts';
@@ -241,6 +241,11 @@ export async function startCluster(
     if (state !== undefined) version.warnIfUnsettled();
     for (const entry of created) if (entry !== DEFAULT_MAIN) void reportLoss(entry);
     if (state === 'suspended' && !suspend.includes('default')) say('Cluster default is suspended.');
+    // Its first use founds `system`, which needs every replica. In separate processes, one may be down by then.
+    if (state === 'ready' && record.processes > 2 && !created.includes(SYSTEM))
+      await get('/clusters/system/version').catch(({ message }: Error) => {
+        if (!stopping?.aborted) say(`Cluster system will be created on first use: ${message}`);
+      });
     if (state === 'ready')
       await certifyStoredService().catch(({ message }: Error) => {
         if (!stopping?.aborted) say(`The certificate may lack the address of the kubernetes Service: ${message}`);

@@ -12,7 +12,7 @@ import { KUBECONFIG } from './kubeconfig.ts';
 import type { ProcessPlan } from './layout.ts';
 import { LOOPS_NAMESPACE_KEY, objectFile, REPLICA_NAMESPACE_KEY } from './object-files.ts';
 
-const SYSTEM = `system/${MAIN}`;
+export const SYSTEM: string = `system/${MAIN}`;
 
 const recordOf = (data: string): ClusterRecord => readRecord(join(data, 'cluster.json'));
 

@@ -140,6 +140,9 @@ test('the replicas are where the flags said, and gunwale replicas lists them', a
     'default/main/1 weur eu',
     'default/main/2 eeur eu',
     'default/main/3 weur eu',
+    'system/main/1 weur eu',
+    'system/main/2 eeur eu',
+    'system/main/3 weur eu',
   ]);
   const codeVersion = cloudflare.version;
   expect(JSON.parse(await outputOf(gunwale(['replicas', '-o', 'json'], folder, env)))).toMatchObject({

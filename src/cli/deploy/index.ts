@@ -20,6 +20,7 @@ import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { Client } from '../client.ts';
 import { say } from '../output.ts';
+import { clusterUrl } from '../target.ts';
 import { clearTextEgressWarning } from './bindings.ts';
 import { ciVariable } from './ci.ts';
 import { awaitVersion, confirmVersion, defersUpdates } from './code-update.ts';
@@ -193,6 +194,14 @@ function adviseBackup(data: string): void {
     say(`Back up ${rootKeyFile(data)}: Cloudflare cannot return it, and later deploys need it.`);
 }
 
+/** Its first use founds `system`, which needs every region. So that must not wait until one is down. */
+async function foundSystem(operator: Client): Promise<void> {
+  const system = operator.at(clusterUrl(operator.target.server, 'system'));
+  await system.text('GET', '/version').catch(({ message }: Error) => {
+    say(`Warning: cluster system does not respond, so no further cluster can be created yet: ${message}`);
+  });
+}
+
 async function finishCluster(
   flags: DeployFlags,
   { url, version }: Uploaded,
@@ -219,6 +228,7 @@ async function finishCluster(
   const file = writeKubeconfigs(data, ...configs);
   await awaitReady(operator, flags);
   await confirmVersion(operator, version, flags);
+  await foundSystem(operator);
   if (existsSync(join(data, 'cluster.json')))
     say(`${file} now points to Cloudflare. The next gunwale start rewrites it, but not ${copy}.`);
   adviseBackup(data);

@@ -1,10 +1,10 @@
-/** A cluster that is created while one of its regions is down starts with the other replicas, and adds the rest later. */
+/** A cluster that is created while one of its replicas is unreachable starts with the others, and adds the rest later. */
 import { peekIdentity } from '../../../keyspace/join.ts';
 import { unlessSilent } from '../../../keyspace/silence.ts';
 import { mainRoute } from '../../../keyspace/tenant-routes.ts';
 import type { Bindings } from '../../../protocol/bindings.ts';
 import type { JoinAnswer } from '../../../protocol/join.ts';
-import { firstMembers, isSpread } from '../../../protocol/placement.ts';
+import { firstMembers } from '../../../protocol/placement.ts';
 import type { TenantRef } from '../../tenants/tenant.ts';
 
 /** Undefined for those that are unreachable. */
@@ -20,7 +20,7 @@ function firstIdentities(env: Bindings, ref: TenantRef): Promise<(JoinAnswer | u
  * that they share agrees to only one.
  */
 export async function withFounders(env: Bindings, ref: TenantRef): Promise<TenantRef> {
-  if (!isSpread(ref.placement) || env.REPLICA === undefined) return ref;
+  if (ref.members.length < 3 || (env.REPLICA ?? env.REPLICA_PROCESS_1) === undefined) return ref;
   const identities = await firstIdentities(env, ref);
   const agreed = (identities.find((one) => one?.state === 'started') ?? identities.find((one) => one?.founders))
     ?.founders;
