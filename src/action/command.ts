@@ -1,5 +1,5 @@
 /** Installs and runs the `gunwale` command of the action's own checkout. */
-import { spawnSync } from 'node:child_process';
+import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { shellWord } from '../util/shell.ts';
@@ -21,14 +21,19 @@ const cachesIn = (folder: string): Record<string, string> => ({
   KUBECACHEDIR: join(folder, 'discovery'),
 });
 
-/** Returns the standard output. It uses only `folder`, because another use of the action may have removed its own. */
-export function gunwale(folder: string, ...args: string[]): string {
+/** It uses only `folder`, because another use of the action may have removed its own. */
+export function runGunwale(folder: string, ...args: string[]): SpawnSyncReturns<string> {
   const env = { ...process.env, ...cachesIn(folder), PATH: join(folder, 'bin') + delimiter + process.env.PATH };
-  const { error, status, signal, stdout, stderr } = spawnSync(process.execPath, [GUNWALE, ...args], {
+  return spawnSync(process.execPath, [GUNWALE, ...args], {
     env,
     encoding: 'utf8',
     maxBuffer: Number.POSITIVE_INFINITY,
   });
+}
+
+/** Returns the standard output of a command that must succeed. */
+export function gunwale(folder: string, ...args: string[]): string {
+  const { error, status, signal, stdout, stderr } = runGunwale(folder, ...args);
   if (error) throw error;
   if (status !== 0) throw new Error(stderr || `gunwale ended with ${signal ?? status}.`);
   log(stderr);

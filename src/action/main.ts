@@ -16,7 +16,9 @@ function prepare(): string {
   return folder;
 }
 
-function publish({ name, kubeconfig, systemKubeconfig }: Cluster): void {
+function publish(cluster: Cluster): void {
+  const { name, kubeconfig, systemKubeconfig } = cluster;
+  saveState('published', JSON.stringify(cluster));
   const { clusters } = JSON.parse(readFileSync(kubeconfig, 'utf8')) as { clusters: [{ cluster: { server: string } }] };
   const url = clusters[0].cluster.server;
   exportVariable('KUBECONFIG', kubeconfig);

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { appendFileSync } from 'node:fs';
 
 /** What the main step leaves for the post step. */
-type StateName = 'folder' | 'pid' | 'cluster';
+type StateName = 'folder' | 'pid' | 'cluster' | 'published';
 
 export function runnerVariable(name: string): string {
   const value = process.env[name];

@@ -6,11 +6,11 @@ import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
 import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
+import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import { type Status, statusOf } from '../local/version-report.ts';
 import { type ServerCause, statusHasCause } from '../machinery/status/server-causes.ts';
 import type { ExecPlugin } from './exec-plugin.ts';
-import { oneLine } from './terminal.ts';
 
 const REQUEST_MS = 30_000;
 /** workerd closes a connection that was idle for 5 s. */

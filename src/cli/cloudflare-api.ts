@@ -3,11 +3,11 @@ import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, request as secureRequest } from 'node:https';
 import { text } from 'node:stream/consumers';
 import * as v from 'valibot';
+import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import type { WranglerConfig } from '../local/wrangler.ts';
 import { proxyOptions } from './client.ts';
 import { query } from './deploy/wrangler.ts';
-import { oneLine } from './terminal.ts';
 
 const REQUEST_MS = 20_000;
 

@@ -1,7 +1,9 @@
 /** The management commands. Every start loads these modules, so they `import()` what is heavy. */
+
 import type { Command } from 'commander';
 import { declareAgent } from './agent/command.ts';
 import { backupCommands } from './backup/commands.ts';
+import { declareCheck } from './cluster/check.ts';
 import { declareCreate } from './cluster/create.ts';
 import { declareCredentials } from './cluster/credentials.ts';
 import { declareDelete } from './cluster/delete.ts';
@@ -37,6 +39,7 @@ export const managementCommands: Declare[] = [
     declareCreate,
     declareList,
     declareGet,
+    declareCheck,
     declareUpdate,
     declareSuspend,
     declareResume,

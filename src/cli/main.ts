@@ -1,6 +1,6 @@
+import { escapeControls } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import { createProgram } from './program.ts';
-import { escapeControls } from './terminal.ts';
 
 for (const stream of [process.stdout, process.stderr]) escapeControls(stream);
 

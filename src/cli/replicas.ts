@@ -1,4 +1,5 @@
 import { MAIN } from '../keyspace/shards.ts';
+import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import type { Members as Membership } from '../protocol/members.ts';
 import { abandon } from './abandon.ts';
@@ -8,7 +9,6 @@ import { systemClient } from './management.ts';
 import { printJson } from './output.ts';
 import { RECOVER_TIMEOUT_MS, recover } from './recover.ts';
 import { clusterUrl, findCluster, findTarget, type TargetFlags } from './target.ts';
-import { oneLine } from './terminal.ts';
 
 const USAGE =
   'Usage: gunwale replicas [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | abandon ID | recover [--yes]]';

@@ -20,6 +20,9 @@ export interface EventText {
   action?: string;
   /** It describes a state, so finding that state again is not counted and writes nothing. */
   once?: boolean;
+  annotations?: Record<string, string>;
+  /** The part of the object that it is about. */
+  fieldPath?: string | undefined;
 }
 
 /** Rejections of pods from one template differ only in the random end of the name. */
@@ -47,7 +50,7 @@ async function record(
   cluster: Cluster,
   subject: KubeObject,
   type: 'Normal' | 'Warning',
-  { component, reason, message, action, once }: EventText,
+  { component, reason, message, action, once, annotations, fieldPath }: EventText,
 ): Promise<void> {
   const { apiVersion, kind, metadata } = subject;
   const { name = '', uid, resourceVersion } = metadata;
@@ -66,8 +69,8 @@ async function record(
     cluster.api.create(pathOf(events, namespace), {
       apiVersion: 'v1',
       kind: 'Event',
-      metadata: { name: own },
-      involvedObject: { apiVersion, kind, namespace: metadata.namespace, name, uid, resourceVersion },
+      metadata: { name: own, ...(annotations && { annotations }) },
+      involvedObject: { apiVersion, kind, namespace: metadata.namespace, name, uid, resourceVersion, fieldPath },
       type,
       reason,
       message,

@@ -9,6 +9,8 @@ export interface Cluster extends AsyncDisposable {
   readonly kubeconfig: string;
   /** The API server's address. It has no path. */
   readonly url: string;
+  /** For {@link attachCluster} in another process. It is the path of a private file, and no secret itself. */
+  readonly handle: string;
   /** Starts an independent copy with this cluster's objects, options and controllers. */
   clone(): Promise<Cluster>;
   /** Removes the cluster. For one from {@link startCluster}, also all that was cloned from it. Can be repeated. */
@@ -17,3 +19,9 @@ export interface Cluster extends AsyncDisposable {
 
 /** Starts a cluster on a free port, and resolves when it and its simulated nodes are ready. */
 export function startCluster(options?: ClusterOptions): Promise<Cluster>;
+
+/**
+ * Uses a cluster that another process has started. `stop()`, or the end of this process, removes the clones that were taken
+ * through the result, and leaves the cluster running. Rejects if `handle` is undefined, as from an unset variable.
+ */
+export function attachCluster(handle: string | undefined): Promise<Cluster>;

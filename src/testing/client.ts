@@ -1,6 +1,8 @@
 /** `gunwale/testing`. It runs in the test process, so it sets no timers, which tests may fake, and needs only Node.js 20. */
 import type { Cluster, ClusterOptions } from './api.cjs';
-import type { ClusterAddress } from './messages.ts';
+import { Attachment } from './attachment.ts';
+import type { Connection } from './connection.ts';
+import type { Call, ClusterAddress } from './messages.ts';
 import { ServerProcess } from './server-process.ts';
 
 /** Where a sandbox lacks the symbol, transpilers look for this one. */
@@ -8,9 +10,18 @@ const DISPOSE: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for('S
 
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   checkOptions(options);
-  const server = new ServerProcess();
+  return open(new ServerProcess(), { method: 'start', options: { ...options } });
+}
+
+export async function attachCluster(handle: string | undefined): Promise<Cluster> {
+  if (typeof handle !== 'string')
+    throw new TypeError('attachCluster needs the handle of a cluster. Has the global setup passed it on?');
+  return open(new Attachment(handle), { method: 'attach' });
+}
+
+async function open(server: Connection, first: Call): Promise<Cluster> {
   try {
-    const address = await server.call({ method: 'start', options: { ...options } });
+    const address = await server.call(first);
     return clusterOf(server, address!, () => server.stop());
   } catch (error) {
     await server.stop();
@@ -30,8 +41,8 @@ function checkOptions(options: unknown): void {
 }
 
 function clusterOf(
-  server: ServerProcess,
-  { name, kubeconfig, url }: ClusterAddress,
+  server: Connection,
+  { name, kubeconfig, url, handle }: ClusterAddress,
   end: () => Promise<void>,
 ): Cluster {
   let stopped: Promise<void> | undefined;
@@ -41,10 +52,10 @@ function clusterOf(
     const copy = (await server.call({ method: 'clone', name }))!;
     return clusterOf(server, copy, () => removeClone(server, copy.name));
   };
-  return { kubeconfig, url, clone, stop, [DISPOSE]: stop };
+  return { kubeconfig, url, handle, clone, stop, [DISPOSE]: stop };
 }
 
-async function removeClone(server: ServerProcess, name: string): Promise<void> {
+async function removeClone(server: Connection, name: string): Promise<void> {
   try {
     await server.call({ method: 'remove', name });
   } catch (error) {

@@ -1,7 +1,11 @@
-/** What the test process and its server process say over their IPC channel. Closing the channel stops the server. */
+/**
+ * What the test process and its server process say over their IPC channel, and attached processes as lines of JSON over a
+ * socket. Closing the channel stops the server, and closing a socket removes its clones.
+ */
 
 export type Call =
   | { method: 'start'; options: Record<string, unknown> }
+  | { method: 'attach' }
   | { method: 'clone'; name: string }
   | { method: 'remove'; name: string };
 
@@ -9,6 +13,14 @@ export interface ClusterAddress {
   name: string;
   kubeconfig: string;
   url: string;
+  /** The path of a private file with a {@link Ticket}. */
+  handle: string;
+}
+
+/** How another process reaches a cluster. It sends the secret before its first call. */
+export interface Ticket {
+  port: number;
+  secret: string;
 }
 
 export type CallMessage = Call & { id: number };

@@ -273,6 +273,8 @@ export interface ClusterOptions {
   simulatedNodes?: number | undefined;
   /** skip, with a warning, admission webhooks that only simulated pods serve (false) */
   skipSimulatedWebhooks?: boolean | undefined;
+  /** block simulated pods, instead of warning, for a missing Secret, ConfigMap or key, or an unsafe sysctl (false) */
+  strictSimulation?: boolean | undefined;
   /** call no webhook, aggregated API, OIDC issuer, node or pod; only the audit webhook (false) */
   offline?: boolean | undefined;
   /** with --workload-controllers: how long a node may be silent before it becomes Unknown (50s) */

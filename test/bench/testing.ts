@@ -2,7 +2,7 @@
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
-import { type Cluster, startCluster } from 'gunwale/testing';
+import { attachCluster, type Cluster, startCluster } from 'gunwale/testing';
 import { withTemporaryFolder } from '../../src/local/throwaway.ts';
 import { Api } from '../e2e/api.ts';
 import { count } from './arguments.ts';
@@ -24,14 +24,19 @@ async function timed(start: () => Promise<Cluster>): Promise<[number, Cluster]> 
   return [performance.now() - started, cluster];
 }
 
-async function timedClone(source: Cluster): Promise<number> {
+async function timedClone(source: Pick<Cluster, 'clone'>): Promise<number> {
   const [ms, clone] = await timed(() => source.clone());
   await clone.stop();
   return ms;
 }
 
 const reference: number[] = [];
-const ours = { start: [] as number[], 'first clone': [] as number[], 'later clones': [] as number[] };
+const ours = {
+  start: [] as number[],
+  'first clone': [] as number[],
+  'later clones': [] as number[],
+  'attach and clone': [] as number[],
+};
 await buildReference();
 await withTemporaryFolder(async (folder) => {
   for (let round = 0; round < rounds; round++) {
@@ -44,6 +49,10 @@ await withTemporaryFolder(async (folder) => {
     const later: number[] = [];
     while (later.length < clones) later.push(await timedClone(cluster));
     ours['later clones'].push(summarize(later).median);
+    const attached: number[] = [];
+    const clone = async (): Promise<Cluster> => (await attachCluster(cluster.handle)).clone();
+    while (attached.length < clones) attached.push(await timedClone({ clone }));
+    ours['attach and clone'].push(summarize(attached).median);
     await cluster.stop();
   }
 });

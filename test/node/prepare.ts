@@ -1,10 +1,8 @@
 // Fills the cache while the network is reachable.
-// usage: prepare.ts [conformance]
+// usage: prepare.ts [kubelet|conformance]
 import { conformanceImages } from './conformance-images.ts';
 import { buildNodePrograms, fetchPrograms } from './programs.ts';
 
 await fetchPrograms();
-if (process.argv[2] === 'conformance') {
-  await buildNodePrograms();
-  await conformanceImages();
-}
+if (process.argv[2] !== undefined) await buildNodePrograms();
+if (process.argv[2] === 'conformance') await conformanceImages();

@@ -12,8 +12,17 @@ const base = {
 };
 
 export function nodeShort(args: readonly string[] = []): Suite {
-  return { ...base, name: 'node', command: vitest('node', ...args) };
+  return { ...base, name: 'node', command: vitest('node', 'agent.node', ...args) };
 }
+
+/** Simulated nodes against the kubelet of the reference's release. */
+export const kubeletComparison = (): Suite => ({
+  ...base,
+  name: 'kubelet',
+  command: vitest('node', 'kubelet.node'),
+  requires: [...base.requires, program('go')],
+  prepare: [downloadSource, node('test/node/prepare.ts', 'kubelet')],
+});
 
 const CONTROL_PLANE = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler'];
 

@@ -4,13 +4,14 @@ import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
 import { edgeFull, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { tables } from '../generator/suite.ts';
-import { copyBenchmark, nodeConformance, nodeShort } from '../node/suites.ts';
+import { copyBenchmark, kubeletComparison, nodeConformance, nodeShort } from '../node/suites.ts';
 import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
 import { certificates } from '../upstream/certificates/suite.ts';
 import { integrationSuites } from '../upstream/integration/suites.ts';
 import { permissionsFull, permissionsShort } from '../upstream/permissions/suites.ts';
 import {
+  downloadManifests,
   importFromMock,
   importFromReference,
   upstreamSuite,
@@ -211,7 +212,9 @@ export function fullTier(): Groups {
     reference: withTimeout(120, [
       ...tables,
       dialing(upstreamSuite('manifests')),
+      dialing({ ...suite('manifests-rollout', vitest('cli', '/manifests.e2e')), prepare: [downloadManifests] }),
       importFromReference(),
+      { ...importFromReference(), name: 'rehearsals', command: vitest('cli', 'import-rehearsals.e2e') },
       ...autoscalerSuites(),
       ...permissionsFull(),
       ...forEachRelease([certificates]),
@@ -230,6 +233,11 @@ export function fullTier(): Groups {
       dialing(upstreamSuite('e2e-beyond')),
     ]),
     integration: withTimeout(150, integrationSuites()),
-    nodes: withTimeout(120, [...nodeClientSuites, ...forEachRelease(nodeConformance()), copyBenchmark()]),
+    nodes: withTimeout(120, [
+      kubeletComparison(),
+      ...nodeClientSuites,
+      ...forEachRelease(nodeConformance()),
+      copyBenchmark(),
+    ]),
   };
 }

@@ -15,7 +15,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'apiserver/management/settings': 'protections',
   'apiserver/management/usage': 'api',
   'apiserver/tenants/encryption': 'migration root-key',
-  cli: 'program terminal',
+  cli: 'program',
   controllers:
     'denials/ certificate-identities certificate-signer computation generations large-collections server-objects set-aside write-limit',
   'controllers/workloads':
@@ -27,7 +27,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
     'cold-start cost deferral elections impaired limits loops-failover move quorum-loss recovery round-trips state-transfer',
   harness: 'checks growth-search runner simulation-replay',
   keyspace: 'founding',
-  local: 'pki/token-flags tls-proxy/front tls-proxy/front-clients',
+  local: 'terminal pki/token-flags tls-proxy/front tls-proxy/front-clients',
 };
 
 /** The files and folders above, as the starts of paths. */

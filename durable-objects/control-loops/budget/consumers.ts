@@ -50,7 +50,7 @@ const REPLACING: readonly Queue[] = [
 const NAMESPACE = /^([^/]+)$/;
 const OBJECT = /^([^/:]+)\/\/?([^/]+)/;
 /** Leaves out the last part of the name, which differs among the pods of an owner. */
-const POD = /^([^/]+)\/([^/]+)-[^/-]+$|^([^/]+)\/([^/]+)$/;
+const POD = /^([^/]+)\/([^/]+)-[^/-]+$|^([^/]+)\/\/?([^/]+)$/;
 const KIND_AND_OBJECT = /^[a-z]+\/([^/]+)(?:\/(.*))?/s;
 const CLAIM = /^claim:([^/]+)\/(.*)/s;
 

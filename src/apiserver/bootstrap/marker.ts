@@ -56,7 +56,10 @@ export function syncedFor(config: Config): Synced {
     loops: loopNames.filter((loop) => runsLoop(config, loop)),
     ...(runsWorkloads(config) && {
       workloads: digest(
-        Object.keys(workloadFields).map((name) => config[name as keyof Config]),
+        // Release 0.2.0 lacks that setting, and must get the same digest.
+        Object.keys(workloadFields)
+          .filter((name) => name !== 'strictSimulation' || config.strictSimulation)
+          .map((name) => config[name as keyof Config]),
         WORKLOAD_QUEUES,
       ),
     }),

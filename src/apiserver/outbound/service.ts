@@ -49,9 +49,8 @@ export async function resolveService(
   const { records } = await keyspace.get([`${SERVICES}${namespace}/${name}`], { type: 'leader' });
   if (records[0] === undefined) throw new ServiceError(`service ${JSON.stringify(name)} not found`);
   const spec = mapOf(decodeStored(records[0]).spec);
-  const isReal = (host: string): boolean => !isSimulatedAddress(host, simulatedNodes);
   if (spec.type === 'ExternalName') {
-    if (!isReal(text(spec.externalName))) throw new SimulatedServiceError(service);
+    if (isSimulatedAddress(text(spec.externalName), simulatedNodes)) throw new SimulatedServiceError(service);
     return { host: text(spec.externalName), port };
   }
   if (spec.clusterIP === 'None') throw new ServiceError('cannot route to service with ClusterIP "None"');
@@ -59,6 +58,8 @@ export async function resolveService(
   if (found === undefined) throw new ServiceError(`no service port ${port} found for service ${JSON.stringify(name)}`);
   const slices = toEndpoints || simulatedNodes > 0 ? await endpointSlicesOf(keyspace, service, { type: 'leader' }) : [];
   const hosts = slices.flatMap(({ endpoints }) => objects(endpoints).flatMap((one) => texts(one.addresses)));
+  const copied = simulatedNodes > 0 ? await onSimulatedNodes(keyspace, slices) : new Set<string>();
+  const isReal = (host: string): boolean => !isSimulatedAddress(host, simulatedNodes) && !copied.has(host);
   // A chart registers its webhook before the pods exist.
   const isSimulated =
     hosts.length > 0
@@ -69,6 +70,20 @@ export async function resolveService(
   const endpoints = ready.filter(({ host }) => isReal(host));
   const chosen = endpoints[Math.floor(Math.random() * endpoints.length)];
   return chosen ?? { host: text(spec.clusterIP), port };
+}
+
+/** The pods of a copy keep their addresses, which lead to the source. */
+async function onSimulatedNodes(keyspace: Pick<Keyspace, 'list'>, slices: readonly KubeObject[]): Promise<Set<string>> {
+  const placed = slices
+    .flatMap(({ endpoints }) => objects(endpoints))
+    .filter((one) => one.nodeName !== undefined && texts(one.addresses).some((host) => !isSimulatedAddress(host)));
+  if (placed.length === 0) return new Set();
+  const selector: Selector = { labels: [{ op: 'in', key: SIMULATED_LABEL, values: ['true'] }], fields: [] };
+  const request = { prefix: NODES, selector, keysOnly: true, limit: 0, consistency: { type: 'leader' } } as const;
+  const keys = new Set(await Array.fromAsync(recordsOf(keyspace, request, { snapshot: false }), ({ key }) => key));
+  return new Set(
+    placed.filter(({ nodeName }) => keys.has(NODES + text(nodeName))).flatMap((one) => texts(one.addresses)),
+  );
 }
 
 type ServicePort = { namespace: string; name: string; port: number };

@@ -1,4 +1,5 @@
 import { int, objectAt, objectsAt, text } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
 import { badRequest, notFound, serviceUnavailable } from '../../machinery/status/status.ts';
@@ -12,6 +13,7 @@ import { admitConnect } from './connect.ts';
 import { kubeletOf, noContainerRuns } from './kubelet.ts';
 import { podOf } from './pod.ts';
 import { type Backend, backendsOf } from './service-backends.ts';
+import { isOnSimulatedNode } from './simulated-log.ts';
 import { authorityOf, isAddress, isGlobalUnicast, parseTarget, type Target } from './target.ts';
 
 const services = builtinRow('v1', 'services');
@@ -42,7 +44,8 @@ async function podLocation(ctx: RequestContext, target: Target): Promise<Found> 
   const first = containers.flatMap((container) => objectsAt(container, 'ports'))[0];
   const status = objectAt(pod, 'status');
   const address = text(objectsAt(status, 'podIPs')[0]?.ip) || text(status.podIP);
-  if (isSimulatedAddress(address, ctx.config?.simulatedNodes)) throw noContainerRuns(`pod ${target.name}`);
+  if (isSimulatedAddress(address, ctx.config?.simulatedNodes) || (await isOnSimulatedNode(ctx, pod)))
+    throw noContainerRuns(`pod ${target.name}`);
   if (!isGlobalUnicast(address)) throw badRequest('address not allowed');
   const port = target.port === '' && first !== undefined ? String(int(first.containerPort)) : target.port;
   const node = nodeNameOf(pod);
@@ -61,11 +64,13 @@ async function portName(ctx: RequestContext, { name, port }: Target): Promise<st
   return text(found.name);
 }
 
-/** Whether an endpoint's address is that of a pod of the namespace. */
-async function isPods(ctx: RequestContext, { address, target }: Backend): Promise<boolean> {
-  if (text(target.namespace) !== ctx.info.namespace) return false;
+/** The pod of the namespace that has an endpoint's address. */
+async function podAt(ctx: RequestContext, { address, target }: Backend): Promise<KubeObject | undefined> {
+  if (text(target.namespace) !== ctx.info.namespace) return undefined;
   const pod = await lookUp(ctx, pods, ctx.info.namespace, text(target.name));
-  return pod !== undefined && objectsAt(objectAt(pod, 'status'), 'podIPs').some(({ ip }) => ip === address);
+  return pod !== undefined && objectsAt(objectAt(pod, 'status'), 'podIPs').some(({ ip }) => ip === address)
+    ? pod
+    : undefined;
 }
 
 async function serviceLocation(ctx: RequestContext, target: Target, id: string): Promise<Found> {
@@ -73,7 +78,13 @@ async function serviceLocation(ctx: RequestContext, target: Target, id: string):
   let isSimulated = false;
   for (const backend of backends) {
     if (isSimulatedAddress(backend.address, ctx.config?.simulatedNodes)) isSimulated = true;
-    else if (await isPods(ctx, backend)) return foundAt(target, backend.address, String(backend.port), 'service');
+    else {
+      const pod = await podAt(ctx, backend);
+      if (pod === undefined) continue;
+      if (!(await isOnSimulatedNode(ctx, pod)))
+        return foundAt(target, backend.address, String(backend.port), 'service');
+      isSimulated = true;
+    }
   }
   if (isSimulated) throw noContainerRuns(`every pod of service ${target.name}`);
   throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(shownName)}`);

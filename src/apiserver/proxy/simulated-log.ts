@@ -1,9 +1,10 @@
 /** The log of a simulated container: one line, written when the container started. */
+
 import { Buffer } from 'node:buffer';
-import { at, int, objects, text } from '../../machinery/api/fields.ts';
+import { at, int, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { isSimulated, simulatedIndex } from '../../machinery/meta/simulation.ts';
+import { isSimulated } from '../../machinery/meta/simulation.ts';
 import { badRequest } from '../../machinery/status/status.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import { builtinRow, lookUp } from '../admission/lookup.ts';
@@ -11,6 +12,7 @@ import type { RequestContext } from '../context/context.ts';
 import { BASE64_LOG_PROTOCOL } from '../outbound/egress-protocol.ts';
 import { nodeNameOf } from '../resources/controlled.ts';
 import { keyOf } from '../resources/keys.ts';
+import { containerStatusesOf } from '../resources/pod-warnings.ts';
 import { lifetimeOf } from './revocable.ts';
 
 const LINE = 'This pod is simulated (--simulated-nodes): no container runs.\n';
@@ -22,15 +24,13 @@ interface Log {
 }
 
 export async function isOnSimulatedNode(ctx: RequestContext, pod: KubeObject): Promise<boolean> {
-  if (simulatedIndex(nodeNameOf(pod)) === undefined) return false;
+  if (nodeNameOf(pod) === '') return false;
   const node = await lookUp(ctx, builtinRow('v1', 'nodes'), '', nodeNameOf(pod));
   return node !== undefined && isSimulated(node);
 }
 
 const statusOf = (pod: KubeObject, container: string): JsonObject | undefined =>
-  ['containerStatuses', 'initContainerStatuses', 'ephemeralContainerStatuses']
-    .flatMap((list) => objects(at(pod, 'status', list)))
-    .find(({ name }) => name === container);
+  containerStatusesOf(pod).find(({ name }) => name === container);
 
 /** Identifies one run of a container while it lasts. */
 function runningId(pod: KubeObject, container: string): string | undefined {

@@ -1,7 +1,7 @@
 /** A write, as the triggers of controllers see it. */
 import type { Features } from '../../machinery/api/features.ts';
 import { at, groupOf } from '../../machinery/api/fields.ts';
-import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
+import { deepEqual, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 
 export interface Change {
@@ -40,3 +40,7 @@ export const became = ({ object, old, gone }: Change, test: (object: KubeObject)
 /** Whether an update changed the value at this path. */
 export const edited = ({ object, old }: Change, ...path: string[]): boolean =>
   old !== undefined && !deepEqual(at(object, ...path), at(old, ...path));
+
+/** Whether an update changed what `view` shows of the object. */
+export const differs = ({ object, old }: Change, view: (object: KubeObject) => JsonValue): boolean =>
+  old !== undefined && !deepEqual(view(object), view(old));

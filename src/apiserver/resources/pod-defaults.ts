@@ -1,7 +1,9 @@
 /** Defaults of pods and pod templates that depend on more than one field. */
+
 import { objects } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue } from '../../machinery/api/object.ts';
 import { isObject } from '../../machinery/api/object.ts';
+import { parseImageName } from '../../machinery/meta/image-name.ts';
 
 /** Sets a field that is absent or null. */
 export function fill(target: JsonObject, field: string, value: JsonValue): void {
@@ -45,21 +47,11 @@ export function defaultPodStatus(status: JsonObject): void {
   else if (first?.ip !== undefined) status.podIP = first.ip;
 }
 
-const DOMAIN =
-  '(?:[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)(?:\\.[a-zA-Z0-9](?:[a-zA-Z0-9-]*[a-zA-Z0-9])?)*(?::[0-9]+)?';
-const COMPONENT = '[a-z0-9]+(?:(?:\\.|_|__|-+)[a-z0-9]+)*';
-const TAG = '[\\w][\\w.-]{0,127}';
-const DIGEST = '[A-Za-z][A-Za-z0-9]*(?:[-_+.][A-Za-z][A-Za-z0-9]*)*:[0-9a-fA-F]{32,}';
-const REFERENCE = new RegExp(`^(?:${DOMAIN}/)?(${COMPONENT}(?:/${COMPONENT})*)(?::(${TAG}))?(?:@(${DIGEST}))?$`);
-/** Longest path of a repository. */
-const MAX_REPOSITORY = 255;
-
 /** A reference that does not parse counts as tagged: it is validation's business. */
 function pullPolicy(image: JsonValue | undefined): string {
-  const found = REFERENCE.exec(typeof image === 'string' ? image : '');
-  if (found === null) return 'IfNotPresent';
-  const [, repository = '', tag, digest] = found;
-  if (repository.length > MAX_REPOSITORY) return 'IfNotPresent';
+  const parsed = parseImageName(typeof image === 'string' ? image : '');
+  if ('error' in parsed) return 'IfNotPresent';
+  const { tag, digest } = parsed;
   return tag === 'latest' || (tag === undefined && digest === undefined) ? 'Always' : 'IfNotPresent';
 }
 

@@ -1,4 +1,5 @@
 /** Which controllers a write wakes. Every item is a billed row, so a write that changes nothing for them makes none. */
+
 import { entriesOfClass } from '../../machinery/api/extended-resource-claims.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import { at, condition, list, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
@@ -18,8 +19,10 @@ import {
   type Triggered,
 } from './change.ts';
 import * as is from './controlled.ts';
+import { awaitingTerm, awaitsObjects } from './pod-warnings.ts';
 import { hasStopped } from './workload-triggers/attachments.ts';
 import { autoscalerTerms } from './workload-triggers/autoscaling.ts';
+import { simulatedNodeTerms } from './workload-triggers/simulation.ts';
 
 type Trigger = (change: Change) => Triggered;
 
@@ -285,8 +288,13 @@ export const triggeredWork = (change: Change): WorkItem[] =>
   compact(triggers.get(groupKindOf(change.object))?.(change));
 
 export function triggerTerms(object: KubeObject): string[] {
-  if (groupKindOf(object) === '/Node' && is.noExecuteTaints(object).length > 0)
-    return [is.noExecuteTerm(nameOf(object))];
+  if (groupKindOf(object) === '/Node')
+    return [
+      ...(is.noExecuteTaints(object).length > 0 ? [is.noExecuteTerm(nameOf(object))] : []),
+      ...simulatedNodeTerms(object),
+    ];
+  if (groupKindOf(object) === '/Pod')
+    return awaitsObjects(object) ? [awaitingTerm(), awaitingTerm(object.metadata.namespace)] : [];
   if (groupKindOf(object) === 'autoscaling/HorizontalPodAutoscaler') return autoscalerTerms(object);
   if (groupKindOf(object) === 'policy/PodDisruptionBudget') return [is.budgetTerm(object)];
   return object.kind === 'ServiceCIDR' && is.isDeleting(object) ? [is.TERMINATING_CIDR] : [];

@@ -5,10 +5,10 @@ import type { Command } from 'commander';
 import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
 import { conditionOf, failureOf, isSettled, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { duration } from '../../local/options.ts';
+import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
-import { oneLine } from '../terminal.ts';
 
 export interface WaitFlags {
   wait: boolean;

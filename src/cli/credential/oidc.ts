@@ -1,9 +1,9 @@
 /** Signs a person in to an OpenID provider. */
 import * as oidc from 'openid-client';
+import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { openBrowser } from '../browser.ts';
 import { say } from '../output.ts';
-import { oneLine } from '../terminal.ts';
 import { renewalTime, type Token } from './cache.ts';
 import { awaitCallback, parseRedirectUrl } from './callback.ts';
 import type { PluginFlags } from './flags.ts';

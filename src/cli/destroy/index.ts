@@ -3,11 +3,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
+import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type DeploymentRecord, readRecord, readRootKey } from '../deploy/state.ts';
 import { chooseWorker, nameFlag, openTarget, type WorkerTarget } from '../deploy/target.ts';
 import { ignoreClosedPipe, say } from '../output.ts';
-import { oneLine } from '../terminal.ts';
 import {
   type Access,
   addressesOf,

@@ -1,5 +1,5 @@
 /** The lists of what `gunwale destroy` deletes and what it leaves. */
-import { oneLine } from '../terminal.ts';
+import { oneLine } from '../../local/terminal.ts';
 import { bindingOf, ownClasses, type Worker } from './worker.ts';
 
 /** A label and its lines. One without lines is not printed. */

@@ -1,9 +1,9 @@
 /** `gunwale doctor`: checks a running cluster as a client sees it. */
 import { duration } from '../../local/options.ts';
+import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { systemClient } from '../management.ts';
 import { findTarget, type TargetFlags } from '../target.ts';
-import { oneLine } from '../terminal.ts';
 import { openSession } from './connect.ts';
 import { consolePage } from './console.ts';
 import { runFullChecks } from './full/index.ts';

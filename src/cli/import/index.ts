@@ -1,10 +1,8 @@
 /** `cluster create --from-kubeconfig`: reads all of the source, then creates the cluster and restores the objects into it. */
 import type { Buffer } from 'node:buffer';
-import { builtinRow } from '../../apiserver/admission/lookup.ts';
-import { familiesOf } from '../../apiserver/config/fields/pod-ranges.ts';
 import { PROTECTIONS, protect, protectionsOn } from '../../apiserver/config/protections.ts';
 import type { ApiSettings } from '../../apiserver/config/served-apis.ts';
-import { encodeEntry, lineOf, type PlainRecord } from '../../apiserver/management/snapshots/entries.ts';
+import { lineOf, type PlainRecord } from '../../apiserver/management/snapshots/entries.ts';
 import {
   formatFor,
   joinLines,
@@ -14,9 +12,9 @@ import {
 } from '../../apiserver/management/snapshots/format.ts';
 import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
 import { DEFAULTS as DEFAULT_LIMITS } from '../../apiserver/tenants/limits.ts';
+import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { text } from '../../machinery/api/fields.ts';
-import type { KubeObject } from '../../machinery/api/object.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
 import { Client } from '../client.ts';
 import type { SpecChange } from '../cluster/spec-flags.ts';
@@ -24,15 +22,15 @@ import { untilSettled, type WaitFlags } from '../cluster/wait.ts';
 import { readKubeconfig } from '../kubeconfig.ts';
 import { say, withoutFraction } from '../output.ts';
 import { restoreSnapshot } from '../snapshot/restore.ts';
-import { oneLine } from '../terminal.ts';
 import type { ImportFlags } from './flags.ts';
-import { simulatedNodeFor } from './nodes.ts';
+import { keepNodes, keepPodStates, nodeNames, subtractOmitted } from './nodes.ts';
 import { createFilled, type PostCluster } from './provisional.ts';
 import { Reader } from './read.ts';
 import { addImpliedObjects, consistentRecords } from './references.ts';
 import { readOwnService, serviceRangeOf } from './service-range.ts';
 import { Source } from './source.ts';
 import { Staging } from './staging.ts';
+import { addStandIns } from './stand-ins.ts';
 
 /** If the source has no node, or none can be read. */
 const FALLBACK_NODES = 3;
@@ -63,12 +61,6 @@ function* snapshotOf(header: SnapshotHeader, records: Iterable<PlainRecord>): Ge
   yield joinLines([jsonLine(trailer)]);
 }
 
-function addNodes(staging: Staging, nodes: KubeObject[], serviceClusterIPRange: string, now: string): void {
-  const families = familiesOf({ serviceClusterIPRange });
-  for (const [index, node] of nodes.entries())
-    staging.add(encodeEntry(builtinRow('v1', 'nodes'), simulatedNodeFor(node, index, families, now)));
-}
-
 export async function importCluster(
   system: Client,
   post: PostCluster,
@@ -94,11 +86,15 @@ export async function importCluster(
   const staging = new Staging();
   const reader = new Reader(source, staging, { ...flags, settings });
   await reader.readAll().catch(unreadable);
-  const { notes, nodes } = reader;
+  const { notes, unread, omitted } = reader;
+  const createdAt = withoutFraction(new Date().toISOString());
+  addStandIns(staging, unread, kubernetesVersion, notes, createdAt);
+  const nodes = nodeNames(staging);
   const spec = specWith({
     serviceClusterIPRange: serviceRangeOf(staging, await readOwnService(source).catch(unreadable)),
     simulatedNodes: Math.min(
-      nodes.size || FALLBACK_NODES,
+      // Unread nodes are known only from their pods, and a rollout may need an empty one.
+      unread.has('Node') ? Math.max(nodes.length + 1, FALLBACK_NODES) : nodes.length || FALLBACK_NODES,
       draft.spec.limits?.simulatedNodes ?? DEFAULT_LIMITS.simulatedNodes,
     ),
   });
@@ -106,10 +102,11 @@ export async function importCluster(
     serviceClusterIPRange: string;
     simulatedNodes: number;
   };
-  const createdAt = withoutFraction(new Date().toISOString());
-  addNodes(staging, [...nodes.values()].slice(0, simulatedNodes), serviceClusterIPRange, createdAt);
   addImpliedObjects(staging, createdAt);
-  if (nodes.size > simulatedNodes)
+  keepNodes(staging, new Set(nodes.slice(0, simulatedNodes)), notes);
+  subtractOmitted(staging, omitted, notes);
+  keepPodStates(staging, notes, Date.now());
+  if (nodes.length > simulatedNodes)
     notes.add(
       `Not copied: the nodes beyond the first ${simulatedNodes} (see --simulated-nodes and --simulated-node-limit)`,
     );
@@ -128,7 +125,7 @@ export async function importCluster(
     open: async () => snapshotOf(header, consistentRecords(staging, notes)),
   };
   const cluster = await createFilled(system, post, spec, (name) => restoreSnapshot(system, name, snapshot), flags);
-  for (const line of notes.lines()) say(line);
+  for (const line of notes.lines()) say(oneLine(line));
   if (flags.includeSecrets !== undefined)
     say(
       "Warning: the copy holds secret values of the source. Helm's release records include each release's values and Secrets.",

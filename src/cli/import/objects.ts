@@ -1,7 +1,9 @@
 /** Turns one object of the source into what the copy stores. */
+
 import { Buffer } from 'node:buffer';
 import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
 import type { Entry } from '../../apiserver/management/snapshots/entries.ts';
+import { withSimulatedDriver, withSimulatedProvisioner } from '../../apiserver/management/snapshots/real-nodes.ts';
 import { isAllocatorAddress } from '../../apiserver/resources/controlled.ts';
 import { applyDefaults } from '../../apiserver/resources/defaults.ts';
 import { at, mapOf } from '../../machinery/api/fields.ts';
@@ -12,6 +14,7 @@ import { jsonText, plainValue } from '../../machinery/codec/json.ts';
 import { decodeTyped } from '../../machinery/codec/typed.ts';
 import type { Collection } from './discovery.ts';
 import type { ImportFlags } from './flags.ts';
+import { asSimulated } from './nodes.ts';
 import { labelOf, type Notes } from './notes.ts';
 import { withoutSecrets } from './secrets.ts';
 
@@ -41,6 +44,15 @@ function adapted(object: KubeObject, { includeSecrets }: ObjectOptions, notes: N
       return withoutConversion(object, notes);
     case 'Lease':
       return isControlPlaneLease(object) ? undefined : object;
+    case 'VolumeAttachment':
+      notes.add('Not copied: attachments, which simulated nodes do not need', labelOf(object));
+      return undefined;
+    case 'PersistentVolume':
+      return withSimulatedProvisioner(object);
+    case 'CSIDriver':
+      return withSimulatedDriver(object);
+    case 'Node':
+      return asSimulated(object);
     // They are made again from the Services that are copied.
     case 'IPAddress':
       return isAllocatorAddress(object) ? undefined : object;
@@ -55,7 +67,12 @@ function adapted(object: KubeObject, { includeSecrets }: ObjectOptions, notes: N
 }
 
 /** As the copy's release would read it from storage: without the fields that it lacks, and with its defaults. */
-function inRelease(item: KubeObject, { groupVersion, kind }: Collection, release: Release, notes: Notes): KubeObject {
+export function inRelease(
+  item: KubeObject,
+  { groupVersion, kind }: Pick<Collection, 'groupVersion' | 'kind'>,
+  release: Release,
+  notes: Notes,
+): KubeObject {
   const { object, strict } = decodeTyped(plainValue(item), groupVersion, kind, release);
   if (strict.length > 0)
     notes.add(`Changed: fields that Kubernetes ${release} lacks are dropped`, `${labelOf(item)} (${strict[0]})`);

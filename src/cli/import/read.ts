@@ -1,12 +1,10 @@
 /** Reads every collection of the source into the staging database. */
 
-import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
 import type { ApiSettings } from '../../apiserver/config/served-apis.ts';
-import type { Entry } from '../../apiserver/management/snapshots/entries.ts';
-import { withoutRealNodes } from '../../apiserver/management/snapshots/real-nodes.ts';
 import { UsageError } from '../../local/usage.ts';
-import { at, mapOf, text } from '../../machinery/api/fields.ts';
+import { at, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import type { ResourceList } from '../../machinery/api/resource-lists.ts';
 import { hasStatus, RequestError } from '../client.ts';
 import { progressPrinter } from '../snapshot/source.ts';
 import {
@@ -19,7 +17,8 @@ import {
   pathOf,
 } from './discovery.ts';
 import type { ImportFlags } from './flags.ts';
-import { labelOf, Notes } from './notes.ts';
+import { addRequests, NODES } from './nodes.ts';
+import { Notes } from './notes.ts';
 import { entryFor } from './objects.ts';
 import { type BadResponse, isLocalFailure, type Source } from './source.ts';
 import type { Staging } from './staging.ts';
@@ -32,27 +31,18 @@ export interface ReadOptions extends Pick<ImportFlags, 'namespaces' | 'includeSe
   settings: ApiSettings;
 }
 
-/** Only what a simulated node takes over, since all are kept in memory. */
-function summaryOf({ metadata: { name, labels }, spec, status }: KubeObject): KubeObject {
-  const { capacity, allocatable, nodeInfo, declaredFeatures } = mapOf(status);
-  const summary = {
-    metadata: { name, labels },
-    spec: { taints: at(spec, 'taints') },
-    status: { capacity, allocatable, nodeInfo, declaredFeatures },
-  };
-  return structuredClone(summary) as KubeObject;
-}
-
 /** A failure to list Secrets could quote one. */
-function reasonOf(error: RequestError | BadResponse, { kind }: Collection): string {
+function reasonOf(error: RequestError | BadResponse, { kind }: Pick<Collection, 'kind'>): string {
   if (hasStatus(error, 403)) return 'forbidden';
   return kind === 'Secret' && error instanceof RequestError ? `status ${error.status}` : error.message.slice(0, 300);
 }
 
 export class Reader {
   readonly notes = new Notes();
-  /** They are not staged, because simulated ones replace them. */
-  readonly nodes = new Map<string, KubeObject>();
+  /** The kinds of which a list could not be read. */
+  readonly unread = new Set<string>();
+  /** By node: the requests of the pods in the namespaces that are left out. */
+  readonly omitted = new Map<string, ResourceList>();
   readonly #source: Source;
   readonly #staging: Staging;
   readonly #options: ReadOptions;
@@ -70,6 +60,9 @@ export class Reader {
     for (const row of await builtInCollections(this.#source, groups, this.#options.settings, this.notes))
       await this.#read(row);
     if (this.#objects === 0) throw new UsageError('its credentials may not list any object');
+    const { namespaces } = this.#options;
+    const [node] = this.#staging.objects(NODES);
+    if (namespaces !== undefined && node !== undefined) await this.#readOmittedPods(new Set(namespaces));
     for (const { object } of this.#staging.entries(DEFINITIONS)) {
       const collection = customCollection(object);
       groups.delete(text(at(object, 'spec', 'group')));
@@ -111,6 +104,7 @@ export class Reader {
         rollBack();
         this.#objects = before;
         if (hasStatus(error, 410) && attempt < LIST_ATTEMPTS) continue;
+        this.unread.add(collection.kind);
         const scope = namespace === '' ? '' : ` in ${namespace}`;
         return this.notes.add(`Not read: ${nameOfResource(collection)}${scope} (${reasonOf(error, collection)})`);
       }
@@ -122,17 +116,23 @@ export class Reader {
     this.#progress(`Reading ${nameOfResource(collection)}: ${this.#objects} objects so far`);
     this.#objects++;
     const entry = await entryFor(item, collection, { release: settings.kubernetesVersion, includeSecrets }, notes);
-    if (entry === undefined) return;
-    if (nameOfResource(collection) !== 'nodes') await this.#stageOffNodes(entry, notes);
-    else if (this.nodes.size <= MAX_SIMULATED_NODES) this.nodes.set(entry.key, summaryOf(entry.object));
+    if (entry !== undefined) this.#staging.add(entry);
   }
 
-  /** Done here and not by the server, so that the staged objects are exactly the owners that the copy will have. */
-  async #stageOffNodes(entry: Entry, notes: Notes): Promise<void> {
-    const [moved] = await Array.fromAsync(withoutRealNodes([entry], 0));
-    if (moved !== undefined) this.#staging.add(moved);
-    else if (entry.object.kind === 'Pod')
-      notes.add('Not copied: DaemonSet pods, static pods and pods that are being deleted', labelOf(entry.object));
-    else notes.add("Not copied: objects that describe the source's nodes", labelOf(entry.object));
+  async #readOmittedPods(namespaces: ReadonlySet<string>): Promise<void> {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        for await (const item of this.#source.list('/api/v1/pods'))
+          if (!namespaces.has(text(at(item, 'metadata', 'namespace')))) addRequests(this.omitted, item as KubeObject);
+        return;
+      } catch (error) {
+        if (!isLocalFailure(error)) throw error;
+        this.omitted.clear();
+        if (hasStatus(error, 410) && attempt < LIST_ATTEMPTS) continue;
+        return this.notes.add(
+          `Not read: the pods of other namespaces (${reasonOf(error, { kind: 'Pod' })}), so nodes have more room than in the source`,
+        );
+      }
+    }
   }
 }

@@ -2,6 +2,7 @@
  * Makes the staged objects consistent. What an object refers to may have been unreadable, filtered out, or created after
  * its list was read, and the copy's controllers must not take it for deleted.
  */
+
 import { randomUUID } from 'node:crypto';
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { builtinAt, type Entry, encodeEntry, type PlainRecord } from '../../apiserver/management/snapshots/entries.ts';
@@ -12,6 +13,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';
 import { addressText } from '../../machinery/meta/cidr.ts';
 import { REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
+import { finalizerNoter } from './finalizers.ts';
 import { labelOf, type Notes } from './notes.ts';
 import { addressesOf } from './service-range.ts';
 import type { Staging } from './staging.ts';
@@ -89,6 +91,7 @@ function outlivesJob(pod: KubeObject, staging: Staging): boolean {
 }
 
 export function* consistentRecords(staging: Staging, notes: Notes): Generator<PlainRecord, void> {
+  const noteFinalizers = finalizerNoter(notes);
   for (const entry of staging.entries(REGISTRY_PREFIX)) {
     const kind = builtinAt(entry.key)?.kind;
     if (kind === 'Secret' && lacksAccount(entry.object, staging)) {
@@ -99,6 +102,7 @@ export function* consistentRecords(staging: Staging, notes: Notes): Generator<Pl
       notes.add('Not copied: pods whose Jobs finished while the source was read', labelOf(entry.object));
       continue;
     }
+    noteFinalizers(entry);
     const owned = withKnownOwners(entry.object, staging, notes);
     const object = kind === 'PersistentVolume' ? retainedIfUnclaimed(owned, staging, notes) : owned;
     yield object === entry.object ? entry : { ...entry, value: encodeStored(object, entry.meta.tag.schema).value };

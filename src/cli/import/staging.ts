@@ -2,10 +2,13 @@
  * Holds the objects between reading and uploading. SQLite's temporary database is a private file that is unlinked as it
  * is opened, so nothing remains of it however the process ends.
  */
+
 import { Buffer } from 'node:buffer';
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import { type Entry, entryOf, lineOf } from '../../apiserver/management/snapshots/entries.ts';
+import { type Entry, encodeEntry, entryOf, lineOf } from '../../apiserver/management/snapshots/entries.ts';
 import { UsageError } from '../../local/usage.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import type { Resource } from '../../machinery/api/resource.ts';
 
 const SCHEMA = `
   PRAGMA journal_mode = OFF;
@@ -33,6 +36,21 @@ export class Staging {
   add(entry: Entry): void {
     const { uid = '', namespace = null } = entry.object.metadata;
     this.#sql('INSERT OR IGNORE INTO objects VALUES (?, ?, ?, ?)').run(entry.key, uid, namespace, lineOf(entry));
+  }
+
+  /** `change` returns the object itself to keep it, and undefined to remove it. */
+  rewrite(resource: Resource, change: (object: KubeObject) => KubeObject | undefined): void {
+    for (const { key, object } of this.entries(`${resource.storage!.prefix}/`)) {
+      const next = change(object);
+      if (next === object) continue;
+      this.#sql('DELETE FROM objects WHERE key = ?').run(key);
+      if (next !== undefined) this.add(encodeEntry(resource, next));
+    }
+  }
+
+  /** Those of a built-in resource. */
+  *objects(resource: Resource): Generator<KubeObject, void> {
+    for (const { object } of this.entries(`${resource.storage!.prefix}/`)) yield object;
   }
 
   /** Returns a function that removes all that is added from now on. */

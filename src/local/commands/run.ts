@@ -1,5 +1,6 @@
 import { join } from 'node:path';
-import { startCluster } from '../cluster.ts';
+import { formatReport, settledReport } from '../check/index.ts';
+import { type LocalCluster, startCluster } from '../cluster.ts';
 import { parseFlags } from '../flags/parse.ts';
 import { OPERATOR_KUBECONFIG } from '../kubeconfig.ts';
 import { untilNodesReady } from '../node-readiness.ts';
@@ -14,8 +15,10 @@ import { webhookHint } from '../webhook-hint.ts';
 export function run(flags: string[], command: readonly string[]): Promise<number> {
   const parsed = parseFlags(flags);
   const [stopping, force] = [new AbortController(), new AbortController()];
+  const signalled = new AbortController();
   let running: UserCommand | undefined;
   onStopSignal((signal) => {
+    signalled.abort();
     if (stopping.signal.aborted) force.abort();
     if (running) running.signal(signal);
     else stopping.abort(signal);
@@ -30,6 +33,9 @@ export function run(flags: string[], command: readonly string[]): Promise<number
       if (stopping.signal.aborted) return exitCodeOf(stopping.signal.reason);
       running = new UserCommand(command, environmentOf(options, cluster.kubeconfig, folder), say);
       const exitCode = await running.exitCode;
+      // Without controllers no workload is meant to become ready, unless the command has waited for one.
+      const { 'simulated-nodes': nodes, 'workload-controllers': controllers } = options.values;
+      if (nodes || controllers || exitCode !== 0) await printReport(cluster, signalled.signal);
       stopping.abort();
       await cluster.drain(force.signal);
       return exitCode;
@@ -38,6 +44,14 @@ export function run(flags: string[], command: readonly string[]): Promise<number
       running?.close();
     }
   });
+}
+
+async function printReport(cluster: LocalCluster, hurry: AbortSignal): Promise<void> {
+  try {
+    process.stderr.write(formatReport(await settledReport(cluster.get, hurry)));
+  } catch (error) {
+    say(`The workloads could not be checked: ${(error as Error).message}`);
+  }
 }
 
 function environmentOf({ data }: Options, kubeconfig: string, folder: string): NodeJS.ProcessEnv {

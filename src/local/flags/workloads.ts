@@ -65,6 +65,11 @@ export const workloadFlags: readonly FlagGroup[] = [
     default: 'false',
     help: 'skip, with a warning, admission webhooks that only simulated pods serve',
   }),
+  setting('strict-simulation', 'strictSimulation', {
+    type: bool,
+    default: 'false',
+    help: 'block simulated pods, instead of warning, for a missing Secret, ConfigMap or key, or an unsafe sysctl',
+  }),
   setting('offline', 'offline', {
     type: bool,
     default: 'false',

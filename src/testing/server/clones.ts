@@ -1,4 +1,5 @@
 /** The clones of a test's cluster. Each is a Cluster of the same deployment, with a port and a kubeconfig of its own. */
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import {
   CLUSTERS_PATH,
   type ClusterObject,
   type ClusterSpec,
+  KEEP_NODES_ANNOTATION,
   TENANCY_VERSION,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { portableSettings } from '../../apiserver/tenants/settings.ts';
@@ -19,8 +21,11 @@ import { localUrl, OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
 import type { Options } from '../../local/options.ts';
 import type { Front } from '../../local/tls-proxy/front.ts';
 import { connectionOf } from '../../local/webhook-kubeconfig.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
 import type { ClusterAddress } from '../messages.ts';
 
+const SYSTEM_SECRETS = '/api/v1/namespaces/kube-system/secrets';
+const TOKENS = `${SYSTEM_SECRETS}?fieldSelector=type=bootstrap.kubernetes.io/token`;
 const WAIT = { wait: true, timeout: 600 };
 
 /** As close as a Cluster comes to `default`, which has no limits and may call any address. */
@@ -62,7 +67,7 @@ export class Clones {
     return this.#client;
   }
 
-  create(from: string): Promise<ClusterAddress> {
+  create(from: string): Promise<Omit<ClusterAddress, 'handle'>> {
     const name = `clone-${randomBytes(6).toString('hex')}`;
     const clone: Clone = { copies: [] };
     this.#clones.set(name, clone);
@@ -89,17 +94,34 @@ export class Clones {
     await Promise.all([...this.#clones.keys()].map((name) => this.remove(name)));
   }
 
-  async #copy(from: string, name: string, clone: Clone): Promise<ClusterAddress> {
+  async #copy(from: string, name: string, clone: Clone): Promise<Omit<ClusterAddress, 'handle'>> {
     // A clone inherits no credentials. With all settings it accepts the same clients as its source.
     const { kubernetesVersion: _, ...settings } = portableSettings(this.#server.settings());
     const spec: ClusterSpec = { from, settings, ...UNRESTRICTED };
-    const cluster = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name }, spec };
+    const cluster = {
+      apiVersion: TENANCY_VERSION,
+      kind: 'Cluster',
+      metadata: { name, annotations: { [KEEP_NODES_ANNOTATION]: 'true' } },
+      spec,
+    };
     await untilSettled(this.#system, await this.#system.json<ClusterObject>('POST', CLUSTERS_PATH, cluster), WAIT);
     clone.front = await this.#server.openPort(name);
     const url = localUrl(this.#options.bindAddress, clone.front.port);
     const text = readFileSync(this.#server.kubeconfig, 'utf8');
     writePrivately(this.#kubeconfigOf(name), text.replace(JSON.stringify(this.#server.url), JSON.stringify(url)));
+    await this.#copyBootstrapTokens(from, name);
     return { name, url, kubeconfig: this.#kubeconfigOf(name) };
+  }
+
+  /** The server copies no credentials. */
+  async #copyBootstrapTokens(from: string, to: string): Promise<void> {
+    const adminOf = (name: string): Client => new Client(connectionOf('kubeconfig', this.#kubeconfigOf(name)));
+    const source = from === 'default' ? this.#server.get(TOKENS) : adminOf(from).json('GET', TOKENS);
+    for (const secret of ((await source) as { items: KubeObject[] } | undefined)?.items ?? [])
+      await adminOf(to).json('POST', SYSTEM_SECRETS, {
+        ...secret,
+        metadata: { ...secret.metadata, resourceVersion: '' },
+      });
   }
 
   #kubeconfigOf(name: string): string {

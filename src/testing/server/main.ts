@@ -1,12 +1,13 @@
 /** The process behind `startCluster`: runs one cluster and its clones until the test process disconnects. */
+
 import { once } from 'node:events';
-import { escapeControls } from '../../cli/terminal.ts';
 import { startCluster } from '../../local/cluster.ts';
 import { localNotices } from '../../local/flags/commands.ts';
 import { parseFlags, printNotices } from '../../local/flags/parse.ts';
 import { untilNodesReady } from '../../local/node-readiness.ts';
 import { parseOptions } from '../../local/options.ts';
 import { onStopSignal } from '../../local/signals.ts';
+import { escapeControls } from '../../local/terminal.ts';
 import { dataFlags, withTemporaryFolder } from '../../local/throwaway.ts';
 import { say } from '../../local/usage.ts';
 import { forDataFolder } from '../../local/version-change.ts';
@@ -14,6 +15,7 @@ import { webhookHint } from '../../local/webhook-hint.ts';
 import type { CallMessage, ReplyMessage } from '../messages.ts';
 import { Clones } from './clones.ts';
 import { flagsOf } from './flags.ts';
+import { Sessions } from './sessions.ts';
 
 const stopping = new AbortController();
 const stopped = once(stopping.signal, 'abort');
@@ -24,16 +26,6 @@ for (const stream of [process.stdout, process.stderr]) escapeControls(stream.on(
 
 const reply = (message: ReplyMessage): Promise<unknown> => new Promise((sent) => process.send!(message, sent));
 
-async function answer(clones: Clones, call: CallMessage): Promise<void> {
-  const { id } = call;
-  try {
-    if (call.method === 'remove') await clones.remove(call.name);
-    await reply({ id, cluster: call.method === 'clone' ? await clones.create(call.name) : undefined });
-  } catch (error) {
-    await reply({ id, error: (error as Error).message });
-  }
-}
-
 async function serve(id: number, flags: string[], folder: string): Promise<void> {
   const parsed = parseFlags(flags);
   const options = parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]);
@@ -43,8 +35,11 @@ async function serve(id: number, flags: string[], folder: string): Promise<void>
     await untilNodesReady(cluster, Number(options.values['simulated-nodes'] ?? 0), stopping.signal);
     if (stopping.signal.aborted) return;
     const clones = new Clones(cluster, options, folder);
-    process.on('message', (call: CallMessage) => void answer(clones, call));
-    await reply({ id, cluster: { name: 'default', kubeconfig: cluster.kubeconfig, url: cluster.url } });
+    const sessions = new Sessions(clones, folder);
+    await sessions.listen();
+    const own = sessions.publish({ name: 'default', kubeconfig: cluster.kubeconfig, url: cluster.url });
+    process.on('message', (call: CallMessage) => void sessions.answer(call, own).then(reply));
+    await reply({ id, cluster: own });
     await stopped;
     // The user's own data folder stays.
     if ('data' in parsed.given) await clones.removeAll();

@@ -39,7 +39,19 @@ test('two local clusters in a job are separate, and leave nothing', async () => 
   const run = 'kubectl --kubeconfig "$FIRST" get nodes -o name | wc -l; kubectl get nodes -o name | wc -l';
   expect(await job.run({ run, env: { FIRST } })).toBe('1\n2\n');
   expect(await job.finish()).toEqual([]);
+  expect(job.summary).toBe('');
   for (const folder of [job.temp, job.home, workspace]) await expectNoTrace(folder);
+});
+
+test.each(['local', 'hosted'])('the summary has the report of a %s cluster, as text', async (kind) => {
+  const deployment = kind === 'hosted' ? await hosted() : undefined;
+  const job = deployment?.jobFor(event) ?? new Job({ workspace: temporaryFolder() });
+  await job.run(use({ server: deployment?.server ?? 'local', flags: '--simulated-nodes=1' }));
+  await job.run({ run: 'kubectl create deployment web --image="$IMAGE"', env: { IMAGE: 'web:```\n::error::<img>' } });
+  expect(await job.finish()).toEqual([]);
+  expect(job.summary).toMatch(
+    /^### .*\n\n````text\nNot ready: Deployment default\/web .*\n {2}InvalidImageName: .*<img>.*\n````\n$/,
+  );
 });
 
 test('a local cluster that was killed is reported, and leaves nothing', async () => {

@@ -138,18 +138,82 @@ test('finished pods and Jobs do not run again, and unfinished ones do', async ()
   });
   const { stderr } = await succeeded(copy(source, 'jobs'));
   expect(stderr.split('\n').filter((line) => line.startsWith('Not'))).toEqual([
-    'Not copied: DaemonSet pods, static pods and pods that are being deleted: Pod shop/agent-1',
     'Not copied: pods whose Jobs finished while the source was read: Pod shop/raced-1',
   ]);
   const client = await clientOf('jobs');
   const get = (path: string): Promise<Item> => client.json('GET', path);
   await expect.poll(() => get(`${SHOP}/pods/pinned`), POLL).toMatchObject({ status: { phase: 'Running' } });
   await expect.poll(() => get(`${JOBS}/running`), POLL).toHaveProperty('status.completionTime');
-  expect(await namesAt(client, `${SHOP}/pods`)).toEqual(['bare', 'done-1', 'failed-1', 'pinned', 'running-1']);
+  expect(await namesAt(client, `${SHOP}/pods`)).toEqual([
+    'agent-1',
+    'bare',
+    'done-1',
+    'failed-1',
+    'pinned',
+    'running-1',
+  ]);
   for (const { metadata, status } of finishedJobs)
     expect((await get(`${JOBS}/${metadata.name}`)).status).toMatchObject(status as object);
   for (const { metadata, status } of finishedPods)
     expect(await get(`${SHOP}/pods/${metadata.name}`)).toMatchObject({ spec: { nodeName: 'real' }, status });
+});
+
+test('nodes and unready pods stay as they are, and the summary lists foreign finalizers', async () => {
+  const room = { cpu: '4', pods: '10' };
+  const ready = (status: string, reason?: string): object => ({ conditions: [{ type: 'Ready', status, reason }] });
+  const node = (name: string, status: object): Item => item(name, { status: { capacity: room, ...status } });
+  const pulling = { name: 'main', image: 'main', state: { waiting: { reason: 'ImagePullBackOff' } } };
+  const running = {
+    name: 'main',
+    image: 'docker.io/library/main:latest',
+    containerID: 'containerd://1',
+    restartCount: 2,
+    ready: true,
+    state: { running: { startedAt: ENDED } },
+  };
+  const pods = [
+    {
+      ...pod('shell', ''),
+      status: { phase: 'Running', podIP: '192.0.2.1', ...ready('True'), containerStatuses: [running] },
+    },
+    { ...pod('stuck', ''), status: { phase: 'Pending', ...ready('False'), containerStatuses: [pulling] } },
+  ];
+  const service = { spec: { type: 'LoadBalancer', clusterIP: '10.0.0.9', ports: [{ port: 80, nodePort: 30080 }] } };
+  const source = await startSource({
+    'v1 nodes': [
+      node('down', ready('Unknown', 'NodeStatusUnknown')),
+      node('real', ready('True')),
+      node('simulated-0', ready('True')),
+    ],
+    'v1 pods': pods,
+    'v1 services': [item('shop/web', service, { finalizers: ['service.kubernetes.io/load-balancer-cleanup'] })],
+    'v1 configmaps': [item('shop/held', {}, { finalizers: ['example.com/hold'] })],
+  });
+  const { stderr } = await succeeded(copy(source, 'kept'));
+  expect(stderr.split('\n').filter((line) => line.includes('finalizer'))).toEqual([
+    expect.stringMatching(/example.com\/hold.*ConfigMap shop\/held$/),
+  ]);
+  const client = await clientOf('kept');
+  await client.json('DELETE', `${SHOP}/services/web`);
+  await expect.poll(() => namesAt(client, `${SHOP}/services`), POLL).toEqual([]);
+  expect(await run('cluster check kept').ended).toMatchObject({
+    code: 1,
+    stdout: 'Not ready: Pod shop/stuck (not ready)\n  ImagePullBackOff\n',
+  });
+  expect(await client.json('GET', `${SHOP}/pods/shell`)).toMatchObject({
+    status: { podIP: '192.0.2.1', containerStatuses: [running] },
+  });
+  expect(await client.json('GET', '/api/v1/nodes/down')).toMatchObject({
+    status: ready('Unknown', 'NodeStatusUnknown'),
+  });
+
+  // A deleted node is not replaced, also not in a clone.
+  await client.json('DELETE', '/api/v1/nodes/down');
+  await succeeded(run('cluster create larger --from kept --simulated-nodes 4'));
+  const clone = await clientOf('larger');
+  await expect.poll(() => namesAt(clone, '/api/v1/nodes'), POLL).toEqual(['real', 'simulated-0', 'simulated-3']);
+  await succeeded(copy(source, 'smaller --simulated-nodes 1'));
+  expect(await namesAt(await clientOf('smaller'), '/api/v1/nodes')).toEqual(['real']);
 });
 
 test('a copy stays closed until a flag of its own opens it, and its snapshot fits only an offline cluster', async () => {

@@ -230,7 +230,7 @@ test('copies an old, unreliable and partly forbidden source, and never calls it 
     .poll(() => get(`${SHOP}/pods/web`), POLL)
     .toMatchObject({
       metadata: { uid: uidOf('web') },
-      spec: { nodeName: 'simulated-0' },
+      spec: { nodeName: 'gpu-1' },
       status: { phase: 'Running' },
     });
   await expect.poll(() => get(`${SHOP}/secrets/token`), POLL).toHaveProperty('data.token');

@@ -34,6 +34,27 @@ test.each([
   await expectNoTrace(folder);
 });
 
+test.each([
+  ['app:1', /^$/],
+  ['app:', /^Not ready: Deployment default\/web \(0 of 3 ready\)\n {2}InvalidImageName: .*\n$/],
+])('a command that deploys %s and ends at once gets its report, and keeps its exit code', async (image, report) => {
+  const { ended } = run(
+    '--simulated-nodes=1',
+    '--',
+    'kubectl',
+    'create',
+    'deployment',
+    'web',
+    '--replicas=3',
+    `--image=${image}`,
+  );
+  expect(await ended).toEqual({
+    code: 0,
+    stdout: 'deployment.apps/web created\n',
+    stderr: expect.stringMatching(report),
+  });
+});
+
 test('the cluster outlasts a command that handles the signal', async () => {
   const cleanUp = 'kubectl get namespace default -o name --kubeconfig "$KUBECONFIG"; exit 5';
   const { printed, stop } = run('--', 'sh', '-c', `trap '${cleanUp}' INT; echo up; sleep 600 & wait`);

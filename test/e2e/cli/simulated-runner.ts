@@ -80,6 +80,7 @@ export class Job {
   readonly results: StepResult[] = [];
   /** What the steps wrote to GITHUB_ENV. */
   readonly exported: Variables = {};
+  summary = '';
   readonly #options: JobOptions;
   readonly #paths: string[] = [];
   readonly #posts: (() => Promise<StepResult>)[] = [];
@@ -135,7 +136,7 @@ export class Job {
 
   async #execute(command: string[], own: Variables): Promise<{ result: StepResult; state: Variables }> {
     const { workspace, env = {}, event = {} } = this.#options;
-    const names = ['GITHUB_ENV', 'GITHUB_OUTPUT', 'GITHUB_PATH', 'GITHUB_STATE'];
+    const names = ['GITHUB_ENV', 'GITHUB_OUTPUT', 'GITHUB_PATH', 'GITHUB_STATE', 'GITHUB_STEP_SUMMARY'];
     const files = temporaryFolder({
       ...Object.fromEntries(names.map((name) => [name, ''])),
       event: JSON.stringify(event),
@@ -158,6 +159,7 @@ export class Job {
     this.#paths.unshift(...read('GITHUB_PATH').split('\n').filter(Boolean).reverse());
     const result = { code, ...interpret(`${stdout}\n${stderr}`), outputs: entriesOf(read('GITHUB_OUTPUT')) };
     this.results.push(result);
+    this.summary += read('GITHUB_STEP_SUMMARY');
     return { result, state: entriesOf(read('GITHUB_STATE')) };
   }
 

@@ -68,6 +68,7 @@ describe.each([
   test.each([
     [commands[0], /Tests +2 passed/],
     [commands[1], /Tests: +1 passed/],
+    [commands[2], /Tests +1 passed/],
     ['node --test node.mjs', /pass 1/],
   ])('%s', async (command, summary) => {
     expect(await run(command!.replace('npx ', npx), path)).toMatch(summary);

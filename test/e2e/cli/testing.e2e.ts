@@ -1,9 +1,10 @@
 /** `gunwale/testing` in this checkout. testing-runners.e2e.ts has the packed package. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:https';
+import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
-import { json } from 'node:stream/consumers';
-import { type Cluster, type ClusterOptions, startCluster } from 'gunwale/testing';
+import { json, text } from 'node:stream/consumers';
+import { attachCluster, type Cluster, type ClusterOptions, startCluster } from 'gunwale/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { makeAuthority } from '../../../src/apiserver/tenants/pki.ts';
 import { makeServer } from '../../../src/local/pki/certificates.ts';
@@ -85,6 +86,51 @@ describe('clones', () => {
     await using clone = await source.clone();
     const { json: status } = await apiOf(clone).post('/api/v1/namespaces/default/secrets', { metadata: { name: 'a' } });
     expect(status.message).toContain('denied the request: not today');
+  });
+
+  test("keep every object, also a test's own node and bootstrap token", async () => {
+    await using source = await prepared.clone();
+    const created = {
+      '/api/v1/nodes': {},
+      '/api/v1/namespaces/default/pods': { spec: { nodeName: 'own', containers: [{ name: 'c', image: 'i' }] } },
+      '/api/v1/namespaces/kube-system/secrets': { type: 'bootstrap.kubernetes.io/token', data: { a: 'YQ==' } },
+    };
+    for (const [path, object] of Object.entries(created))
+      await apiOf(source).post(path, { metadata: { name: 'own' }, ...object });
+    await using clone = await source.clone();
+    for (const [path, json] of Object.entries(created))
+      expect(await apiOf(clone).get(`${path}/own`)).toMatchObject({ code: 200, json });
+  });
+
+  test('can be taken through a handle, and end with the attachment', async () => {
+    const attached = await attachCluster(prepared.handle);
+    const clone = await attached.clone();
+    await add(clone, 'own');
+    expect(await Promise.all([attached, await attachCluster(clone.handle)].map(namesIn))).toEqual([
+      ['prepared'],
+      ['own', 'prepared'],
+    ]);
+    await attached.stop();
+    expect([existsSync(clone.kubeconfig), await namesIn(prepared)]).toEqual([false, ['prepared']]);
+    for (const handle of [clone.handle, prepared.kubeconfig])
+      await expect(attachCluster(handle)).rejects.toThrow('is not the handle of a running cluster');
+    await expect(attachCluster(undefined)).rejects.toThrow('global setup');
+  });
+
+  test.each(['', "process.kill(process.pid, 'SIGKILL')"])('end with an attached process: %s', async (end) => {
+    const script = `require(process.argv[1]).attachCluster(process.argv[2]).then((one) => one.clone()).then((clone) => { fs.writeSync(1, clone.kubeconfig); ${end} })`;
+    const { stdout } = await launch(
+      ['node', '-e', script, projectFile('build/testing.cjs'), prepared.handle],
+      temporaryFolder(),
+      { PATH },
+    ).ended;
+    expect(stdout).toMatch(/clone-\w+\.kubeconfig$/);
+    await expect.poll(() => existsSync(stdout), { timeout: 60_000 }).toBe(false);
+  });
+
+  test("are refused without the handle's secret", async () => {
+    const { port } = JSON.parse(readFileSync(prepared.handle, 'utf8'));
+    expect(await text(connect(port, '127.0.0.1').end(`${'0'.repeat(64)}{"id":1,"method":"attach"}\n`))).toBe('');
   });
 
   test('end with their cluster, also half-way', async () => {

@@ -148,6 +148,13 @@ const asOf = ({ versions }: Row, version: number): Check | undefined =>
 /** The newest version of the standards that a release knows. It also stands for `latest` and for later versions. */
 export const newestVersion = (release: Release): number => Number(versionInfo(release).minor);
 
+/** Also what a kubelet allows by default. */
+export const isSafeSysctl = (name: string, release: Release): boolean =>
+  asOf(baseline.find(({ id }) => id === 'sysctls')!, newestVersion(release))!({
+    metadata: {},
+    spec: { securityContext: { sysctls: [{ name }] } },
+  }) === undefined;
+
 function checksOf({ level, version: asked }: Demand, release: Release): Check[] {
   if (level === 'privileged') return [];
   const newest = newestVersion(release);

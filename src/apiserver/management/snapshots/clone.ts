@@ -1,5 +1,6 @@
 /** Copies a cluster's objects and settings, but none of its credentials, into one that is being provisioned. */
 
+import { visitPage } from '../../../keyspace/single-page.ts';
 import { mapOf } from '../../../machinery/api/fields.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
@@ -12,6 +13,7 @@ import { runsWorkloads, workloadFields } from '../../config/fields/workloads.ts'
 import type { Config } from '../../config/index.ts';
 import { passedProtections } from '../../config/protections.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
+import { KEEP_NODES_ANNOTATION } from '../../tenants/cluster-resource.ts';
 import { formatBytes } from '../../tenants/limits.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
@@ -22,7 +24,7 @@ import { adaptedEntries, entryBlocker } from '../versions/copies.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { type Job, runJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
-import { withoutRealNodes } from './real-nodes.ts';
+import { countNode, emptyCensus, type NodeCensus, withoutRealNodes } from './real-nodes.ts';
 import { addObject, type CopySize, fitsQuota, storedBytes } from './storage-limit.ts';
 import { type Commit, clearObjects, putJson, writeEntries } from './writer.ts';
 
@@ -107,7 +109,8 @@ async function* copy(cluster: ClusterObject, target: Tenant, source: Tenant): Jo
   });
   const config = await target.config();
   try {
-    yield* copyObjects(reader, target, config, commit);
+    const replacesNodes = config.simulatedNodes > 0 && cluster.metadata.annotations?.[KEEP_NODES_ANNOTATION] !== 'true';
+    yield* copyObjects(reader, target, config, commit, replacesNodes ? yield* censusOf(source, config) : undefined);
   } finally {
     await reader.close();
   }
@@ -117,11 +120,22 @@ async function* copy(cluster: ClusterObject, target: Tenant, source: Tenant): Jo
   return {};
 }
 
+async function* censusOf(source: Tenant, { simulatedNodes }: Config): AsyncGenerator<void, NodeCensus> {
+  const census = emptyCensus();
+  const count = (records: StoredRecord[]): void => {
+    for (const record of records) countNode(census, decodeStored(record), simulatedNodes);
+  };
+  for (let after: string | undefined = ''; after !== undefined; yield)
+    after = await visitPage(source.keyspace(), { prefix: '/registry/minions/', after }, count);
+  return census;
+}
+
 async function* copyObjects(
   reader: ObjectReader,
   target: Tenant,
   config: Config,
   commit: Commit,
+  census: NodeCensus | undefined,
 ): AsyncGenerator<void, void> {
   const size: CopySize = { bytes: 0 };
   const measure = (operations: Operation[]): void => addObject(size, storedBytes(operations));
@@ -136,7 +150,7 @@ async function* copyObjects(
   }
   const copied = (records: StoredRecord[]): AsyncIterable<Entry> => {
     const entries = adaptedEntries(checked(records), change);
-    return config.simulatedNodes > 0 ? withoutRealNodes(entries, config.simulatedNodes) : entries;
+    return census ? withoutRealNodes(entries, config.simulatedNodes, census) : entries;
   };
   for (let quota = config.storageQuotaBytes; !reader.done; yield) {
     await reader.nextPage((records) => writeEntries(copied(records), config, commit, measure));

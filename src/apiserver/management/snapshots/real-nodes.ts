@@ -1,28 +1,36 @@
 /**
- * Moves a copy of a cluster from its source's nodes to simulated ones. The source's kubelets never report to the copy, so
+ * Moves a clone from its source's real nodes to simulated ones. The source's kubelets never report to the clone, so
  * its pods on those nodes would neither start nor stop.
  */
-import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+
+import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
-import { isSimulated, SIMULATED_LABEL, simulatedIndex } from '../../../machinery/meta/simulation.ts';
+import { generatedIndex, isSimulated, SIMULATED_LABEL, simulatedIndex } from '../../../machinery/meta/simulation.ts';
+import { MAX_SIMULATED_NODES } from '../../config/fields/workloads.ts';
 import { nameOf } from '../../resources/change.ts';
 import { isDeleting, isTerminal, nodeNameOf } from '../../resources/controlled.ts';
 import { controllerOf } from '../../resources/workload-triggers/types.ts';
-import { PROVISIONED_BY, SELECTED_NODE, SIMULATED_PROVISIONER } from '../../resources/workload-triggers/volumes.ts';
+import {
+  PROVISIONED_BY,
+  SELECTED_NODE,
+  SIMULATED_DRIVER,
+  SIMULATED_PROVISIONER,
+} from '../../resources/workload-triggers/volumes.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 
 /** Whether this names a node that the copy does not have. */
-type IsGone = (node: JsonValue | undefined) => boolean;
+export type IsGone = (node: JsonValue | undefined) => boolean;
 /** Returns the object itself to keep it unchanged, and undefined to leave it out. */
 type Rule = (object: KubeObject, isGone: IsGone) => KubeObject | undefined;
 
 /** A larger object must not grow, because a restore has already checked its size. */
 const SMALL_BYTES = 64 << 10;
+const MAX_NAME = 253;
 const TOPOLOGY_LABELS: readonly string[] = ['topology.kubernetes.io', 'failure-domain.beta.kubernetes.io'].flatMap(
   (prefix) => [`${prefix}/zone`, `${prefix}/region`],
 );
 /** Of the source's provisioner and attacher, which would never remove them. */
-const STORAGE_FINALIZER = /^external-(attacher|provisioner)[./]/;
+const STORAGE_FINALIZER = /^external-(attacher|provisioner)[./]|^kubernetes\.io\/pv-controller$/;
 /** All but the volume's source and its node affinity. */
 const VOLUME_FIELDS: readonly string[] = [
   'accessModes',
@@ -38,10 +46,18 @@ const VOLUME_FIELDS: readonly string[] = [
 const without = <T>(map: Record<string, T> | undefined, ...keys: readonly string[]): Record<string, T> =>
   Object.fromEntries(Object.entries(map ?? {}).filter(([key]) => !keys.includes(key)));
 
+/** The node that a DaemonSet has made a pod for. */
+function targetOf({ spec }: KubeObject): string | undefined {
+  const [term] = objects(
+    at(spec, 'affinity', 'nodeAffinity', 'requiredDuringSchedulingIgnoredDuringExecution', 'nodeSelectorTerms'),
+  );
+  return texts(objects(term?.matchFields)[0]?.values)[0];
+}
+
 /** Other pods are scheduled again under their names: a bare pod has no controller, and an operator does not run. */
 function pod(object: KubeObject, isGone: IsGone): KubeObject | undefined {
   const node = nodeNameOf(object);
-  if (node !== '' && !isGone(node)) return object;
+  if (!isGone(node || targetOf(object))) return object;
   if (['DaemonSet', 'Node'].includes(controllerOf(object)?.kind ?? '')) return undefined;
   if (node === '') return object;
   if (isDeleting(object) || object.metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined)
@@ -52,30 +68,47 @@ function pod(object: KubeObject, isGone: IsGone): KubeObject | undefined {
   return { ...object, spec: without(mapOf(object.spec), 'nodeName'), status };
 }
 
+/** Hands a volume over from the source's provisioner and attacher to the simulated ones. */
+export function withSimulatedProvisioner(volume: KubeObject): KubeObject {
+  const { labels, annotations, finalizers } = volume.metadata;
+  const metadata = {
+    ...volume.metadata,
+    ...(finalizers && { finalizers: finalizers.filter((one) => !STORAGE_FINALIZER.test(one)) }),
+    ...(annotations?.[PROVISIONED_BY] !== undefined && {
+      labels: { ...labels, [SIMULATED_LABEL]: 'true' },
+      annotations: { ...annotations, [PROVISIONED_BY]: SIMULATED_PROVISIONER },
+    }),
+  };
+  return { ...volume, metadata };
+}
+
+/** A local volume must have an affinity. */
+const ANY_SIMULATED_NODE = {
+  required: { nodeSelectorTerms: [{ matchExpressions: [{ key: SIMULATED_LABEL, operator: 'Exists' }] }] },
+};
+
 /** A static volume keeps its source, which is immutable and may be part of a chart. */
 function volume(object: KubeObject): KubeObject {
   if (isSimulated(object)) return object;
-  const { annotations, finalizers = [] } = object.metadata;
-  const labels = without(object.metadata.labels, ...TOPOLOGY_LABELS);
-  const metadata = { ...object.metadata, labels, finalizers: finalizers.filter((one) => !STORAGE_FINALIZER.test(one)) };
+  const adopted = withSimulatedProvisioner(object);
+  const metadata = { ...adopted.metadata, labels: without(adopted.metadata.labels, ...TOPOLOGY_LABELS) };
   const spec = without(mapOf(object.spec), 'nodeAffinity');
-  if (annotations?.[PROVISIONED_BY] === undefined) return { ...object, metadata, spec };
+  if (!isSimulated(adopted))
+    return {
+      ...object,
+      metadata,
+      spec: { ...spec, ...(spec.local !== undefined && { nodeAffinity: ANY_SIMULATED_NODE }) },
+    };
+  const kept = Object.entries(spec).filter(([field]) => VOLUME_FIELDS.includes(field));
   return {
     ...object,
-    metadata: {
-      ...metadata,
-      labels: { ...labels, [SIMULATED_LABEL]: 'true' },
-      annotations: { ...annotations, [PROVISIONED_BY]: SIMULATED_PROVISIONER },
-    },
-    spec: {
-      ...Object.fromEntries(Object.entries(spec).filter(([field]) => VOLUME_FIELDS.includes(field))),
-      csi: { driver: 'simulated.gunwale.dev', volumeHandle: nameOf(object) },
-    },
+    metadata,
+    spec: { ...Object.fromEntries(kept), csi: { driver: SIMULATED_DRIVER, volumeHandle: nameOf(object) } },
   };
 }
 
 /** The label lets simulated volumes stand in for the driver's. */
-const driver: Rule = (object) => ({
+export const withSimulatedDriver = (object: KubeObject): KubeObject => ({
   ...object,
   metadata: { ...object.metadata, labels: { ...object.metadata.labels, [SIMULATED_LABEL]: 'true' } },
   spec: { ...mapOf(object.spec), storageCapacity: false },
@@ -112,31 +145,59 @@ function endpointSlice(object: KubeObject, isGone: IsGone): KubeObject {
 
 const unlessOnGoneNode: Rule = (object, isGone) => (isGone(at(object, 'spec', 'nodeName')) ? undefined : object);
 
-const RULES: ReadonlyMap<string, Rule> = new Map(
+const unlessGone: Rule = (object, isGone) => (isGone(nameOf(object)) ? undefined : object);
+
+/** By built-in kind: what the loss of some nodes does to an object. */
+export const PLACEMENT_RULES: ReadonlyMap<string, Rule> = new Map(
   Object.entries<Rule>({
-    Node: (object, isGone) => (isSimulated(object) && !isGone(nameOf(object)) ? object : undefined),
-    CSINode: (object, isGone) => (isGone(nameOf(object)) ? undefined : object),
-    Lease: (object, isGone) =>
-      object.metadata.namespace === 'kube-node-lease' && isGone(nameOf(object)) ? undefined : object,
+    Node: unlessGone,
+    CSINode: unlessGone,
+    Lease: (object, isGone) => (object.metadata.namespace === 'kube-node-lease' ? unlessGone(object, isGone) : object),
     VolumeAttachment: unlessOnGoneNode,
     ResourceSlice: unlessOnGoneNode,
     Pod: pod,
-    PersistentVolume: volume,
     PersistentVolumeClaim: claim,
-    StorageClass: (object) =>
-      object.allowedTopologies ? (without(object, 'allowedTopologies') as KubeObject) : object,
-    CSIDriver: driver,
     Endpoints: endpoints,
     EndpointSlice: endpointSlice,
   }),
 );
 
-/** Surplus simulated nodes go too: they would be deleted with the pods that had just moved to them. */
+/** Storage must not tie pods to the nodes that are gone. */
+const RULES: ReadonlyMap<string, Rule> = new Map([
+  ...PLACEMENT_RULES,
+  ...Object.entries<Rule>({
+    Node: (object, isGone) => (isSimulated(object) ? unlessGone(object, isGone) : undefined),
+    PersistentVolume: volume,
+    StorageClass: (object) =>
+      object.allowedTopologies ? (without(object, 'allowedTopologies') as KubeObject) : object,
+    CSIDriver: withSimulatedDriver,
+  }),
+]);
+
+/** Which of the source's nodes a clone keeps. Plain data, so that another request can continue. */
+export interface NodeCensus {
+  kept: string[];
+  hasOthers: boolean;
+}
+
+export const emptyCensus = (): NodeCensus => ({ kept: [], hasOthers: false });
+
+/** Surplus generated nodes go too: they would be deleted with the pods that had just moved to them. */
+export function countNode(census: NodeCensus, node: KubeObject, simulatedNodes: number): void {
+  const isKept = isSimulated(node) && (generatedIndex(node) ?? -1) < simulatedNodes && nameOf(node).length <= MAX_NAME;
+  if (isKept && census.kept.length < MAX_SIMULATED_NODES) census.kept.push(nameOf(node));
+  else census.hasOthers = true;
+}
+
 export async function* withoutRealNodes(
   entries: AsyncIterable<Entry> | Iterable<Entry>,
   simulatedNodes: number,
+  census: NodeCensus = emptyCensus(),
 ): AsyncGenerator<Entry, void> {
-  const isGone: IsGone = (node) => text(node) !== '' && (simulatedIndex(text(node)) ?? Infinity) >= simulatedNodes;
+  const kept = new Set(census.kept);
+  if (kept.size > 0 && !census.hasOthers) return yield* entries;
+  const isGone: IsGone = (node) =>
+    text(node) !== '' && !kept.has(text(node)) && (simulatedIndex(text(node)) ?? Infinity) >= simulatedNodes;
   for await (const entry of entries) {
     const resource = builtinAt(entry.key);
     const rule = RULES.get(resource?.kind ?? '');

@@ -7,6 +7,7 @@ import type { Tenant } from '../../tenants/tenant.ts';
 import { GuardedRecord, readJson } from '../guarded-record.ts';
 import type { Findings } from '../versions/check.ts';
 import type { ReadState } from './format.ts';
+import type { NodeCensus } from './real-nodes.ts';
 import type { CopySize } from './storage-limit.ts';
 
 export const RESTORE_KEY = '/gunwale/restore';
@@ -32,6 +33,7 @@ export interface Restore extends RestoreStatus, CopySize {
   isClone?: boolean;
   /** The snapshot is of another cluster, whose real nodes give way to simulated ones. */
   replacesNodes?: boolean;
+  census?: NodeCensus;
   /** The cluster's version, for which the objects are checked. Absent in the uploads of earlier releases. */
   kubernetesVersion?: Release;
   /** The objects so far that do not fit that version. */

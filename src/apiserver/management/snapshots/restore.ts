@@ -102,7 +102,9 @@ async function* rollForward(managed: ManagedCluster, record: RestoreRecord, conf
   for (let part = record.value.partsWritten; part < record.value.parts; part++) {
     const memory = await isolateMemory.reserve(PART_MEMORY);
     const staged = adaptedEntries(stagedEntries(managed, part), change);
-    const entries = record.value.replacesNodes ? withoutRealNodes(staged, config.simulatedNodes) : staged;
+    const entries = record.value.replacesNodes
+      ? withoutRealNodes(staged, config.simulatedNodes, record.value.census)
+      : staged;
     await writeEntries(entries, config, commit).finally(memory.release);
     await record.update({ partsWritten: part + 1 }, [{ type: 'delete', key: partKey(part) }]);
     yield;

@@ -22,6 +22,7 @@ import { entryBlocker } from '../versions/copies.ts';
 import { stepBlockers } from '../versions/settings.ts';
 import { checkObject } from './checks.ts';
 import type { Entry } from './entries.ts';
+import { builtinAt } from './entries.ts';
 import {
   initialReadState,
   joinLines,
@@ -33,6 +34,7 @@ import {
   snapshotProtections,
 } from './format.ts';
 import { markRestore } from './marker.ts';
+import { countNode, emptyCensus } from './real-nodes.ts';
 import {
   isCommitted,
   partKey,
@@ -88,6 +90,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     policyBytes: 0,
     isClone,
     replacesNodes: isClone && simulatedNodes > 0,
+    census: emptyCensus(),
     kubernetesVersion,
     lastPart: '',
     expiresAt: expiry(managed),
@@ -168,7 +171,11 @@ async function acceptLines(
   restore.blockers ??= noFindings();
   const { blockers } = restore;
   let change: VersionChange | undefined;
-  const inspect = (entry: Entry): void => addFinding(blockers, change && entryBlocker(change, entry));
+  const inspect = (entry: Entry): void => {
+    addFinding(blockers, change && entryBlocker(change, entry));
+    if (restore.replacesNodes && restore.census && builtinAt(entry.key)?.kind === 'Node')
+      countNode(restore.census, entry.object, config.simulatedNodes);
+  };
   for await (const line of linesOf([body])) {
     if (!readLine(read, line)) continue;
     change ??= changeInto(config, read.header!.settings.kubernetesVersion);

@@ -1,4 +1,5 @@
 /** Wakes the controller that attaches CSI volumes. Simulated nodes and volumes make no work for it. */
+
 import { at, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, simulatedIndex } from '../../../machinery/meta/simulation.ts';
@@ -7,8 +8,9 @@ import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
 import { ephemeralVolumesOf, isDeleting, isReady, isTerminal, nodeNameOf, phaseOf, taintsOf } from '../controlled.ts';
+import { containerStatusesOf } from '../pod-warnings.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
-import { annotation, SIMULATED_DRIVER, SIMULATED_PROVISIONER, STORAGE_PROVISIONER, volumeNameOf } from './volumes.ts';
+import { annotation, isSimulatedVolume, SIMULATED_PROVISIONER, STORAGE_PROVISIONER, volumeNameOf } from './volumes.ts';
 
 export const ATTACHER_ACCOUNT = 'attachdetach-controller';
 /** Of a volume's name in a node's status. */
@@ -21,7 +23,7 @@ export const attachWork = (kind: 'disk' | 'volume' | 'claim' | 'node' | 'driver'
 /** Several PersistentVolumes may name one disk. */
 export function diskOf(volume: KubeObject): string | undefined {
   const driver = text(at(volume, 'spec', 'csi', 'driver'));
-  if (driver === '' || driver === SIMULATED_DRIVER) return undefined;
+  if (driver === '' || isSimulatedVolume(volume)) return undefined;
   return `${driver}^${text(at(volume, 'spec', 'csi', 'volumeHandle'))}`;
 }
 
@@ -51,9 +53,9 @@ export const ephemeralClaimsOf = (pod: KubeObject): string[] =>
 export const hasStopped = (pod: KubeObject): boolean =>
   isTerminal(pod) ||
   (isDeleting(pod) &&
-    ['initContainerStatuses', 'containerStatuses', 'ephemeralContainerStatuses']
-      .flatMap((key) => objects(at(pod, 'status', key)))
-      .every(({ state }) => at(state, 'terminated') !== undefined || at(state, 'waiting') !== undefined));
+    containerStatusesOf(pod).every(
+      ({ state }) => at(state, 'terminated') !== undefined || at(state, 'waiting') !== undefined,
+    ));
 
 export const claimWorkOf = (pod: KubeObject): WorkItem[] =>
   [...namedClaimsOf(pod), ...ephemeralClaimsOf(pod)].map((name) => attachWork('claim', inNamespace(pod, name)));

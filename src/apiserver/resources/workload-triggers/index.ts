@@ -15,6 +15,7 @@ import { nodeTriggers } from './nodes.ts';
 import { ownerTriggers } from './owners.ts';
 import { schedulerTriggers } from './scheduler.ts';
 import { setTriggers } from './sets.ts';
+import { referencedObject, simulationTriggers } from './simulation.ts';
 import type { WorkloadChange } from './types.ts';
 import { volumeTriggers } from './volumes.ts';
 
@@ -32,6 +33,7 @@ const byKind = Map.groupBy(
     attachmentTriggers,
     schedulerTriggers,
     nodeTriggers,
+    simulationTriggers,
   ].flatMap((triggers) => Object.entries(triggers)),
   ([groupKind]) => groupKind,
 );
@@ -42,6 +44,7 @@ export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Con
   if (config === undefined || !runsWorkloads(config)) return [];
   const triggers = byKind.get(groupKindOf(change.object)) ?? [];
   const items = triggers.flatMap(([, trigger]) => compact(trigger({ ...change, config })));
+  items.push(...compact(referencedObject(change)));
   if (change.scale !== undefined) items.push(...compact(scaleTarget({ ...change, config })));
   return [...new Map(items.map((work) => [work.item, work])).values()];
 }

@@ -1,18 +1,11 @@
 /** Wakes the controllers of nodes. Heartbeats wake none: the monitor checks them on a timer. */
-import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
-import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
-import { isSimulated, SIMULATE, SIMULATE_DURATION, simulatedIndex } from '../../../machinery/meta/simulation.ts';
+import { at, text } from '../../../machinery/api/fields.ts';
+import { isSimulated } from '../../../machinery/meta/simulation.ts';
 import { controllerWork as work } from '../../../protocol/controller-work.ts';
-import { firstByKey } from '../../../util/lists.ts';
-import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
-import { isDeleting, isTerminal, nodeNameOf, noExecuteTaints, noExecuteTerm, readinessOf } from '../controlled.ts';
+import { became, differs, edited, isNew, nameOf, type Triggered } from '../change.ts';
+import { isDeleting, nodeNameOf, noExecuteTaints, noExecuteTerm, readinessOf } from '../controlled.ts';
 import { betaLabelsDue, withConditionTaints } from '../node-conditions.ts';
-import { isTimelyRenewal } from './leases.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
-
-/** Whether an update changed what `view` shows of the object. */
-const differs = ({ object, old }: WorkloadChange, view: (object: KubeObject) => JsonValue): boolean =>
-  old !== undefined && !deepEqual(view(object), view(old));
 
 function lifecycle(change: WorkloadChange): Triggered {
   const { object, gone, now } = change;
@@ -55,65 +48,22 @@ function ipam(change: WorkloadChange): Triggered {
   if (!config.allocateNodeCIDRs) return [];
   const isWaiting = isNew(change) && text(at(object, 'spec', 'podCIDR')) === '';
   return [
-    (gone || isNew(change) || edited(change, 'spec', 'podCIDR')) && work('node-ipam'),
+    (gone || isNew(change) || edited(change, 'spec', 'podCIDR') || differs(change, isSimulated)) && work('node-ipam'),
     isWaiting && now === undefined && work('node-ipam', nameOf(object)),
   ];
 }
-
-function simulation(change: WorkloadChange): Triggered {
-  const { object, gone, now } = change;
-  const name = nameOf(object);
-  if (simulatedIndex(name) === undefined) return [];
-  const wasLookedAt = isNew(change) && now === undefined;
-  return [
-    (gone || wasLookedAt || became(change, (node) => readinessOf(node) === 'Unknown')) && work('simulated-nodes'),
-    became(change, (node) => readinessOf(node) === 'True') && {
-      ...work('simulated-pod', name),
-      ifTerm: `node:${name}`,
-    },
-  ];
-}
-
-/** What a simulated kubelet reacts to, apart from the spec. */
-function kubeletInputs(pod: KubeObject): JsonValue {
-  const { annotations = {} } = pod.metadata;
-  const conditions = firstByKey(objects(at(pod, 'status', 'conditions')), ({ type }) => type);
-  const gates = objects(at(pod, 'spec', 'readinessGates')).map(({ conditionType }) =>
-    text(conditions.get(conditionType)?.status),
-  );
-  return [annotations[SIMULATE] ?? null, annotations[SIMULATE_DURATION] ?? null, isDeleting(pod), gates];
-}
-
-/** Someone other than the kubelet took the Ready condition away, as the node lifecycle controller does. */
-const isMarkedUnready = (pod: KubeObject): boolean =>
-  readinessOf(pod) !== 'True' && condition(at(pod, 'status', 'conditions'), 'ContainersReady')?.status === 'True';
 
 function pod(change: WorkloadChange): Triggered {
   const { object, gone } = change;
   const node = nodeNameOf(object);
   if (node === '') return [];
   const arrived = isNew(change) || edited(change, 'spec', 'nodeName');
-  const needsKubelet =
-    simulatedIndex(node) !== undefined &&
-    (!isTerminal(object) || isDeleting(object)) &&
-    (arrived || edited(change, 'spec') || differs(change, kubeletInputs) || became(change, isMarkedUnready));
   const isLeaving = gone ? !isDeleting(object) : became(change, isDeleting);
   const timerChanged = arrived || isLeaving || edited(change, 'spec', 'tolerations');
-  return [
-    timerChanged && { ...work('taint-eviction', node), ifTerm: noExecuteTerm(node) },
-    needsKubelet && work('simulated-pod', inNamespace(object)),
-  ];
-}
-
-/** A real kube-controller-manager expects heartbeats. */
-function lease(change: WorkloadChange): Triggered {
-  const { object, config } = change;
-  if (config.simulatedNodes === 0 || inNamespace(object) !== 'kube-system/kube-controller-manager') return [];
-  return [!isTimelyRenewal(change) && work('simulated-nodes')];
+  return [timerChanged && { ...work('taint-eviction', node), ifTerm: noExecuteTerm(node) }];
 }
 
 export const nodeTriggers: Triggers = {
-  '/Node': (change) => [lifecycle, eviction, ipam, simulation].flatMap((trigger) => trigger(change)),
+  '/Node': (change) => [lifecycle, eviction, ipam].flatMap((trigger) => trigger(change)),
   '/Pod': pod,
-  'coordination.k8s.io/Lease': lease,
 };

@@ -37,6 +37,9 @@ export const awaitsExpansion = (claim: KubeObject): boolean =>
     quantity(at(claim, 'status', 'capacity', 'storage')),
   ) > 0;
 
+export const isSimulatedVolume = (volume: KubeObject): boolean =>
+  at(volume, 'spec', 'csi', 'driver') === SIMULATED_DRIVER || isSimulated(volume);
+
 export const isSpentSimulatedVolume = (volume: KubeObject): boolean =>
   annotation(volume, PROVISIONED_BY) === SIMULATED_PROVISIONER &&
   phaseOf(volume) === 'Released' &&

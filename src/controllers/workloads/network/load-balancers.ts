@@ -1,11 +1,16 @@
 /**
- * Gives LoadBalancer Services and Ingresses an address under `--simulated-nodes`. Items are `service/NAMESPACE/NAME`,
- * `ingress/NAMESPACE/NAME`, or empty for all.
+ * Gives LoadBalancer Services and Ingresses an address under `--simulated-nodes`, and releases their finalizers. Items are
+ * `service/NAMESPACE/NAME`, `ingress/NAMESPACE/NAME`, or empty for all.
  */
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { hasRealNode } from '../../../apiserver/outbound/service.ts';
-import { addressWork, awaitsAddress } from '../../../apiserver/resources/workload-triggers/load-balancers.ts';
+import {
+  addressWork,
+  awaitsAddress,
+  awaitsRelease,
+  balancerFinalizers,
+} from '../../../apiserver/resources/workload-triggers/load-balancers.ts';
 import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
@@ -59,23 +64,42 @@ async function hasRealController(cluster: Cluster, ingress: KubeObject): Promise
   return (await cluster.get(ingressClasses, '', text(name))) !== undefined && hasRealNode(cluster.connection.keyspace);
 }
 
+/** The role of the Service controller does not cover Ingresses. */
+const asServer = (cluster: Cluster): Cluster =>
+  new Cluster(cluster.connection, cluster.pause, { agent: INGRESS_CONTROLLER });
+
+/** On a real node, the finalizer's own controller may run, and have a real load balancer to delete. */
+async function release(cluster: Cluster, object: KubeObject): Promise<Outcome> {
+  if (await hasRealNode(cluster.connection.keyspace)) return 'done';
+  const released = new Set(balancerFinalizers(object));
+  const patch = { metadata: { finalizers: object.metadata.finalizers!.filter((name) => !released.has(name)) } };
+  if (object.kind === services.kind)
+    await tryWrite(cluster, object, 'service-controller', () => cluster.patch(services, object, patch, 'status'));
+  else
+    await tryWrite(asServer(cluster), object, INGRESS_CONTROLLER, () =>
+      asServer(cluster).patch(ingresses, object, patch),
+    );
+  return 'done';
+}
+
 export async function assignLoadBalancers(cluster: Cluster, item: string): Promise<Outcome> {
   const { config } = cluster.connection;
   if (config.simulatedNodes === 0) return 'done';
   if (item === '') {
     for (const resource of [services, ingresses])
       if (isServed(config, resource.groupVersion, resource.resource))
-        await cluster.enqueueFor(resource, {}, (object) => (awaitsAddress(object) ? [addressWork(object)] : []));
+        await cluster.enqueueFor(resource, {}, (object) =>
+          awaitsAddress(object) || awaitsRelease(object) ? [addressWork(object)] : [],
+        );
     return 'done';
   }
   const [kind, namespace = '', name = ''] = item.split('/');
   const object = await cluster.get(kind === 'service' ? services : ingresses, namespace, name);
+  if (object !== undefined && awaitsRelease(object)) return release(cluster, object);
   if (object === undefined || !awaitsAddress(object)) return 'done';
   if (kind !== 'service') {
     if (await hasRealController(cluster, object)) return 'done';
-    // The role of the Service controller does not cover Ingresses.
-    const asServer = new Cluster(cluster.connection, cluster.pause, { agent: INGRESS_CONTROLLER });
-    return publish(asServer, ingresses, object, INGRESS_HOST);
+    return publish(asServer(cluster), ingresses, object, INGRESS_HOST);
   }
   return withFreeAddress(cluster, { pool: 'load-balancers', free: () => freeHosts(cluster) }, async (host) =>
     host === undefined ? 'later' : publish(cluster, services, object, host),

@@ -1,12 +1,12 @@
 import { controllerUser } from '../../../apiserver/authn/loopback.ts';
+import { KUBELET } from '../../../apiserver/resources/pod-warnings.ts';
 import { type Controllers, managed, optimistic, retryingConflicts } from '../../controller.ts';
+import { syncSimulatedPods } from '../kubelet/sync.ts';
 import { allocatePodRanges } from './ipam.ts';
 import { syncNodeLifecycle } from './lifecycle.ts';
-import { KUBELET } from './objects.ts';
 import { evictPod } from './pod-eviction.ts';
 import { markPodNotReady } from './pod-readiness.ts';
 import { syncSimulatedNodes } from './simulated-nodes.ts';
-import { syncSimulatedPods } from './simulated-pods.ts';
 import { syncEvictionTimers } from './taint-eviction.ts';
 
 /** For the handlers that read the leader lease themselves, as part of a check that may fail, and drop their notes. */

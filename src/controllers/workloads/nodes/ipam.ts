@@ -6,6 +6,7 @@ import { nameOf } from '../../../apiserver/resources/change.ts';
 import { at, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { type Cidr, parseCidr } from '../../../machinery/meta/cidr.ts';
+import { isSimulated } from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
@@ -33,7 +34,11 @@ async function reserve(cluster: Cluster): Promise<void> {
     name: 'pod-cidrs',
     resource: nodes,
     filter: {},
-    summarize: (node) => ({ name: nameOf(node), uid: node.metadata.uid!, ranges: rangesOf(node) }),
+    // Simulated pods have addresses of their own.
+    summarize: (node) =>
+      isSimulated(node) && rangesOf(node).length === 0
+        ? undefined
+        : { name: nameOf(node), uid: node.metadata.uid!, ranges: rangesOf(node) },
   });
   const all = [...view.values()];
   const taken = parseAll([...serviceRanges(config.serviceClusterIPRange), ...all.flatMap(({ ranges }) => ranges)]);

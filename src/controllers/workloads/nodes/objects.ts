@@ -8,7 +8,6 @@ import { type Cluster, core } from '../../cluster.ts';
 export const nodes = core('nodes');
 
 export const NODE_CONTROLLER = 'node-controller';
-export const KUBELET = 'simulated-kubelet';
 
 export const conditionsOf = (object: KubeObject): JsonObject[] => objects(at(object, 'status', 'conditions'));
 

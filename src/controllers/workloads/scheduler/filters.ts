@@ -44,13 +44,17 @@ function checkNode({ features }: Snapshot, { spec }: Shape, node: Node): Rejecti
 const portOf = ({ hostPort, protocol }: JsonObject): string => `${hostPort} ${text(protocol)}`;
 const addressOf = ({ hostIP }: JsonObject): string => textOr(hostIP, ANY_ADDRESS);
 
-function portFilter({ hostPorts }: Shape): Filter {
+export function portCollision(hostPorts: readonly JsonObject[]): (other: JsonObject) => boolean {
   const wanted = new Map([...Map.groupBy(hostPorts, portOf)].map(([port, all]) => [port, new Set(all.map(addressOf))]));
-  const collides = (other: JsonObject): boolean => {
+  return (other) => {
     spend(20);
     const [own, address] = [wanted.get(portOf(other)), addressOf(other)];
     return own !== undefined && (address === ANY_ADDRESS || own.has(ANY_ADDRESS) || own.has(address));
   };
+}
+
+function portFilter({ hostPorts }: Shape): Filter {
+  const collides = portCollision(hostPorts);
   return function* ({ pods }) {
     const holder = yield* findSliced(pods, ({ shape }) => shape.hostPorts.some(collides));
     return holder ? resolvable("node(s) didn't have free ports for the requested pod ports") : undefined;

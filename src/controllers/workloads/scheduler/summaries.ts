@@ -90,7 +90,7 @@ export interface Node {
   nominees: Set<PendingPod>;
 }
 
-const amountsOf = (list: JsonObject): Amounts =>
+export const amountsOf = (list: JsonObject): Amounts =>
   new Map(
     Object.entries(list).map(([name, value]) => [name, Number(unitsOf(quantity(value), name === 'cpu' ? -3 : 0))]),
   );
@@ -138,7 +138,14 @@ function termsOf(affinity: JsonValue | undefined, namespace: string): AffinityTe
   });
 }
 
-function featuresOf(spec: JsonObject): string[] {
+export function hostPortsOf(spec: JsonObject): JsonObject[] {
+  const sidecars = objects(spec.initContainers).filter(({ restartPolicy }) => restartPolicy === 'Always');
+  return [...objects(spec.containers), ...sidecars]
+    .flatMap(({ ports }) => objects(ports))
+    .filter(({ hostPort }) => int(hostPort) > 0);
+}
+
+export function featuresOf(spec: JsonObject): string[] {
   const restartsAll = [...objects(spec.containers), ...objects(spec.initContainers)].some(({ restartPolicyRules }) =>
     objects(restartPolicyRules).some(({ action }) => action === 'RestartAllContainers'),
   );
@@ -195,15 +202,12 @@ function encodeShape(pod: KubeObject, release: Release | undefined): string {
   const spec = mapOf(pod.spec);
   const { namespace = '', name, labels = {} } = pod.metadata;
   const volumes = objects(spec.volumes);
-  const sidecars = objects(spec.initContainers).filter(({ restartPolicy }) => restartPolicy === 'Always');
   const owner = controllerOf(pod);
   const plain = {
     namespace,
     labels,
     priority: int(spec.priority),
-    hostPorts: [...objects(spec.containers), ...sidecars]
-      .flatMap(({ ports }) => objects(ports))
-      .filter(({ hostPort }) => int(hostPort) > 0),
+    hostPorts: hostPortsOf(spec),
     terms: termsOf(spec.affinity, namespace),
     claims: volumes.flatMap((volume): Shape['claims'] => {
       if (volume.ephemeral !== undefined) return [{ name: `${name}-${text(volume.name)}`, ephemeral: true }];

@@ -84,7 +84,9 @@ async function requestVolume(cluster: Cluster, claim: KubeObject, storageClass: 
   const fail = (message: string): Promise<void> => warn(cluster, claim, event('ProvisioningFailed', message));
   if (storageClass === undefined) return fail(`storageclass.storage.k8s.io "${storageClassOf(claim)}" not found`);
   const name = text(storageClass.provisioner);
-  const provisioner = externalProvisioner(name) ?? (cluster.connection.config.simulatedNodes > 0 ? name : undefined);
+  const provisioner =
+    externalProvisioner(name) ??
+    (cluster.connection.config.simulatedNodes > 0 && name !== 'kubernetes.io/no-provisioner' ? name : undefined);
   if (provisioner === undefined) return fail(`no volume plugin matched name: ${name}`);
   await save(cluster, claim, forProvisioner(claim, provisioner));
   const message =

@@ -3,11 +3,10 @@
 import { claimUidOf } from '../../../apiserver/resources/controlled.ts';
 import {
   awaitsExpansion,
-  SIMULATED_DRIVER,
+  isSimulatedVolume,
   SIMULATED_PROVISIONER,
   volumeNameOf,
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
-import { at } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
@@ -17,8 +16,6 @@ import type { Outcome } from '../../outcome.ts';
 import { tryWrite } from '../../write.ts';
 import { capacityOf, requestOf } from './matching.ts';
 import { claims, volumes } from './store.ts';
-
-const isSimulatedVolume = (volume: KubeObject): boolean => at(volume, 'spec', 'csi', 'driver') === SIMULATED_DRIVER;
 
 async function growing(cluster: Cluster, item: string): Promise<{ claim: KubeObject; volume: KubeObject } | undefined> {
   const [namespace = '', name = ''] = item.split('/');

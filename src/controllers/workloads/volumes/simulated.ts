@@ -1,9 +1,11 @@
 /** The provisioner of `--simulated-nodes`: a default StorageClass, and volumes without storage behind them. */
+
 import {
   DEFAULT_STORAGE_CLASS,
   defaultStorageClassOf,
   storageClassOf,
 } from '../../../apiserver/admission/default-classes.ts';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import {
@@ -17,8 +19,8 @@ import {
   SIMULATED_PROVISIONER,
   STORAGE_PROVISIONER,
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
-import { mapOf } from '../../../machinery/api/fields.ts';
-import type { KubeObject } from '../../../machinery/api/object.ts';
+import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, SIMULATED_LABEL } from '../../../machinery/meta/simulation.ts';
 import { type Cluster, core } from '../../cluster.ts';
 import { pathOf } from '../../connection.ts';
@@ -26,23 +28,29 @@ import { type EventText, inform } from '../../events.ts';
 import type { Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
 import { tryWrite } from '../../write.ts';
+import { copiedNodeCount } from '../nodes/simulated-nodes.ts';
 import { claimReference } from './binding.ts';
 import { delaysBinding, requestOf } from './matching.ts';
 import { claims, csiDrivers, deleteVolume, readClasses, storageClasses, volumes } from './store.ts';
 
+const csiNodes = builtinRow('storage.k8s.io/v1', 'csinodes');
 const CLASS_NAME = 'standard';
 const LABELS = { [SIMULATED_LABEL]: 'true' };
 
 const event = (reason: string, message: string): EventText => ({ component: SIMULATED_PROVISIONER, reason, message });
 
-/** Creates the class unless the cluster has a default, and deletes it when nothing provisions for it any more. */
+/** Creates the class unless the cluster has a default or is a copy, and deletes it when nothing provisions for it any more. */
 export async function syncDefaultClass(cluster: Cluster): Promise<void> {
   const { config } = cluster.connection;
   if (!isServed(config, storageClasses.groupVersion, storageClasses.resource)) return;
   const current = await cluster.get(storageClasses, '', CLASS_NAME);
   if (config.simulatedNodes === 0) {
     if (current?.provisioner === SIMULATED_PROVISIONER) await cluster.delete(storageClasses, current);
-  } else if (current === undefined && defaultStorageClassOf(await readClasses(cluster)) === undefined)
+  } else if (
+    current === undefined &&
+    defaultStorageClassOf(await readClasses(cluster)) === undefined &&
+    (await copiedNodeCount(cluster)) === 0
+  )
     await cluster.api.create(pathOf(storageClasses, ''), {
       apiVersion: storageClasses.groupVersion,
       kind: storageClasses.kind,
@@ -56,8 +64,21 @@ export async function syncDefaultClass(cluster: Cluster): Promise<void> {
     await cluster.patch(storageClasses, current, { allowVolumeExpansion: true });
 }
 
-/** Its name follows from the claim's uid, so a claim never gets two. Any node can use it. */
-function volumeFor(claim: KubeObject, storageClass: KubeObject): KubeObject {
+/** As its driver would, it ties a volume to the zone of the node that was chosen for it. */
+async function topologyOf(cluster: Cluster, claim: KubeObject, storageClass: KubeObject): Promise<JsonObject[]> {
+  const name = annotation(claim, SELECTED_NODE) ?? '';
+  const drivers = objects(at(await cluster.get(csiNodes, '', name), 'spec', 'drivers'));
+  const allowed = objects(storageClass.allowedTopologies).flatMap((term) => objects(term.matchLabelExpressions));
+  const driver = drivers.find((one) => one.name === annotation(claim, STORAGE_PROVISIONER));
+  const keys = new Set([...texts(driver?.topologyKeys), ...allowed.map(({ key }) => text(key))]);
+  const labels = (keys.size > 0 && (await cluster.get(core('nodes'), '', name))?.metadata.labels) || {};
+  return [...keys]
+    .filter((key) => Object.hasOwn(labels, key))
+    .map((key) => ({ key, operator: 'In', values: [labels[key]!] }));
+}
+
+/** Its name follows from the claim's uid, so a claim never gets two. */
+function volumeFor(claim: KubeObject, storageClass: KubeObject, matchExpressions: JsonObject[]): KubeObject {
   const name = `pvc-${claim.metadata.uid}`;
   const { accessModes, volumeMode, volumeAttributesClassName } = mapOf(claim.spec);
   return {
@@ -74,6 +95,7 @@ function volumeFor(claim: KubeObject, storageClass: KubeObject): KubeObject {
       storageClassName: nameOf(storageClass),
       persistentVolumeReclaimPolicy: storageClass.reclaimPolicy,
       mountOptions: storageClass.mountOptions,
+      ...(matchExpressions.length > 0 && { nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions }] } } }),
     },
   };
 }
@@ -101,7 +123,7 @@ export async function provisionVolume(cluster: Cluster, item: string): Promise<O
   if (cluster.connection.config.simulatedNodes === 0 || claim === undefined || !awaitsProvisioner(claim)) return 'done';
   const storageClass = await cluster.get(storageClasses, '', storageClassOf(claim) ?? '');
   if (storageClass === undefined || (delaysBinding(storageClass) && !annotation(claim, SELECTED_NODE))) return 'done';
-  const volume = volumeFor(claim, storageClass);
+  const volume = volumeFor(claim, storageClass, await topologyOf(cluster, claim, storageClass));
   if ((await cluster.get(volumes, '', nameOf(volume))) !== undefined) return 'done';
   const sign = await signOfRealStorage(cluster, claim, storageClass);
   if (sign !== undefined) {

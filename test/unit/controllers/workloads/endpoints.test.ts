@@ -6,7 +6,6 @@ import { planServiceSlices } from '../../../../src/controllers/workloads/network
 import { nextEndpoints } from '../../../../src/controllers/workloads/network/subsets.ts';
 import { objects } from '../../../../src/machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
-import { SIMULATED_LABEL } from '../../../../src/machinery/meta/simulation.ts';
 import { finished } from '../../../support/sliced.ts';
 import { createPod, createService, NODES, NOW, NS, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
@@ -24,7 +23,7 @@ async function addNode(name: string, zone: string) {
   const status = { allocatable: { cpu: '2' }, conditions: [{ type: 'Ready', status: 'True' }] };
   await cluster.api.create(NODES, {
     kind: 'Node',
-    metadata: { name, labels: { [ZONE]: zone, [SIMULATED_LABEL]: 'true' } },
+    metadata: { name, labels: { [ZONE]: zone } },
     status,
   });
 }

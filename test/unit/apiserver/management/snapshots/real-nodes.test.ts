@@ -93,3 +93,29 @@ test('a clone with fewer simulated nodes keeps the bare pods of the others', asy
   const small = await host.create('small', { from: 'large', settings });
   expect(await items(small, PODS)).toMatchObject([{ spec: { nodeName: 'simulated-0' }, status: { phase: 'Running' } }]);
 });
+
+test('a clone and a restored one keep labelled nodes with their pods, and local volumes stay valid', async () => {
+  const mixed = await host.create('mixed', { settings });
+  await mixed.api.create(NODES, { metadata: { name: 'gpu', labels: { 'gunwale.dev/simulated': 'true' } } });
+  await mixed.api.create(NODES, { metadata: { name: 'real' } });
+  await mixed.api.create(PODS, { metadata: { name: 'bare' }, spec: template({}, { nodeName: 'gpu' }).spec });
+  const nodeAffinity = {
+    required: { nodeSelectorTerms: [{ matchExpressions: [{ key: 'disk', operator: 'Exists' }] }] },
+  };
+  const spec = { accessModes: ['ReadWriteOnce'], capacity: { storage: '1Gi' }, local: { path: '/a' }, nodeAffinity };
+  await mixed.api.create('/api/v1/persistentvolumes', { metadata: { name: 'local' }, spec });
+  await mixed.run(2_000);
+  const clone = await host.create('of-mixed', { from: 'mixed' });
+  expect((await items(clone, NODES)).map(({ metadata }) => metadata.name)).toEqual(['gpu', 'simulated-0']);
+  expect((await items(clone, PODS))[0].status).toEqual((await items(mixed, PODS))[0].status);
+  await clone.api.mergePatch('/api/v1/persistentvolumes/local', { metadata: { labels: { a: 'b' } } });
+
+  const target = await TestCluster.create(host.management.deployment, settings);
+  const { id } = await target.call('POST', 'clone=true');
+  await target.call('PUT', `id=${id}&part=0`, await (await open('mixed')).save());
+  await target.reconcile();
+  expect(Object.keys(await target.records('/registry/minions/'))).toEqual([
+    '/registry/minions/gpu',
+    '/registry/minions/simulated-0',
+  ]);
+});

@@ -1,0 +1,171 @@
+import { containersOf } from '../../../apiserver/authz/node-relations.ts';
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { at, mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import { parseImageName } from '../../../machinery/meta/image-name.ts';
+import { quote } from '../../../machinery/status/status.ts';
+import { ownValue } from '../../../util/own.ts';
+import { type Check, DATA_KINDS, dataCheck, type Finding, hasKey } from './findings.ts';
+
+const PROBES = [
+  ['startupProbe', 'Startup', 'never-started'],
+  ['readinessProbe', 'Readiness', 'never-ready'],
+  ['livenessProbe', 'Liveness', 'none'],
+] as const;
+const MAX_SHOWN_IMAGE = 400;
+/** Stands for a value that the pod does not spell out. */
+const UNKNOWN = '?';
+const SERVICE_VARIABLE = /_(?:SERVICE_HOST$|PORT(?:_|$))/;
+
+interface Subject {
+  pod: KubeObject;
+  container: JsonObject;
+  /** Of the pod's containers. */
+  names: ReadonlySet<string>;
+  /** The references of image volumes that do not parse, by volume. */
+  invalidImages: ReadonlyMap<string, string>;
+}
+
+/** As the kubelet names a pod in messages. */
+export const podLabel = ({ metadata: { name, namespace, uid } }: KubeObject): string => `${name}_${namespace}(${uid})`;
+
+const configError = ({ container }: Subject, message: string): Finding => ({
+  reason: 'Failed',
+  message: `Error: ${message}`,
+  effect: 'hold-container',
+  container: text(container.name),
+  waiting: { reason: 'CreateContainerConfigError', message },
+});
+
+function imageError(image: string): string | undefined {
+  const parsed = parseImageName(image);
+  if (!('error' in parsed)) return undefined;
+  const shown = quote(image.slice(0, MAX_SHOWN_IMAGE));
+  return `Failed to apply default image tag ${shown}: couldn't parse image name ${shown}: ${parsed.error}`;
+}
+
+function imageCheck({ container, invalidImages }: Subject): Check {
+  const ofVolumes = objects(container.volumeMounts).map(({ name }) => invalidImages.get(text(name)));
+  const message = ofVolumes.find(Boolean) ?? imageError(text(container.image));
+  if (message === undefined) return undefined;
+  const waiting = { reason: 'InvalidImageName', message };
+  return {
+    reason: 'InspectFailed',
+    message,
+    effect: 'hold-container',
+    container: text(container.name),
+    waiting,
+    isOfVolume: ofVolumes.some(Boolean),
+  };
+}
+
+function* deviceChecks(subject: Subject): Generator<Check> {
+  for (const { devicePath } of objects(subject.container.volumeDevices))
+    if (!text(devicePath).startsWith('/'))
+      yield configError(subject, `error DevicePath \`${devicePath}\` must be an absolute path`);
+}
+
+export function resourceFieldError(source: JsonValue | undefined, names: ReadonlySet<string>): string | undefined {
+  const name = text(at(source, 'resourceFieldRef', 'containerName'));
+  return name === '' || names.has(name) ? undefined : `container ${name} not found`;
+}
+
+function* environmentChecks(subject: Subject): Generator<Check> {
+  const describe = (cause: string): Finding => configError(subject, cause);
+  for (const source of objects(subject.container.envFrom))
+    for (const kind of DATA_KINDS) yield dataCheck(kind, source[`${kind}Ref`], describe);
+  for (const { valueFrom } of objects(subject.container.env)) {
+    for (const kind of DATA_KINDS) {
+      const reference = at(valueFrom, `${kind}KeyRef`);
+      const key = at(reference, 'key');
+      yield dataCheck(kind, reference, describe, (object) =>
+        hasKey(object.data, key) ? undefined : `couldn't find key ${key} in ${object.kind} ${inNamespace(object)}`,
+      );
+    }
+    const error = resourceFieldError(valueFrom, subject.names);
+    if (error !== undefined) yield describe(error);
+  }
+}
+
+function variableValue({ metadata }: KubeObject, { value, valueFrom }: JsonObject): string {
+  if (valueFrom === undefined) return text(value);
+  const [, map, key = ''] =
+    /^metadata\.(labels|annotations)\['(.*)'\]$/.exec(text(at(valueFrom, 'fieldRef', 'fieldPath'))) ?? [];
+  return map === undefined ? UNKNOWN : text(ownValue(mapOf(metadata[map]), key));
+}
+
+/** A longer value is not expanded, so that a path stays small. */
+const MAX_VALUE = 128;
+const MAX_PATH = 4_096;
+
+function subPathError(expression: string, lookUp: (name: string) => string): string | undefined {
+  const missing = new Set<string>();
+  const path = expression.slice(0, MAX_PATH).replace(/\$\$|\$\(([^$)]*)\)/g, (_, name: string | undefined) => {
+    const value = name === undefined ? '$' : lookUp(name);
+    if (value === '') missing.add(name!);
+    return value.length > MAX_VALUE ? UNKNOWN : value;
+  });
+  if (missing.size > 0) return `missing value for ${[...missing].sort().join(', ')}`;
+  if (path.startsWith('/')) return `error SubPath \`${path}\` must not be an absolute path`;
+  return `/${path}/`.includes('/../') ? `unable to provision SubPath \`${path}\`: must not contain '..'` : undefined;
+}
+
+function subPathCheck(subject: Subject): Check {
+  const { pod, container } = subject;
+  const values = new Map(objects(container.env).map((one) => [text(one.name), variableValue(pod, one)]));
+  const lookUp = (name: string): string =>
+    values.get(name) ?? (size(container.envFrom) > 0 || SERVICE_VARIABLE.test(name) ? UNKNOWN : '');
+  for (const { subPathExpr } of objects(container.volumeMounts)) {
+    const error = subPathError(text(subPathExpr), lookUp);
+    if (error !== undefined) return configError(subject, error);
+  }
+  return undefined;
+}
+
+function userCheck(subject: Subject): Check {
+  const { pod, container } = subject;
+  const effective = (field: string): JsonValue | undefined =>
+    at(container, 'securityContext', field) ?? at(pod, 'spec', 'securityContext', field);
+  if (effective('runAsNonRoot') !== true || effective('runAsUser') !== 0) return undefined;
+  return configError(
+    subject,
+    `container's runAsUser breaks non-root policy (pod: "${podLabel(pod)}", container: ${container.name})`,
+  );
+}
+
+function* portChecks({ container: spec }: Subject): Generator<Check> {
+  const container = text(spec.name);
+  const unknownPort = (handler: JsonValue | undefined): string | undefined => {
+    const port = at(handler, 'httpGet', 'port') ?? at(handler, 'tcpSocket', 'port');
+    return typeof port === 'string' && !objects(spec.ports).some(({ name }) => name === port) ? port : undefined;
+  };
+  const hook = at(spec, 'lifecycle', 'postStart');
+  if (at(hook, 'tcpSocket') !== undefined || unknownPort(hook) !== undefined)
+    yield { reason: 'FailedPostStartHook', message: 'PostStartHook failed', effect: 'crash', container };
+  for (const [field, type, effect] of PROBES) {
+    const port = unknownPort(spec[field]);
+    if (port === undefined) continue;
+    const message = `${type} probe errored and resulted in unknown state: strconv.Atoi: parsing "${port}": invalid syntax`;
+    yield { reason: 'Unhealthy', message, effect, container };
+  }
+}
+
+export const containerNames = (pod: KubeObject): Set<string> =>
+  new Set(containersOf(pod).map(({ name }) => text(name)));
+
+export function* containerChecks(pod: KubeObject): Generator<Check> {
+  const [names, invalidImages] = [containerNames(pod), new Map<string, string>()];
+  for (const { name, image } of objects(at(pod, 'spec', 'volumes'))) {
+    const error = image === undefined ? undefined : imageError(text(at(image, 'reference')));
+    if (error !== undefined) invalidImages.set(text(name), error);
+  }
+  for (const container of containersOf(pod)) {
+    const subject = { pod, container, names, invalidImages };
+    yield imageCheck(subject);
+    yield* deviceChecks(subject);
+    yield* environmentChecks(subject);
+    yield subPathCheck(subject);
+    yield userCheck(subject);
+    yield* portChecks(subject);
+  }
+}

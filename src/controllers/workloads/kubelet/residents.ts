@@ -1,0 +1,100 @@
+import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { isTerminal, nodeNameOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { containerStatusesOf } from '../../../apiserver/resources/pod-warnings.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { podResources } from '../../../machinery/api/pod-resources.ts';
+import { firstByKey } from '../../../util/lists.ts';
+import type { Cluster } from '../../cluster.ts';
+import { readView } from '../../views.ts';
+import { pods } from '../pods.ts';
+import { amountsOf, hostPortsOf } from '../scheduler/summaries.ts';
+
+/** Of `system-cluster-critical`. */
+export const CRITICAL_PRIORITY = 2_000_000_000;
+
+export interface Demand {
+  /** CPU in millicores, the rest in whole units. */
+  requests: [resource: string, amount: number][];
+  hostPorts: JsonObject[];
+}
+
+export interface Resident {
+  /** `NAMESPACE/NAME`. */
+  id: string;
+  addresses: string[];
+  /** Absent once it has finished. */
+  demand?: Demand;
+  priority?: number;
+  /** Its resourceVersion, while it waits for admission. */
+  turn?: number;
+  /** The uid of its controller, while it waits. */
+  owner?: string | undefined;
+}
+
+export const isAdmitted = (pod: KubeObject): boolean =>
+  at(pod, 'status', 'startTime') !== undefined || phaseOf(pod) === 'Running';
+
+export const addressesOf = (pod: KubeObject): string[] =>
+  objects(at(pod, 'status', 'podIPs')).map(({ ip }) => text(ip));
+
+export function demandOf(pod: KubeObject): Demand {
+  const spec = mapOf(pod.spec);
+  return {
+    requests: [['pods', 1], ...amountsOf(podResources(spec, { whole: true }).requests)],
+    hostPorts: hostPortsOf(spec),
+  };
+}
+
+/** A resize takes room only once it is admitted. */
+function asAllocated(pod: KubeObject): KubeObject {
+  const statuses = firstByKey(containerStatusesOf(pod), ({ name }) => name);
+  const allocated = (list: string): JsonObject[] =>
+    objects(at(pod, 'spec', list)).map((one) => {
+      const requests = statuses.get(one.name)?.allocatedResources;
+      return requests === undefined ? one : { ...one, resources: { requests } };
+    });
+  return {
+    ...pod,
+    spec: { ...mapOf(pod.spec), containers: allocated('containers'), initContainers: allocated('initContainers') },
+  };
+}
+
+function summarize(pod: KubeObject): Resident {
+  const resident = { id: inNamespace(pod), addresses: addressesOf(pod) };
+  if (isTerminal(pod)) return resident;
+  const turn = Number(pod.metadata.resourceVersion);
+  return {
+    ...resident,
+    demand: demandOf(asAllocated(pod)),
+    priority: int(at(pod, 'spec', 'priority')),
+    ...(!isAdmitted(pod) && { turn, owner: controllerOf(pod)?.uid }),
+  };
+}
+
+/** The other pods on this pod's node. */
+export async function readResidents(cluster: Cluster, pod: KubeObject): Promise<Resident[]> {
+  const view = await readView(cluster, {
+    name: 'residents',
+    resource: pods,
+    filter: { term: `node:${nodeNameOf(pod)}` },
+    summarize,
+  });
+  const own = inNamespace(pod);
+  return [...view.values()].filter(({ id }) => id !== own);
+}
+
+/** The numbers from 2 to 254 whose addresses are free. Those that finished pods still show come last. */
+export function* freeHosts(residents: readonly Resident[], addressesAt: (host: number) => string[]): Generator<number> {
+  const [taken, released] = [new Set<string>(), new Set<string>()];
+  for (const { addresses, demand } of residents) for (const one of addresses) (demand ? taken : released).add(one);
+  const reusable: number[] = [];
+  for (let host = 2; host < 255; host++) {
+    const own = addressesAt(host);
+    if (own.some((one) => taken.has(one))) continue;
+    if (own.some((one) => released.has(one))) reusable.push(host);
+    else yield host;
+  }
+  yield* reusable;
+}

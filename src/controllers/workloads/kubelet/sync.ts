@@ -1,0 +1,175 @@
+/**
+ * The kubelet of the simulated nodes. Items are `NAMESPACE/POD`, `NODE` for all its pods, or `NAMESPACE//NAME` for the pods
+ * that wait for an object.
+ */
+
+import { isIP } from 'node:net';
+import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { claimNames, configMapNames, secretNames } from '../../../apiserver/authz/node-relations.ts';
+import { familiesOf } from '../../../apiserver/config/fields/pod-ranges.ts';
+import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { isDeleting, isTerminal, nodeNameOf, readinessOf } from '../../../apiserver/resources/controlled.ts';
+import { awaitingTerm } from '../../../apiserver/resources/pod-warnings.ts';
+import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { at, objects, text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import {
+  isSimulated,
+  SIMULATE,
+  simulatedNodeAddress,
+  simulatedPodAddress,
+  subnetOf,
+} from '../../../machinery/meta/simulation.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import type { Cluster } from '../../cluster.ts';
+import { againIn, type Outcome } from '../../outcome.ts';
+import { readView } from '../../views.ts';
+import { nodes, timeOf } from '../nodes/objects.ts';
+import { withFreeAddress } from '../nodes/simulated-addresses.ts';
+import { pods } from '../pods.ts';
+import { type Admission, admit, isResizing, resizeProblem } from './admission.ts';
+import { sandboxFailure } from './pod-checks.ts';
+import type { Situation } from './pod-status.ts';
+import { rejectedOwners, rejectPod } from './rejections.ts';
+import { addressesOf, freeHosts, isAdmitted, type Resident, readResidents } from './residents.ts';
+import { checkPod, skipsChecks, type Verdict } from './verdict.ts';
+import { preemptPod, runPod, writeStatus } from './writes.ts';
+
+const jobs = builtinRow('batch/v1', 'jobs');
+const NO_ADDRESS = sandboxFailure('no IP addresses available: a simulated node has 253');
+
+/** When the pod's Job was created, or else the pod. */
+async function submittedAt(cluster: Cluster, pod: KubeObject): Promise<number> {
+  const owner = controllerOf(pod);
+  if (owner?.kind !== jobs.kind) return timeOf(pod.metadata.creationTimestamp);
+  // A pod that only starts does not finish yet anyway.
+  if (at(pod, 'status', 'startTime') === undefined || isDeleting(pod)) return 0;
+  return timeOf((await cluster.get(jobs, pod.metadata.namespace!, owner.name))?.metadata.creationTimestamp);
+}
+
+function hostAddresses(node: KubeObject, families: readonly (4 | 6)[]): string[] {
+  const internal = objects(at(node, 'status', 'addresses')).flatMap(({ type, address }) =>
+    type === 'InternalIP' ? [text(address)] : [],
+  );
+  return families.map(
+    (family) =>
+      internal.find((address) => isIP(address) === family) ?? simulatedNodeAddress(family, subnetOf(node) ?? 0),
+  );
+}
+
+/** With `waitsForRoom`, no write announces when the pod can go on. */
+async function run(cluster: Cluster, pod: KubeObject, situation: Situation, waitsForRoom = false): Promise<Outcome> {
+  const due = await runPod(cluster, pod, situation);
+  return waitsForRoom ? 'later' : againIn(due - cluster.now);
+}
+
+/** A pod that came earlier and only awaits its rejection needs no room. */
+async function decide(
+  cluster: Cluster,
+  pod: KubeObject,
+  node: KubeObject,
+  residents: readonly Resident[],
+  { rejection }: Verdict,
+): Promise<Admission> {
+  if (rejection !== undefined) return { type: 'reject', problem: rejection };
+  const beside = (others: readonly Resident[]): Promise<Admission> =>
+    cluster.meter.measure(() => admit(pod, node, others, cluster.connection.config));
+  const admission = await beside(residents);
+  if (admission.type !== 'wait') return admission;
+  const isRejected = await rejectedOwners(cluster);
+  return beside(
+    residents.filter(({ turn, owner }) => turn === undefined || owner === controllerOf(pod)?.uid || !isRejected(owner)),
+  );
+}
+
+/** Undefined if the pod is admitted. */
+async function enter(
+  cluster: Cluster,
+  pod: KubeObject,
+  node: KubeObject,
+  residents: readonly Resident[],
+  situation: Situation,
+): Promise<Outcome | undefined> {
+  if (isAdmitted(pod) || skipsChecks(pod)) return undefined;
+  const admission = await decide(cluster, pod, node, residents, situation.verdict);
+  if (admission.type === 'wait') return 'later';
+  if (admission.type === 'reject') return rejectPod(cluster, pod, admission.problem);
+  for (const victim of admission.victims) await preemptPod(cluster, victim, situation);
+  return undefined;
+}
+
+/** Admits the pod and gives it an address, after one read of the node's pods. */
+function start(cluster: Cluster, pod: KubeObject, node: KubeObject, situation: Situation): Promise<Outcome> {
+  const { verdict, podIPs } = situation;
+  const [families, subnet] = [familiesOf(cluster.connection.config), subnetOf(node)!];
+  const addressesAt = (host: number): string[] => families.map((family) => simulatedPodAddress(family, subnet, host));
+  const needsAddress = podIPs.length === 0 && verdict.holds.length === 0;
+  let residents: Resident[] = [];
+  const free = async (): Promise<Iterable<number>> => {
+    residents = await readResidents(cluster, pod);
+    return needsAddress ? freeHosts(residents, addressesAt) : [];
+  };
+  return withFreeAddress(cluster, { pool: `node/${nameOf(node)}`, free }, async (host) => {
+    const refusal = await enter(cluster, pod, node, residents, situation);
+    if (refusal !== undefined) return refusal;
+    if (needsAddress && host === undefined)
+      return run(cluster, pod, { ...situation, verdict: { ...verdict, holds: [NO_ADDRESS] } }, true);
+    return run(cluster, pod, host === undefined ? situation : { ...situation, podIPs: addressesAt(host) });
+  });
+}
+
+async function syncPod(cluster: Cluster, pod: KubeObject, node: KubeObject): Promise<Outcome> {
+  if (isTerminal(pod)) return writeStatus(cluster, pod, undefined).then(() => 'done');
+  const hostIPs = hostAddresses(node, familiesOf(cluster.connection.config));
+  const situation: Situation = {
+    hostIPs,
+    podIPs: addressesOf(pod).length === 0 && at(pod, 'spec', 'hostNetwork') === true ? hostIPs : addressesOf(pod),
+    verdict: await checkPod(cluster, pod, node),
+    submittedAt: await submittedAt(cluster, pod),
+    now: cluster.now,
+  };
+  if (isDeleting(pod)) return run(cluster, pod, situation);
+  if (!isAdmitted(pod) || situation.podIPs.length === 0) return start(cluster, pod, node, situation);
+  const resize =
+    isResizing(pod) && !skipsChecks(pod) ? resizeProblem(pod, node, await readResidents(cluster, pod)) : undefined;
+  return run(cluster, pod, { ...situation, resize }, resize?.reason === 'Deferred');
+}
+
+async function wakeWaiting(cluster: Cluster, namespace: string, name: string): Promise<void> {
+  const waiting = await readView(cluster, {
+    name: 'waiting-pods',
+    resource: pods,
+    filter: { term: awaitingTerm(namespace) },
+    summarize: (pod) => ({
+      id: inNamespace(pod),
+      names: [
+        ...new Set([
+          ...secretNames(pod),
+          ...configMapNames(pod),
+          ...claimNames(pod),
+          text(at(pod, 'spec', 'serviceAccountName')),
+        ]),
+      ],
+    }),
+  });
+  const concerned = [...waiting.values()].filter(({ names }) => namespace === '' || names.includes(name));
+  await cluster.enqueue(concerned.map(({ id }) => controllerWork('simulated-pod', id)));
+}
+
+export async function syncSimulatedPods(cluster: Cluster, item: string): Promise<Outcome> {
+  const [namespace = '', name, referenced] = item.split('/');
+  if (referenced !== undefined) return wakeWaiting(cluster, namespace, referenced).then(() => 'done');
+  if (name === undefined) {
+    await cluster.enqueueFor(pods, { term: `node:${item}` }, (pod) =>
+      isTerminal(pod) && !isDeleting(pod) ? [] : [controllerWork('simulated-pod', inNamespace(pod))],
+    );
+    return 'done';
+  }
+  const pod = await cluster.get(pods, namespace, name);
+  const node = pod && (await cluster.get(nodes, '', nodeNameOf(pod)));
+  if (pod === undefined || node === undefined || !isSimulated(node)) return 'done';
+  // The node lifecycle controller has the last word on the pods of an unreachable node.
+  const isLeftAlone =
+    subnetOf(node) === undefined || readinessOf(node) === 'Unknown' || pod.metadata.annotations?.[SIMULATE] === 'keep';
+  return isLeftAlone && !isDeleting(pod) ? 'done' : syncPod(cluster, pod, node);
+}

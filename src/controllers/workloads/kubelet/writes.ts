@@ -1,0 +1,100 @@
+import { isDeleting, isShutDown, isTerminal } from '../../../apiserver/resources/controlled.ts';
+import {
+  KUBELET,
+  lineOf,
+  problemLines,
+  RESOLVED,
+  SANDBOX_READY,
+  WARNINGS,
+  WORKLOAD,
+  workloadOf,
+} from '../../../apiserver/resources/pod-warnings.ts';
+import { at, objects } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import type { Cluster } from '../../cluster.ts';
+import { type EventText, inform, warn } from '../../events.ts';
+import { tryWrite } from '../../write.ts';
+import { pods } from '../pods.ts';
+import type { Step } from './activities.ts';
+import type { Finding } from './findings.ts';
+import { type Situation, simulatedStatus } from './pod-status.ts';
+import type { Resident } from './residents.ts';
+import { distinct, type Verdict } from './verdict.ts';
+
+const STATE = { component: KUBELET, once: true };
+const PREEMPTED = { reason: 'Preempting', message: 'Preempted in order to admit critical pod' };
+
+/** Also ends a deletion. Returns whether it succeeded. */
+export function writeStatus(cluster: Cluster, pod: KubeObject, status: JsonObject | undefined): Promise<boolean> {
+  return tryWrite(cluster, pod, KUBELET, async () => {
+    try {
+      if (status !== undefined) await cluster.updateStatus(pods, pod, status);
+    } catch (error) {
+      // A finalizer's owner waits for the final status. Otherwise a rejected status must not keep the pod.
+      if (!isDeleting(pod) || pod.metadata.finalizers?.length) throw error;
+    }
+    if (isDeleting(pod) && !isShutDown(pod)) await cluster.delete(pods, pod, { gracePeriodSeconds: 0 });
+  });
+}
+
+export async function preemptPod(cluster: Cluster, { id }: Resident, situation: Situation): Promise<void> {
+  cluster.requireConfirmedReads();
+  const [namespace = '', name = ''] = id.split('/');
+  const pod = await cluster.get(pods, namespace, name);
+  if (pod === undefined || isTerminal(pod)) return;
+  const { status } = simulatedStatus(pod, {
+    ...situation,
+    podIPs: [],
+    verdict: { holds: [], failures: new Map() },
+    kill: PREEMPTED,
+  });
+  await cluster.updateStatus(pods, pod, status);
+  await warn(cluster, pod, { ...STATE, ...PREEMPTED });
+}
+
+/** The events of a container's failure, unless its status already shows it. */
+function failureEvents({ container: { before, hasStarted }, failure }: Step): Finding[] {
+  if (failure === undefined) return [];
+  const { waiting } = failure;
+  if (waiting === undefined ? hasStarted : at(before, 'state', 'waiting', 'message') === waiting.message) return [];
+  return waiting?.reason === 'InvalidImageName'
+    ? [failure, { ...failure, isOfVolume: false, reason: 'Failed', message: 'Error: InvalidImageName' }]
+    : [failure];
+}
+
+function eventOf({ spec }: KubeObject, { reason, message, container, isOfVolume }: Finding): EventText {
+  const list = ['containers', 'initContainers', 'ephemeralContainers'].find((field) =>
+    objects(at(spec, field)).some(({ name }) => name === container),
+  );
+  return { ...STATE, reason, message, fieldPath: list && !isOfVolume ? `spec.${list}{${container}}` : undefined };
+}
+
+async function recordChanges(
+  cluster: Cluster,
+  pod: KubeObject,
+  { holds, warnings }: Verdict,
+  steps: readonly Step[],
+): Promise<void> {
+  const [held, warned] = [problemLines(pod, SANDBOX_READY), problemLines(pod, WARNINGS)];
+  for (const finding of distinct([
+    ...holds.filter((one) => !held.includes(lineOf(one))),
+    ...steps.flatMap(failureEvents),
+  ]))
+    await warn(cluster, pod, eventOf(pod, finding));
+  if (warnings === undefined) return;
+  const annotations = { [WORKLOAD]: workloadOf(pod) };
+  for (const finding of warnings.filter((one) => !warned.includes(lineOf(one))))
+    await warn(cluster, pod, { ...eventOf(pod, finding), annotations });
+  const resolved = warned.filter((line) => !warnings.some((one) => lineOf(one) === line));
+  for (const event of distinct(resolved.map((message) => ({ reason: RESOLVED, message }))))
+    await inform(cluster, pod, { ...STATE, ...event });
+}
+
+/** Returns when the status changes next. */
+export async function runPod(cluster: Cluster, pod: KubeObject, situation: Situation): Promise<number> {
+  const { status, due, steps } = simulatedStatus(pod, situation);
+  // Before the status, which says that they are recorded.
+  await recordChanges(cluster, pod, situation.verdict, steps);
+  await writeStatus(cluster, pod, status);
+  return due;
+}

@@ -1,0 +1,85 @@
+/** Whether workloads and pods are ready, and what their own statuses give as the cause. */
+
+import { nodeNameOf, phaseOf } from '../../apiserver/resources/controlled.ts';
+import { containerStatusesOf, problemLines, SANDBOX_READY } from '../../apiserver/resources/pod-warnings.ts';
+import { at, condition, int, mapOf, text } from '../../machinery/api/fields.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
+
+export const WORKLOAD_PATHS = {
+  Deployment: '/apis/apps/v1/deployments',
+  StatefulSet: '/apis/apps/v1/statefulsets',
+  DaemonSet: '/apis/apps/v1/daemonsets',
+  ReplicaSet: '/apis/apps/v1/replicasets',
+  ReplicationController: '/api/v1/replicationcontrollers',
+  Job: '/apis/batch/v1/jobs',
+} as const;
+
+const STARTING: readonly string[] = ['ContainerCreating', 'PodInitializing'];
+
+export const describeProblem = (problem: JsonValue | undefined): string =>
+  [text(at(problem, 'reason')), text(at(problem, 'message'))].filter(Boolean).join(': ');
+
+function conditionWith({ status }: KubeObject, type: string, value: string): JsonObject | undefined {
+  const found = condition(at(status, 'conditions'), type);
+  return found?.status === value ? found : undefined;
+}
+
+function jobShortfall(job: KubeObject, hasUnreadyPod: boolean): string | undefined {
+  if (conditionWith(job, 'Failed', 'True') ?? conditionWith(job, 'FailureTarget', 'True')) return 'failed';
+  const { suspend, parallelism } = mapOf(job.spec);
+  const isDone = conditionWith(job, 'Complete', 'True') ?? conditionWith(job, 'SuccessCriteriaMet', 'True');
+  if (isDone || suspend === true || parallelism === 0) return undefined;
+  return hasUnreadyPod || int(at(job, 'status', 'active')) === 0 ? 'not running' : undefined;
+}
+
+/** How many pods a rollout updates without anyone's help. */
+function dueUpdates(kind: string, { paused, updateStrategy }: JsonObject, desired: number): number {
+  if (kind.startsWith('Replica') || paused === true || at(updateStrategy, 'type') === 'OnDelete') return 0;
+  return desired - int(at(updateStrategy, 'rollingUpdate', 'partition'));
+}
+
+/** Undefined for a workload that is ready. `hasUnreadyPod` is about the pods that have not finished. */
+export function shortfallOf(kind: string, workload: KubeObject, hasUnreadyPod: boolean): string | undefined {
+  if (kind === 'Job') return jobShortfall(workload, hasUnreadyPod);
+  const [spec, status] = [mapOf(workload.spec), mapOf(workload.status)];
+  const desired = int(spec.replicas ?? status.desiredNumberScheduled);
+  const [ready, updated] = [
+    int(status.readyReplicas ?? status.numberReady),
+    int(status.updatedReplicas ?? status.updatedNumberScheduled),
+  ];
+  if (ready < desired) return `${ready} of ${desired} ready`;
+  if (spec.replicas === 0) return undefined;
+  // The old pods of a stuck rollout are still Ready.
+  const isRolling = updated < dueUpdates(kind, spec, desired) || hasUnreadyPod;
+  return isRolling || int(status.observedGeneration) < int(workload.metadata.generation)
+    ? 'rollout incomplete'
+    : undefined;
+}
+
+export const workloadCauses = (workload: KubeObject): string[] =>
+  ['ReplicaFailure', 'Failed'].flatMap((type) => conditionWith(workload, type, 'True') ?? []).map(describeProblem);
+
+function containerCause({ name, state }: JsonObject): string[] {
+  const { waiting, terminated } = mapOf(state);
+  const code = int(at(terminated, 'exitCode'));
+  if (code !== 0) return [`${text(at(terminated, 'reason')) || 'Error'}: container ${name} exited with code ${code}`];
+  return waiting === undefined || STARTING.includes(text(at(waiting, 'reason'))) ? [] : [describeProblem(waiting)];
+}
+
+/** Empty if only events can tell. */
+export function podCauses(pod: KubeObject): string[] {
+  if (text(at(pod, 'status', 'reason')) !== '') return [describeProblem(pod.status)];
+  const [unscheduled, unready] = [conditionWith(pod, 'PodScheduled', 'False'), conditionWith(pod, 'Ready', 'False')];
+  if (unscheduled !== undefined) return [describeProblem(unscheduled)];
+  if (unready?.reason === 'ReadinessGatesNotReady') return [describeProblem(unready)];
+  return [...problemLines(pod, SANDBOX_READY), ...containerStatusesOf(pod).flatMap(containerCause)];
+}
+
+/** For a pod without a cause or an event. Undefined if it may only be starting. */
+export function podState(pod: KubeObject): string | undefined {
+  if (phaseOf(pod) !== 'Running') return undefined;
+  return describeProblem(conditionWith(pod, 'Ready', 'False')) || `the pod on node ${nodeNameOf(pod)} is not ready`;
+}
+
+/** So that the pods of a workload give the same text. */
+export const withoutPodName = (cause: string): string => cause.replace(/pod: "[^" ]{1,400}", | pod=[^ ]{1,400}/, '');

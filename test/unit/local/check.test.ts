@@ -1,0 +1,129 @@
+import { beforeEach, expect, test } from 'vitest';
+import { formatReport } from '../../../src/local/check/index.ts';
+import { readReport } from '../../../src/local/check/report.ts';
+import type { JsonObject } from '../../../src/machinery/api/object.ts';
+import { createPod, NS, PODS } from '../controllers/objects.ts';
+import type { Cluster } from '../controllers/support.ts';
+import { APPS, template, workloadCluster } from '../controllers/workloads/support.ts';
+
+const JOBS = '/apis/batch/v1/namespaces/default/jobs';
+let cluster: Cluster;
+beforeEach(async () => {
+  cluster = await workloadCluster({ simulatedNodes: 2 });
+});
+
+const container = (rest: JsonObject) => ({ containers: [{ name: 'c', image: 'i', ...rest }] });
+const needs = (name: string) => container({ envFrom: [{ secretRef: { name } }] });
+const deploy = (resource: string, name: string, pod: JsonObject = {}, spec: JsonObject = {}) =>
+  cluster.api.create(`${APPS}/${resource}`, {
+    metadata: { name },
+    spec: { replicas: 3, selector: { matchLabels: { name } }, template: template({ name }, pod), ...spec },
+  });
+const job = (name: string, pod: JsonObject, simulate = '', spec: JsonObject = {}) =>
+  cluster.api.create(JOBS, {
+    metadata: { name },
+    spec: {
+      backoffLimit: 0,
+      ...spec,
+      template: {
+        ...template({}, { restartPolicy: 'Never', ...pod }),
+        metadata: { annotations: { 'gunwale.dev/simulate': simulate } },
+      },
+    },
+  });
+const upgrade = (path: string, spec: JsonObject) =>
+  cluster.api.mergePatch(`${APPS}/${path}`, { spec: { template: { spec } } });
+
+async function report(): Promise<string> {
+  await cluster.settle();
+  await cluster.pass(10_000);
+  return formatReport(await readReport((path) => cluster.find(path)));
+}
+
+test('what is ready, finished, running or held back on purpose is not reported', async () => {
+  await deploy('deployments', 'web');
+  await deploy('deployments', 'off', {}, { replicas: 0 });
+  await deploy('statefulsets', 'db', {}, { updateStrategy: { rollingUpdate: { partition: 2 } } });
+  await deploy('daemonsets', 'agent', {}, { updateStrategy: { type: 'OnDelete' } });
+  await Promise.all([job('done', {}), job('long', {}, 'run'), job('later', {}, '', { suspend: true })]);
+  expect(await report()).toBe('');
+  for (const path of ['statefulsets/db', 'daemonsets/agent']) await upgrade(path, container({ image: 'new' }));
+  expect(await report()).toBe('');
+});
+
+test('each workload that is not ready appears once, with its cause', async () => {
+  await deploy('deployments', 'upgraded');
+  await cluster.settle();
+  await upgrade('deployments/upgraded', container({ image: 'i:' }));
+  await deploy('deployments', 'root', { securityContext: { runAsNonRoot: true, runAsUser: 0 } });
+  await deploy('deployments', 'account', { serviceAccountName: 'absent' });
+  await deploy('deployments', 'rejected', { os: { name: 'windows' } }, { replicas: 1 });
+  await deploy('statefulsets', 'account', { serviceAccountName: 'absent' });
+  await deploy('statefulsets', 'rejected', { os: { name: 'windows' } });
+  await deploy('daemonsets', 'probe', container({ readinessProbe: { tcpSocket: { port: 'web' } } }));
+  await job('failing', {}, 'fail');
+  await createPod(cluster, 'bare', { nodeSelector: { absent: 'label' } });
+  expect(await report()).toMatchInlineSnapshot(`
+    "Not ready: Deployment default/account (0 of 3 ready)
+      FailedCreate: pods "account-6dc68556bc-" is forbidden: error looking up service account default/absent: serviceaccount "absent" not found
+    Not ready: Deployment default/rejected (0 of 1 ready)
+      PodOSNotSupported: Failed to admit pod as the OS field doesn't match node OS
+    Not ready: Deployment default/root (0 of 3 ready)
+      CreateContainerConfigError: container's runAsUser breaks non-root policy (container: c)
+    Not ready: Deployment default/upgraded (rollout incomplete)
+      InvalidImageName: Failed to apply default image tag "i:": couldn't parse image name "i:": invalid reference format
+    Not ready: StatefulSet default/account (0 of 3 ready)
+      FailedCreate: Create Pod account-0 in StatefulSet account failed error: pods "account-0" is forbidden: error looking up service account default/absent: serviceaccount "absent" not found
+    Not ready: StatefulSet default/rejected (0 of 3 ready)
+      PodOSNotSupported: Failed to admit pod as the OS field doesn't match node OS
+    Not ready: DaemonSet default/probe (0 of 2 ready)
+      Unhealthy: Readiness probe errored and resulted in unknown state: strconv.Atoi: parsing "web": invalid syntax
+    Not ready: Job default/failing (failed)
+      BackoffLimitExceeded: Job has reached the specified backoff limit
+      Error: container c exited with code 1
+    Not ready: Pod default/bare (not ready)
+      Unschedulable: 0/2 nodes are available: 2 node(s) didn't match Pod's node affinity/selector. no new claims to deallocate, preemption: 0/2 nodes are available: 2 Preemption is not helpful for scheduling.
+    "
+  `);
+});
+
+test('a warning outlasts its pod, but not its cause', async () => {
+  for (const name of ['late', 'mended', 'removed']) await deploy('deployments', name, needs(name));
+  await job('hook', needs('late'), '', { ttlSecondsAfterFinished: 0 });
+  expect((await report()).match(/not found/g)).toHaveLength(4);
+  await cluster.api.create(`${NS}/secrets`, { metadata: { name: 'late' } });
+  await upgrade('deployments/mended', container({}));
+  await cluster.settle();
+  for (const name of ['late', 'removed']) await cluster.api.delete(`${APPS}/deployments/${name}`, {});
+  expect(await report()).toBe(`Warning: Deployment default/removed
+  Failed: Error: secret "removed" not found
+Warning: Job default/hook
+  Failed: Error: secret "late" not found
+`);
+});
+
+test("a CronJob's failed run counts until a later one succeeds", async () => {
+  const path = '/apis/batch/v1/namespaces/default/cronjobs';
+  const runs = (simulate: string) => {
+    const metadata = { annotations: { 'gunwale.dev/simulate': simulate } };
+    return {
+      schedule: '* * * * *',
+      jobTemplate: { spec: { backoffLimit: 0, template: { ...template({}, { restartPolicy: 'Never' }), metadata } } },
+    };
+  };
+  await cluster.api.create(path, { metadata: { name: 'cron' }, spec: runs('fail') });
+  await cluster.settle();
+  await cluster.pass(60_000);
+  expect(await report()).toMatch(/^Not ready: Job default\/cron-/);
+  await cluster.api.mergePatch(`${path}/cron`, { spec: runs('') });
+  await cluster.pass(60_000);
+  expect([await report(), (await cluster.names(JOBS)).length]).toEqual(['', 2]);
+});
+
+test("a pod's text cannot add a line or control the terminal", async () => {
+  await createPod(cluster, 'p');
+  await cluster.api.mergePatch(`${PODS}/p/status`, {
+    status: { phase: 'Failed', reason: 'A', message: 'b\n::error::\u001b[2J' },
+  });
+  expect(await report()).toBe('Not ready: Pod default/p (failed)\n  A: b ::error::\\u001b[2J\n');
+});
