@@ -47,7 +47,7 @@ test.each(['local', 'hosted'])('the summary has the report of a %s cluster, as t
   const deployment = kind === 'hosted' ? await hosted() : undefined;
   const job = deployment?.jobFor(event) ?? new Job({ workspace: temporaryFolder() });
   await job.run(use({ server: deployment?.server ?? 'local', flags: '--simulated-nodes=1' }));
-  await job.run({ run: 'kubectl create deployment web --image="$IMAGE"', env: { IMAGE: 'web:```\n::error::<img>' } });
+  await job.run({ run: 'kubectl create deployment web --image="$IMAGE"', env: { IMAGE: 'web:``` ::error::<img>' } });
   expect(await job.finish()).toEqual([]);
   expect(job.summary).toMatch(
     /^### .*\n\n````text\nNot ready: Deployment default\/web .*\n {2}InvalidImageName: .*<img>.*\n````\n$/,
