@@ -19,7 +19,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   controllers:
     'denials/ certificate-identities certificate-signer computation generations large-collections server-objects set-aside write-limit',
   'controllers/workloads':
-    'apps-trouble autoscaler cron-jobs failover-under-limit growth jobs node-trouble ordinary-cluster releases',
+    'apps-trouble autoscaler cron-jobs failover-under-limit growth jobs kubelet labelled-nodes node-trouble ordinary-cluster releases',
   deployment: 'eviction',
   'durable-objects/keyspace': 'damage label-index list-costs storage watch-dispatch',
   'durable-objects/raft': 'simulation',
@@ -27,7 +27,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
     'cold-start cost deferral elections impaired limits loops-failover move quorum-loss recovery round-trips state-transfer',
   harness: 'checks growth-search runner simulation-replay',
   keyspace: 'founding',
-  local: 'terminal pki/token-flags tls-proxy/front tls-proxy/front-clients',
+  local: 'check terminal pki/token-flags tls-proxy/front tls-proxy/front-clients',
 };
 
 /** The files and folders above, as the starts of paths. */

@@ -95,6 +95,9 @@ function isStuck(pod: KubeObject, now: number): boolean {
   if (readinessOf(pod) !== 'False') return false;
   const statuses = containerStatusesOf(pod);
   if (statuses.some(({ state }) => !STARTING.includes(text(at(state, 'waiting', 'reason'))))) return true;
+  // A crash loop often shows the last exit, and not the back-off.
+  const hasCrashed = statuses.some(({ state }) => int(at(state, 'terminated', 'exitCode')) !== 0);
+  if (hasCrashed && at(pod, 'spec', 'restartPolicy') !== 'Never') return true;
   if (phaseOf(pod) !== 'Running') return now - Date.parse(text(at(pod, 'status', 'startTime'))) > START_MS;
   const awaitsGate = size(at(pod, 'spec', 'readinessGates')) > 0 && statuses.every(({ ready }) => ready);
   return !awaitsGate && controllerOf(pod)?.kind !== 'Job';

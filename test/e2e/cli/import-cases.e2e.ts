@@ -173,6 +173,14 @@ test('nodes and unready pods stay as they are, and the summary lists foreign fin
   };
   const pods = [
     {
+      ...pod('init', '', {}, { restartPolicy: 'Always', initContainers: [{ name: 'i', image: 'i' }] }),
+      status: {
+        phase: 'Pending',
+        ...ready('False'),
+        initContainerStatuses: [{ name: 'i', state: { terminated: { exitCode: 1 } } }],
+      },
+    },
+    {
       ...pod('shell', ''),
       status: { phase: 'Running', podIP: '192.0.2.1', ...ready('True'), containerStatuses: [running] },
     },
@@ -198,7 +206,8 @@ test('nodes and unready pods stay as they are, and the summary lists foreign fin
   await expect.poll(() => namesAt(client, `${SHOP}/services`), POLL).toEqual([]);
   expect(await run('cluster check kept').ended).toMatchObject({
     code: 1,
-    stdout: 'Not ready: Pod shop/stuck (not ready)\n  ImagePullBackOff\n',
+    stdout:
+      'Not ready: Pod shop/init (not ready)\n  Error: container i exited with code 1\nNot ready: Pod shop/stuck (not ready)\n  ImagePullBackOff\n',
   });
   expect(await client.json('GET', `${SHOP}/pods/shell`)).toMatchObject({
     status: { podIP: '192.0.2.1', containerStatuses: [running] },
