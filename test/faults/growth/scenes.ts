@@ -67,6 +67,18 @@ export const SCENES: Record<string, Json[]> = {
     pod('bound', { nodeName: 'real', tolerations }),
     pod('pending', { tolerations }),
   ],
+  references: [
+    object('v1 ConfigMap', 'settings', { data: { a: 'a' } }),
+    pod(
+      'reader',
+      { volumes: [{ name: 'a', configMap: { name: 'settings', items: [{ path: 'a', key: 'a' }] } }] },
+      {
+        envFrom: [{ configMapRef: { name: 'settings' } }],
+        env: [{ name: 'b', valueFrom: { configMapKeyRef: { name: 'settings', key: 'a' } } }],
+        volumeMounts: [{ name: 'a', subPathExpr: '$(a)', mountPath: '/a' }],
+      },
+    ),
+  ],
   daemons: [workload('DaemonSet', { template: template({ tolerations }) })],
   affinity: [pod('first', { affinity }), pod('second', { topologySpreadConstraints: [spread] })],
   neighbors: ['TCP', 'UDP'].map((protocol) =>

@@ -89,6 +89,12 @@ export function podCases(image: string, nodeName: string): { metadata: { name: s
     'claim-block': claim('block'),
     'claim-elsewhere': claim('elsewhere'),
     'sub-path-sound': subPath(env({ fieldRef: { fieldPath: 'metadata.name' } })),
+    'sub-path-from-map': mounted(
+      { emptyDir: {} },
+      { subPathExpr: '$(a-key)' },
+      { envFrom: [{ prefix: 'a-', configMapRef: { name: 'data' } }] },
+    ),
+    'sub-path-not-in-map': subPath({ envFrom: [{ configMapRef: { name: 'data' } }] }),
     'sub-path-unset': subPath({}),
     'sub-path-label': subPath(env({ fieldRef: { fieldPath: "metadata.labels['absent']" } })),
     'sub-path-absolute': subPath({ env: [{ name: 'A', value: '/a' }] }),

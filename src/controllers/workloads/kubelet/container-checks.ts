@@ -1,11 +1,11 @@
 import { containersOf } from '../../../apiserver/authz/node-relations.ts';
 import { inNamespace } from '../../../apiserver/resources/change.ts';
-import { at, mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
+import { at, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { parseImageName } from '../../../machinery/meta/image-name.ts';
 import { quote } from '../../../machinery/status/status.ts';
-import { ownValue } from '../../../util/own.ts';
 import { type Check, DATA_KINDS, dataCheck, type Finding, hasKey } from './findings.ts';
+import { subPathCheck } from './sub-paths.ts';
 
 const PROBES = [
   ['startupProbe', 'Startup', 'never-started'],
@@ -13,9 +13,6 @@ const PROBES = [
   ['livenessProbe', 'Liveness', 'none'],
 ] as const;
 const MAX_SHOWN_IMAGE = 400;
-/** Stands for a value that the pod does not spell out. */
-const UNKNOWN = '?';
-const SERVICE_VARIABLE = /_(?:SERVICE_HOST$|PORT(?:_|$))/;
 
 interface Subject {
   pod: KubeObject;
@@ -87,41 +84,6 @@ function* environmentChecks(subject: Subject): Generator<Check> {
   }
 }
 
-function variableValue({ metadata }: KubeObject, { value, valueFrom }: JsonObject): string {
-  if (valueFrom === undefined) return text(value);
-  const [, map, key = ''] =
-    /^metadata\.(labels|annotations)\['(.*)'\]$/.exec(text(at(valueFrom, 'fieldRef', 'fieldPath'))) ?? [];
-  return map === undefined ? UNKNOWN : text(ownValue(mapOf(metadata[map]), key));
-}
-
-/** A longer value is not expanded, so that a path stays small. */
-const MAX_VALUE = 128;
-const MAX_PATH = 4_096;
-
-function subPathError(expression: string, lookUp: (name: string) => string): string | undefined {
-  const missing = new Set<string>();
-  const path = expression.slice(0, MAX_PATH).replace(/\$\$|\$\(([^$)]*)\)/g, (_, name: string | undefined) => {
-    const value = name === undefined ? '$' : lookUp(name);
-    if (value === '') missing.add(name!);
-    return value.length > MAX_VALUE ? UNKNOWN : value;
-  });
-  if (missing.size > 0) return `missing value for ${[...missing].sort().join(', ')}`;
-  if (path.startsWith('/')) return `error SubPath \`${path}\` must not be an absolute path`;
-  return `/${path}/`.includes('/../') ? `unable to provision SubPath \`${path}\`: must not contain '..'` : undefined;
-}
-
-function subPathCheck(subject: Subject): Check {
-  const { pod, container } = subject;
-  const values = new Map(objects(container.env).map((one) => [text(one.name), variableValue(pod, one)]));
-  const lookUp = (name: string): string =>
-    values.get(name) ?? (size(container.envFrom) > 0 || SERVICE_VARIABLE.test(name) ? UNKNOWN : '');
-  for (const { subPathExpr } of objects(container.volumeMounts)) {
-    const error = subPathError(text(subPathExpr), lookUp);
-    if (error !== undefined) return configError(subject, error);
-  }
-  return undefined;
-}
-
 function userCheck(subject: Subject): Check {
   const { pod, container } = subject;
   const effective = (field: string): JsonValue | undefined =>
@@ -164,7 +126,7 @@ export function* containerChecks(pod: KubeObject): Generator<Check> {
     yield imageCheck(subject);
     yield* deviceChecks(subject);
     yield* environmentChecks(subject);
-    yield subPathCheck(subject);
+    yield subPathCheck(pod, container, (cause) => configError(subject, cause));
     yield userCheck(subject);
     yield* portChecks(subject);
   }

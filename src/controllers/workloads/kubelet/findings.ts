@@ -18,6 +18,8 @@ export interface Finding extends Problem {
   waiting?: Problem;
 }
 
+export type Describe = (cause: string) => Finding;
+
 /** A check of another object. */
 interface Lookup {
   resource: Resource;
@@ -36,7 +38,7 @@ export const DATA_KINDS: readonly DataKind[] = ['secret', 'configMap'];
 export function dataCheck(
   kind: DataKind,
   reference: JsonValue | undefined,
-  describe: (cause: string) => Finding,
+  describe: Describe,
   keyError?: (object: KubeObject) => string | undefined,
 ): Check {
   if (reference === undefined || at(reference, 'optional') === true) return undefined;

@@ -12,15 +12,13 @@ import { core } from '../../cluster.ts';
 import { matchesNodeSelector } from '../placement.ts';
 import { claims, csiDrivers, volumes } from '../volumes/store.ts';
 import { containerNames, resourceFieldError } from './container-checks.ts';
-import { type Check, DATA_KINDS, type DataKind, dataCheck, type Finding, hasKey } from './findings.ts';
+import { type Check, DATA_KINDS, type DataKind, type Describe, dataCheck, type Finding, hasKey } from './findings.ts';
 
 const trustBundles = builtinRow('certificates.k8s.io/v1beta1', 'clustertrustbundles');
 const MISSING_KEY = {
   secret: 'references non-existent secret key',
   configMap: 'configmap references non-existent config key',
 } as const;
-
-type Describe = (cause: string) => Finding;
 
 const failedMount: Describe = (message) => ({ reason: 'FailedMount', message, effect: 'hold-pod' });
 
