@@ -41,7 +41,7 @@ async function* podsOf(keyspace: Keyspace, node: string, namespace?: string): As
   }
 }
 
-export function containersOf(pod: KubeObject): JsonObject[] {
+function containersOf(pod: KubeObject): JsonObject[] {
   const spec = mapOf(pod.spec);
   return ['initContainers', 'containers', 'ephemeralContainers'].flatMap((list) => objects(spec[list]));
 }

@@ -5,6 +5,7 @@ import { badRequest, notFound, plainError, type StatusError } from '../../machin
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../config/fields/keys.ts';
 import type { RequestContext } from '../context/context.ts';
+import { nameOf } from '../resources/change.ts';
 import { kubeletIdentityOf } from '../tenants/kubelet-identity.ts';
 import type { Location } from './backend.ts';
 import { authorityOf } from './target.ts';
@@ -31,10 +32,19 @@ const shown = (node: KubeObject) =>
 export const noContainerRuns = (what: string): StatusError =>
   badRequest(`${what} is simulated (--simulated-nodes): no container runs there`);
 
-/** The kubelet of a node. Throws 404 for a node that is not there, 400 for a simulated one, 500 for one without an address. */
-export async function kubeletOf(ctx: RequestContext, name: string): Promise<Kubelet> {
+/** Throws 404 for a node that is not there. */
+export async function nodeOf(ctx: RequestContext, name: string): Promise<KubeObject> {
   const node = await lookUp(ctx, nodes, '', name);
   if (node === undefined) throw notFound({ group: '', name: ctx.info.resource }, name);
+  return node;
+}
+
+export const kubeletOf = async (ctx: RequestContext, name: string): Promise<Kubelet> =>
+  kubeletOn(ctx, await nodeOf(ctx, name));
+
+/** Throws 400 for a simulated node, 500 for one without an address. */
+export async function kubeletOn(ctx: RequestContext, node: KubeObject): Promise<Kubelet> {
+  const name = nameOf(node);
   if (isSimulated(node)) throw noContainerRuns(`node ${name}`);
   const status = objectAt(node, 'status');
   const addresses = objectsAt(status, 'addresses');

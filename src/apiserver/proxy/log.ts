@@ -1,6 +1,7 @@
 import { int, text } from '../../machinery/api/fields.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { isSimulated } from '../../machinery/meta/simulation.ts';
 import {
   badRequest,
   causes,
@@ -15,12 +16,14 @@ import type { RequestContext } from '../context/context.ts';
 import { BASE64_LOG_PROTOCOL } from '../outbound/egress-protocol.ts';
 import { OutboundError, type OutboundRequest } from '../outbound/index.ts';
 import { textStart } from '../outbound/response-text.ts';
+import { nodeNameOf } from '../resources/controlled.ts';
 import { isWebSocket } from './backend.ts';
 import { openBridge, switchingProtocols } from './bridge.ts';
-import { containerOf, kubeletOfPod, podOf } from './pod.ts';
+import { kubeletOn, nodeOf } from './kubelet.ts';
+import { containerOf, podOf } from './pod.ts';
 import { type Fields, readQuery } from './query.ts';
 import { revocableOutbound } from './revocable.ts';
-import { isOnSimulatedNode, serveSimulatedLog } from './simulated-log.ts';
+import { serveSimulatedLog } from './simulated-log.ts';
 
 const FIELDS: Fields = {
   container: 'text',
@@ -71,8 +74,9 @@ export async function serveLog(ctx: RequestContext, resource: Resource): Promise
   if (faults.length > 0) throw invalid({ group: '', name: 'PodLogOptions' }, name, faults);
   const pod = await podOf(ctx, name);
   const container = containerOf(pod, text((options as JsonObject).container));
-  const kubelet = (await isOnSimulatedNode(ctx, pod)) ? 'simulated' : await kubeletOfPod(ctx, pod);
-  if (kubelet === undefined) return new Response(null, { status: 204 });
+  if (nodeNameOf(pod) === '') return new Response(null, { status: 204 });
+  const node = await nodeOf(ctx, nodeNameOf(pod));
+  const kubelet = isSimulated(node) ? 'simulated' : await kubeletOn(ctx, node);
   const subprotocol = isWebSocket(ctx.request) ? subprotocolOf(ctx) : undefined;
   if (isWebSocket(ctx.request) && subprotocol === undefined) return new Response(null, { status: 403 });
   if (kubelet === 'simulated') return serveSimulatedLog(ctx, pod, container, options as JsonObject, subprotocol);

@@ -1,7 +1,7 @@
 import { int, objectAt, objectsAt, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
+import { isSimulated, isSimulatedAddress } from '../../machinery/meta/simulation.ts';
 import { badRequest, notFound, serviceUnavailable } from '../../machinery/status/status.ts';
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -13,7 +13,6 @@ import { admitConnect } from './connect.ts';
 import { kubeletOf, noContainerRuns } from './kubelet.ts';
 import { podOf } from './pod.ts';
 import { type Backend, backendsOf } from './service-backends.ts';
-import { isOnSimulatedNode } from './simulated-log.ts';
 import { authorityOf, isAddress, isGlobalUnicast, parseTarget, type Target } from './target.ts';
 
 const services = builtinRow('v1', 'services');
@@ -36,6 +35,12 @@ async function nodeLocation(ctx: RequestContext, target: Target): Promise<Found>
   if (isForbidden(kubelet.host)) throw badRequest('address not allowed');
   if (target.port === '' || target.port === kubelet.port) return kubelet;
   return foundAt(target, kubelet.host, target.port, { node: target.name });
+}
+
+async function isOnSimulatedNode(ctx: RequestContext, pod: KubeObject): Promise<boolean> {
+  if (nodeNameOf(pod) === '') return false;
+  const node = await lookUp(ctx, builtinRow('v1', 'nodes'), '', nodeNameOf(pod));
+  return node !== undefined && isSimulated(node);
 }
 
 async function podLocation(ctx: RequestContext, target: Target): Promise<Found> {
@@ -75,18 +80,18 @@ async function podAt(ctx: RequestContext, { address, target }: Backend): Promise
 
 async function serviceLocation(ctx: RequestContext, target: Target, id: string): Promise<Found> {
   const { backends, shownName } = await backendsOf(ctx, target.name, await portName(ctx, target), id);
-  let isSimulated = false;
+  let hasSimulated = false;
   for (const backend of backends) {
-    if (isSimulatedAddress(backend.address, ctx.config?.simulatedNodes)) isSimulated = true;
+    if (isSimulatedAddress(backend.address, ctx.config?.simulatedNodes)) hasSimulated = true;
     else {
       const pod = await podAt(ctx, backend);
       if (pod === undefined) continue;
       if (!(await isOnSimulatedNode(ctx, pod)))
         return foundAt(target, backend.address, String(backend.port), 'service');
-      isSimulated = true;
+      hasSimulated = true;
     }
   }
-  if (isSimulated) throw noContainerRuns(`every pod of service ${target.name}`);
+  if (hasSimulated) throw noContainerRuns(`every pod of service ${target.name}`);
   throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(shownName)}`);
 }
 

@@ -4,13 +4,11 @@ import { Buffer } from 'node:buffer';
 import { at, int, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { isSimulated } from '../../machinery/meta/simulation.ts';
 import { badRequest } from '../../machinery/status/status.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
-import { builtinRow, lookUp } from '../admission/lookup.ts';
+import { builtinRow } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import { BASE64_LOG_PROTOCOL } from '../outbound/egress-protocol.ts';
-import { nodeNameOf } from '../resources/controlled.ts';
 import { keyOf } from '../resources/keys.ts';
 import { containerStatusesOf } from '../resources/pod-warnings.ts';
 import { lifetimeOf } from './revocable.ts';
@@ -21,12 +19,6 @@ interface Log {
   text: string;
   /** Resolves when a followed log ends, or when the signal is aborted. Never rejects. */
   follow: ((signal: AbortSignal) => Promise<void>) | undefined;
-}
-
-export async function isOnSimulatedNode(ctx: RequestContext, pod: KubeObject): Promise<boolean> {
-  if (nodeNameOf(pod) === '') return false;
-  const node = await lookUp(ctx, builtinRow('v1', 'nodes'), '', nodeNameOf(pod));
-  return node !== undefined && isSimulated(node);
 }
 
 const statusOf = (pod: KubeObject, container: string): JsonObject | undefined =>

@@ -1,5 +1,5 @@
 /** What the triggers and the control loops both need to know about the objects that they control. */
-import { at, condition, objects, text } from '../../machinery/api/fields.ts';
+import { at, condition, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../machinery/api/object.ts';
 
 export const PVC_PROTECTION = 'kubernetes.io/pvc-protection';
@@ -94,3 +94,13 @@ export const claimUidOf = (volume: KubeObject): string => text(at(volume, 'spec'
 
 export const isAllocatorAddress = ({ metadata }: KubeObject): boolean =>
   metadata.labels?.[ALLOCATOR_LABEL.key] === ALLOCATOR_LABEL.value;
+
+/** The node that a pod is bound to or meant for. */
+export function targetOf(pod: KubeObject): string | undefined {
+  const field = objects(
+    at(pod, 'spec', 'affinity', 'nodeAffinity', 'requiredDuringSchedulingIgnoredDuringExecution', 'nodeSelectorTerms'),
+  )
+    .flatMap((term) => objects(term.matchFields))
+    .find(({ key, operator }) => key === 'metadata.name' && operator === 'In');
+  return nodeNameOf(pod) || texts(field?.values)[0];
+}

@@ -27,7 +27,7 @@ export const SUSPENDED_BY_ANNOTATION: string = `${TENANCY_GROUP}/suspended-by`;
 /** `false`: the cluster's scheduled snapshots may be removed some time after its deletion. */
 export const KEEP_SNAPSHOTS_ANNOTATION: string = `${TENANCY_GROUP}/keep-snapshots`;
 /** With `true`, a clone that has simulated nodes keeps the real ones too, and every object as it is. */
-export const KEEP_NODES_ANNOTATION = 'tenancy.gunwale.dev/keep-nodes';
+export const KEEP_NODES_ANNOTATION: string = `${TENANCY_GROUP}/keep-nodes`;
 /** Replica ids, separated by commas, that moves and the deletion do not wait for. */
 export const LOST_REPLICAS_ANNOTATION: string = `${TENANCY_GROUP}/lost-replicas`;
 /** Labels of a kubeconfig Secret. Only the server sets the first; Cluster API reads the second. */

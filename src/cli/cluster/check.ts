@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { formatReport, settledReport } from '../../local/check/index.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { clusterName, managementCommand } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
@@ -31,6 +30,7 @@ function read(client: Client, path: string): Promise<unknown> {
 }
 
 async function check(name: string, flags: TargetFlags & { output?: 'json' }): Promise<void> {
+  const { formatReport, settledReport } = await import('../../local/check/index.ts');
   const { client, issued } = await accessCluster({ ...flags, cluster: clusterName(name) }, 'gunwale-check');
   // A credential that is not revoked expires.
   const report = await settledReport((path) => read(client, path)).finally(() => issued?.revoke().catch(() => {}));

@@ -8,6 +8,7 @@ import {
   SERVICE_CIDR_PROTECTION,
   VAC_PROTECTION,
 } from '../../apiserver/resources/controlled.ts';
+import { JOB_TRACKING } from '../../apiserver/resources/workload-triggers/batch.ts';
 import { balancerFinalizers } from '../../apiserver/resources/workload-triggers/load-balancers.ts';
 import { at, texts } from '../../machinery/api/fields.ts';
 import { CLEANUP_FINALIZER } from '../../machinery/extensions/establish.ts';
@@ -16,7 +17,7 @@ import { labelOf, type Notes } from './notes.ts';
 const BUILT_IN: ReadonlySet<string> = new Set([
   'orphan',
   'foregroundDeletion',
-  'batch.kubernetes.io/job-tracking',
+  JOB_TRACKING,
   CLEANUP_FINALIZER,
   PVC_PROTECTION,
   PV_PROTECTION,

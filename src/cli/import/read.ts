@@ -37,6 +37,20 @@ function reasonOf(error: RequestError | BadResponse, { kind }: Pick<Collection, 
   return kind === 'Secret' && error instanceof RequestError ? `status ${error.status}` : error.message.slice(0, 300);
 }
 
+/** Reads a list, and starts again if its continue token expires. Returns why it could not be read. */
+async function readWhole(read: () => Promise<void>, undo: () => void): Promise<RequestError | BadResponse | undefined> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      await read();
+      return undefined;
+    } catch (error) {
+      if (!isLocalFailure(error)) throw error;
+      undo();
+      if (!hasStatus(error, 410) || attempt === LIST_ATTEMPTS) return error;
+    }
+  }
+}
+
 export class Reader {
   readonly notes = new Notes();
   /** The kinds of which a list could not be read. */
@@ -94,21 +108,19 @@ export class Reader {
   /** A list is staged whole or not at all. */
   async #attempt(collection: Collection, namespace: string, items: () => AsyncIterable<JsonObject>): Promise<void> {
     const [rollBack, before] = [this.#staging.checkpoint(), this.#objects];
-    for (let attempt = 1; ; attempt++) {
+    const stageAll = async (): Promise<void> => {
       const notes = new Notes();
-      try {
-        for await (const item of items()) await this.#stage(item, collection, notes);
-        return this.notes.addAll(notes);
-      } catch (error) {
-        if (!isLocalFailure(error)) throw error;
-        rollBack();
-        this.#objects = before;
-        if (hasStatus(error, 410) && attempt < LIST_ATTEMPTS) continue;
-        this.unread.add(collection.kind);
-        const scope = namespace === '' ? '' : ` in ${namespace}`;
-        return this.notes.add(`Not read: ${nameOfResource(collection)}${scope} (${reasonOf(error, collection)})`);
-      }
-    }
+      for await (const item of items()) await this.#stage(item, collection, notes);
+      this.notes.addAll(notes);
+    };
+    const error = await readWhole(stageAll, () => {
+      rollBack();
+      this.#objects = before;
+    });
+    if (error === undefined) return;
+    this.unread.add(collection.kind);
+    const scope = namespace === '' ? '' : ` in ${namespace}`;
+    this.notes.add(`Not read: ${nameOfResource(collection)}${scope} (${reasonOf(error, collection)})`);
   }
 
   async #stage(item: JsonObject, collection: Collection, notes: Notes): Promise<void> {
@@ -120,19 +132,13 @@ export class Reader {
   }
 
   async #readOmittedPods(namespaces: ReadonlySet<string>): Promise<void> {
-    for (let attempt = 1; ; attempt++) {
-      try {
-        for await (const item of this.#source.list('/api/v1/pods'))
-          if (!namespaces.has(text(at(item, 'metadata', 'namespace')))) addRequests(this.omitted, item as KubeObject);
-        return;
-      } catch (error) {
-        if (!isLocalFailure(error)) throw error;
-        this.omitted.clear();
-        if (hasStatus(error, 410) && attempt < LIST_ATTEMPTS) continue;
-        return this.notes.add(
-          `Not read: the pods of other namespaces (${reasonOf(error, { kind: 'Pod' })}), so nodes have more room than in the source`,
-        );
-      }
-    }
+    const addAll = async (): Promise<void> => {
+      for await (const item of this.#source.list('/api/v1/pods'))
+        if (!namespaces.has(text(at(item, 'metadata', 'namespace')))) addRequests(this.omitted, item as KubeObject);
+    };
+    const error = await readWhole(addAll, () => this.omitted.clear());
+    if (error === undefined) return;
+    const reason = reasonOf(error, { kind: 'Pod' });
+    this.notes.add(`Not read: the pods of other namespaces (${reason}), so nodes have more room than in the source`);
   }
 }

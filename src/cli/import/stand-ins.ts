@@ -124,7 +124,8 @@ function volumeFor(claim: KubeObject): StandIn {
 
 function* standIns(staging: Staging, unread: ReadonlySet<string>, now: string): Generator<StandIn> {
   if (unread.has(NODES.kind)) yield* nodesFor(staging, now);
-  for (const pod of staging.objects(PODS)) yield* classesFor(pod).filter(([{ kind }]) => unread.has(kind));
+  if (unread.size > 0)
+    for (const pod of staging.objects(PODS)) yield* classesFor(pod).filter(([{ kind }]) => unread.has(kind));
   if (unread.has('StorageClass')) yield storageClass('standard', { annotations: { [DEFAULT_STORAGE_CLASS]: 'true' } });
   for (const claim of staging.objects(CLAIMS)) {
     if (unread.has('StorageClass')) yield storageClass(storageClassOf(claim) ?? '');

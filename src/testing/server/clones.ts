@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
+import { BOOTSTRAP_TOKEN_SECRET } from '../../apiserver/resources/controlled.ts';
 import {
   CLUSTERS_PATH,
   type ClusterObject,
@@ -25,7 +26,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import type { ClusterAddress } from '../messages.ts';
 
 const SYSTEM_SECRETS = '/api/v1/namespaces/kube-system/secrets';
-const TOKENS = `${SYSTEM_SECRETS}?fieldSelector=type=bootstrap.kubernetes.io/token`;
+const TOKENS = `${SYSTEM_SECRETS}?fieldSelector=type=${BOOTSTRAP_TOKEN_SECRET}`;
 const WAIT = { wait: true, timeout: 600 };
 
 /** As close as a Cluster comes to `default`, which has no limits and may call any address. */

@@ -3,12 +3,12 @@
  * its pods on those nodes would neither start nor stop.
  */
 
-import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
+import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { generatedIndex, isSimulated, SIMULATED_LABEL, simulatedIndex } from '../../../machinery/meta/simulation.ts';
 import { MAX_SIMULATED_NODES } from '../../config/fields/workloads.ts';
 import { nameOf } from '../../resources/change.ts';
-import { isDeleting, isTerminal, nodeNameOf } from '../../resources/controlled.ts';
+import { isDeleting, isTerminal, nodeNameOf, targetOf } from '../../resources/controlled.ts';
 import { controllerOf } from '../../resources/workload-triggers/types.ts';
 import {
   PROVISIONED_BY,
@@ -46,18 +46,10 @@ const VOLUME_FIELDS: readonly string[] = [
 const without = <T>(map: Record<string, T> | undefined, ...keys: readonly string[]): Record<string, T> =>
   Object.fromEntries(Object.entries(map ?? {}).filter(([key]) => !keys.includes(key)));
 
-/** The node that a DaemonSet has made a pod for. */
-function targetOf({ spec }: KubeObject): string | undefined {
-  const [term] = objects(
-    at(spec, 'affinity', 'nodeAffinity', 'requiredDuringSchedulingIgnoredDuringExecution', 'nodeSelectorTerms'),
-  );
-  return texts(objects(term?.matchFields)[0]?.values)[0];
-}
-
 /** Other pods are scheduled again under their names: a bare pod has no controller, and an operator does not run. */
 function pod(object: KubeObject, isGone: IsGone): KubeObject | undefined {
   const node = nodeNameOf(object);
-  if (!isGone(node || targetOf(object))) return object;
+  if (!isGone(targetOf(object))) return object;
   if (['DaemonSet', 'Node'].includes(controllerOf(object)?.kind ?? '')) return undefined;
   if (node === '') return object;
   if (isDeleting(object) || object.metadata.annotations?.['kubernetes.io/config.mirror'] !== undefined)

@@ -1,5 +1,7 @@
 /** Wakes the controller of simulated nodes, and their kubelet. */
+
 import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
+import { SERVER_USER } from '../../../machinery/api/identity.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import {
   generatedIndex,
@@ -49,7 +51,7 @@ function node(change: WorkloadChange): Triggered {
   const name = nameOf(object);
   if (simulatedIndex(name) === undefined && !isSimulated(object) && !isSimulated(old)) return [];
   const isJustGenerated =
-    now !== undefined && generatedIndex(object) !== undefined && change.writer === 'system:apiserver';
+    now !== undefined && generatedIndex(object) !== undefined && change.writer === SERVER_USER.name;
   const isReassigned = differs(change, (one) => [isSimulated(one), subnetOf(one) ?? null]);
   const isDue =
     gone ||

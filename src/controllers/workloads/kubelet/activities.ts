@@ -1,3 +1,4 @@
+/** What each container of a simulated pod does, given the checks and the pod's annotations. */
 import { parseDuration } from '../../../apiserver/request/numbers.ts';
 import { at, mapOf, size } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';

@@ -1,3 +1,4 @@
+/** Whether a kubelet would accept a pod, or its resize, on this node. */
 import type { Config } from '../../../apiserver/config/index.ts';
 import type { Problem } from '../../../apiserver/resources/pod-warnings.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';

@@ -1,6 +1,7 @@
-import { containersOf } from '../../../apiserver/authz/node-relations.ts';
+/** What a kubelet checks when it creates and probes a container, in its order. */
+import { containersOf } from '../../../apiserver/admission/pods.ts';
 import { inNamespace } from '../../../apiserver/resources/change.ts';
-import { at, objects, text } from '../../../machinery/api/fields.ts';
+import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { parseImageName } from '../../../machinery/meta/image-name.ts';
 import { quote } from '../../../machinery/status/status.ts';
@@ -113,7 +114,7 @@ function* portChecks({ container: spec }: Subject): Generator<Check> {
 }
 
 export const containerNames = (pod: KubeObject): Set<string> =>
-  new Set(containersOf(pod).map(({ name }) => text(name)));
+  new Set(containersOf(mapOf(pod.spec)).map(({ name }) => text(name)));
 
 export function* containerChecks(pod: KubeObject): Generator<Check> {
   const [names, invalidImages] = [containerNames(pod), new Map<string, string>()];
@@ -121,7 +122,7 @@ export function* containerChecks(pod: KubeObject): Generator<Check> {
     const error = image === undefined ? undefined : imageError(text(at(image, 'reference')));
     if (error !== undefined) invalidImages.set(text(name), error);
   }
-  for (const container of containersOf(pod)) {
+  for (const container of containersOf(mapOf(pod.spec))) {
     const subject = { pod, container, names, invalidImages };
     yield imageCheck(subject);
     yield* deviceChecks(subject);

@@ -1,3 +1,4 @@
+/** The containers of a simulated pod, and the status of each. */
 import { createHash } from 'node:crypto';
 import { phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { containerStatusesOf } from '../../../apiserver/resources/pod-warnings.ts';

@@ -1,3 +1,4 @@
+/** The results of the kubelet's checks, and the reads that they need. */
 import type { Problem } from '../../../apiserver/resources/pod-warnings.ts';
 import { at, mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';

@@ -1,3 +1,4 @@
+/** What a kubelet checks in a pod as a whole, apart from its volumes and its fit on the node. */
 import { isSafeSysctl } from '../../../apiserver/admission/pod-security/registry.ts';
 import type { Config } from '../../../apiserver/config/index.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';

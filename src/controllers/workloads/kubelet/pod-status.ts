@@ -1,3 +1,4 @@
+/** The status that a kubelet would report for a simulated pod. */
 import { isDeleting, isTerminal, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { lineOf, type Problem, SANDBOX_READY, WARNINGS } from '../../../apiserver/resources/pod-warnings.ts';
 import { at, int, mapOf, objects } from '../../../machinery/api/fields.ts';

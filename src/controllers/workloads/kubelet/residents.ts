@@ -1,3 +1,4 @@
+/** The pods of a simulated node, as far as admission and addresses depend on them. */
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { isTerminal, nodeNameOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { containerStatusesOf } from '../../../apiserver/resources/pod-warnings.ts';

@@ -1,3 +1,4 @@
+/** Runs the kubelet's checks, and decides which findings stop the pod and which only warn. */
 import { isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import {
   lineOf,

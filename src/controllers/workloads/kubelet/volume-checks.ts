@@ -1,6 +1,6 @@
 /** What a kubelet checks when it mounts a pod's volumes. */
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
-import { containersOf } from '../../../apiserver/authz/node-relations.ts';
+import { containersOf } from '../../../apiserver/admission/pods.ts';
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
@@ -131,7 +131,7 @@ function claimCheck(
 /** A kubelet ignores a volume that no container uses. */
 export function* volumeChecks(pod: KubeObject, node: KubeObject): Generator<Check> {
   const usedAs = (use: Use): Set<unknown> =>
-    new Set(containersOf(pod).flatMap((one) => objects(one[use]).map(({ name }) => name)));
+    new Set(containersOf(mapOf(pod.spec)).flatMap((one) => objects(one[use]).map(({ name }) => name)));
   const used = { volumeMounts: usedAs('volumeMounts'), volumeDevices: usedAs('volumeDevices') };
   const names = containerNames(pod);
   let pageSizes: Set<string> | undefined;

@@ -1,3 +1,4 @@
+/** The statuses and events that the simulated kubelet writes. */
 import { isDeleting, isShutDown, isTerminal } from '../../../apiserver/resources/controlled.ts';
 import {
   KUBELET,
@@ -24,9 +25,9 @@ import { distinct, type Verdict } from './verdict.ts';
 const STATE = { component: KUBELET, once: true };
 const PREEMPTED = { reason: 'Preempting', message: 'Preempted in order to admit critical pod' };
 
-/** Also ends a deletion. Returns whether it succeeded. */
-export function writeStatus(cluster: Cluster, pod: KubeObject, status: JsonObject | undefined): Promise<boolean> {
-  return tryWrite(cluster, pod, KUBELET, async () => {
+/** Also ends a deletion. */
+export async function writeStatus(cluster: Cluster, pod: KubeObject, status: JsonObject | undefined): Promise<void> {
+  await tryWrite(cluster, pod, KUBELET, async () => {
     try {
       if (status !== undefined) await cluster.updateStatus(pods, pod, status);
     } catch (error) {

@@ -1,3 +1,4 @@
+/** Decides which labelled nodes are simulated within the cluster's limit, and gives each an address range. */
 import { createHash } from 'node:crypto';
 import { ASSIGNED_SUBNETS } from '../../../machinery/meta/simulation.ts';
 import { firstByKey } from '../../../util/lists.ts';

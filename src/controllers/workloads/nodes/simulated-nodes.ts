@@ -1,3 +1,4 @@
+/** Generates the nodes of `--simulated-nodes`, and reports the status of every node that is labelled as simulated. */
 import { MAX_SIMULATED_NODES } from '../../../apiserver/config/fields/workloads.ts';
 import type { Config } from '../../../apiserver/config/index.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';

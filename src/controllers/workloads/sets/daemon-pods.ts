@@ -1,9 +1,8 @@
 /** The pods of a DaemonSet, and the nodes that they belong on. */
 
 import { nameOf } from '../../../apiserver/resources/change.ts';
-import { nodeNameOf } from '../../../apiserver/resources/controlled.ts';
 import type { Features } from '../../../machinery/api/features.ts';
-import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
+import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { selectsNode, untoleratedTaints } from '../placement.ts';
 import { podFromTemplate } from '../pods.ts';
@@ -42,14 +41,6 @@ export function fitOf(spec: JsonObject, node: KubeObject, features: Features | u
   const isNamed = text(spec.nodeName) === '' || spec.nodeName === nameOf(node);
   if (!isNamed || !selectsNode(spec, node) || isRepelled('NoExecute')) return 'leave';
   return isRepelled('NoSchedule') ? 'keep' : 'run';
-}
-
-/** The node that a pod is bound to or meant for. */
-export function targetOf(pod: KubeObject): string | undefined {
-  const field = objects(at(pod, 'spec', 'affinity', 'nodeAffinity', REQUIRED, 'nodeSelectorTerms'))
-    .flatMap((term) => objects(term.matchFields))
-    .find(({ key, operator }) => key === 'metadata.name' && operator === 'In');
-  return nodeNameOf(pod) || texts(field?.values)[0];
 }
 
 const generationOf = (set: KubeObject): string | undefined => set.metadata.annotations?.[GENERATION_ANNOTATION];

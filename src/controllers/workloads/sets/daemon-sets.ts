@@ -5,7 +5,7 @@
  */
 
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
-import { isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { isDeleting, phaseOf, targetOf } from '../../../apiserver/resources/controlled.ts';
 import { ALL_DAEMON_SETS } from '../../../apiserver/resources/workload-triggers/sets.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int } from '../../../machinery/api/fields.ts';
@@ -32,7 +32,7 @@ import {
   withRejections,
 } from './daemon-failures.ts';
 import { daemonSetStatus, type Observed, type Plan, planDaemonSet, slotsOf } from './daemon-plan.ts';
-import { daemonSpec, type Fit, fitOf, newDaemonPod, targetOf } from './daemon-pods.ts';
+import { daemonSpec, type Fit, fitOf, newDaemonPod } from './daemon-pods.ts';
 import { deleteRevisions, findSet, type History, syncHistory } from './history.ts';
 import { REVISION_LABEL, type Revision, revisionLabelOf } from './revisions.ts';
 
