@@ -1,7 +1,11 @@
 /** Installs and runs the `gunwale` command of the action's own checkout. */
+
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { PACKAGE_COMMANDS } from '../cli/package-commands.ts';
+import { buildClientOnly } from '../local/build/client.mjs';
+import { projectFolder } from '../local/project.ts';
 import { shellWord } from '../util/shell.ts';
 import { addPath, exportVariable, log } from './runner.ts';
 
@@ -24,7 +28,7 @@ const cachesIn = (folder: string): Record<string, string> => ({
 /** It uses only `folder`, because another use of the action may have removed its own. */
 export function runGunwale(folder: string, ...args: string[]): SpawnSyncReturns<string> {
   const env = { ...process.env, ...cachesIn(folder), PATH: join(folder, 'bin') + delimiter + process.env.PATH };
-  return spawnSync(process.execPath, [GUNWALE, ...args], {
+  return spawnSync(join(folder, 'bin/gunwale'), args, {
     env,
     encoding: 'utf8',
     maxBuffer: Number.POSITIVE_INFINITY,
@@ -40,18 +44,27 @@ export function gunwale(folder: string, ...args: string[]): string {
   return stdout;
 }
 
-/** Puts the command on the PATH of later steps. It keeps the runner's Node.js, whichever version the job sets up. */
-export function install(folder: string): void {
+const execLine = (program: string): string => `exec ${shellWord(process.execPath)} ${shellWord(program)} "$@"`;
+
+/**
+ * Puts the command on the PATH of later steps. It keeps the runner's Node.js, whichever version the job sets up.
+ * With `client`, the full package is installed only when a step runs a command that needs it. The client is built here,
+ * because one from the deployment would give its operator the job's secrets.
+ */
+export async function install(folder: string, what: 'client' | 'package'): Promise<void> {
+  const [bin, client] = [join(folder, 'bin'), join(folder, 'gunwale.cjs')];
+  const full = execLine(GUNWALE);
+  const script =
+    what === 'package' ? full : `case "$1" in ${PACKAGE_COMMANDS.join('|')}) ${full};; esac\n${execLine(client)}`;
+  mkdirSync(bin);
+  writeFileSync(join(bin, 'gunwale'), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   try {
+    if (what === 'client') await buildClientOnly(projectFolder, client);
     // The first run of a checkout installs its dependencies and builds it.
     log(gunwale(folder, '--version'));
   } catch (error) {
     throw new Error(`Gunwale could not be installed. That needs npm and its registry.\n${(error as Error).message}`);
   }
-  const bin = join(folder, 'bin');
-  mkdirSync(bin);
-  const script = `#!/bin/sh\nexec ${shellWord(process.execPath)} ${shellWord(GUNWALE)} "$@"\n`;
-  writeFileSync(join(bin, 'gunwale'), script, { mode: 0o755 });
   addPath(bin);
   for (const [name, value] of Object.entries(cachesIn(folder))) exportVariable(name, value);
 }

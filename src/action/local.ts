@@ -1,9 +1,11 @@
 /** A cluster on the runner: `gunwale run` in the background, from the main step to the post step. */
-import { spawn, spawnSync } from 'node:child_process';
+
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { processInfo } from '../local/platform/process-info.ts';
 import { type Cluster, GUNWALE } from './command.ts';
 import { annotate, saveState } from './runner.ts';
 
@@ -36,25 +38,18 @@ export async function startLocal(folder: string, flags: readonly string[]): Prom
 
 export async function stopLocal(folder: string, pid: number): Promise<void> {
   // The id alone could be another process's by now, or a zombie's in a container that has no init process.
-  const isRunning = (): boolean => commandLineOf(pid).includes(readyFile(folder));
-  if (!isRunning()) {
+  const isRunning = (): Promise<boolean> =>
+    processInfo.invocation(pid).then(
+      ({ args }) => args.join(' ').includes(readyFile(folder)),
+      () => false,
+    );
+  if (!(await isRunning())) {
     if (existsSync(readyFile(folder))) annotate('warning', `The cluster stopped during the job.\n${lastLines(folder)}`);
     return;
   }
   // After SIGKILL, the server's reaper ends its children.
   for (const signal of ['SIGTERM', 'SIGKILL']) {
-    if (isRunning()) process.kill(pid, signal);
-    for (const deadline = Date.now() + STOP_MS; isRunning() && Date.now() < deadline; ) await sleep(POLL_MS);
-  }
-}
-
-/** Empty if the process has ended. */
-function commandLineOf(pid: number): string {
-  if (process.platform !== 'linux')
-    return spawnSync('ps', ['-ww', '-o', 'args=', '-p', String(pid)], { encoding: 'utf8' }).stdout;
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
-  } catch {
-    return '';
+    if (await isRunning()) process.kill(pid, signal);
+    for (const deadline = Date.now() + STOP_MS; (await isRunning()) && Date.now() < deadline; ) await sleep(POLL_MS);
   }
 }

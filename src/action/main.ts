@@ -1,6 +1,8 @@
 /** The main step of action.yml. Node.js runs this folder from source, before any package is installed. */
+
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { isWindows } from '../local/platform/system.mjs';
 import { type Cluster, install } from './command.ts';
 import { startHosted } from './hosted.ts';
 import { readInputs } from './inputs.ts';
@@ -9,10 +11,10 @@ import { planPreview } from './plan.ts';
 import { exportVariable, log, runnerVariable, runStep, saveState, setOutput } from './runner.ts';
 
 /** Returns the folder of this use of the action. */
-function prepare(): string {
+async function prepare(what: 'client' | 'package'): Promise<string> {
   const folder = mkdtempSync(join(runnerVariable('RUNNER_TEMP'), 'gunwale-'));
   saveState('folder', folder);
-  install(folder);
+  await install(folder, what);
   return folder;
 }
 
@@ -28,10 +30,10 @@ function publish(cluster: Cluster): void {
 }
 
 await runStep(async () => {
-  if (process.platform === 'win32') throw new Error('Gunwale does not run on Windows. Use a Linux runner.');
+  if (isWindows) throw new Error('This action needs a Linux or macOS runner. On Windows, use "gunwale run".');
   const inputs = readInputs();
-  if (inputs.server === undefined) return publish(await startLocal(prepare(), inputs.flags));
+  if (inputs.server === undefined) return publish(await startLocal(await prepare('package'), inputs.flags));
   const plan = planPreview(inputs);
-  const cluster = startHosted(prepare(), inputs, plan);
+  const cluster = startHosted(await prepare('client'), inputs, plan);
   if (cluster) publish(cluster);
 });

@@ -6,6 +6,7 @@ import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
 import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
+import { supportsProxies } from '../local/private-node.mjs';
 import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import { type Status, statusOf } from '../local/version-report.ts';
@@ -20,8 +21,13 @@ const LOOPBACK = /^((.+\.)?localhost|127\.[\d.]+|\[::1\])$/;
 export const isLoopback = (url: string): boolean => LOOPBACK.test(new URL(url).hostname);
 
 export function proxyOptions(url: string, proxyUrl?: string): AgentOptions {
-  if (proxyUrl) return { proxyEnv: { HTTPS_PROXY: proxyUrl } };
-  return isLoopback(url) ? {} : { proxyEnv: process.env };
+  if (!proxyUrl && isLoopback(url)) return {};
+  // An older Node.js would ignore the option and connect directly.
+  if (!supportsProxies && (proxyUrl || process.env.HTTPS_PROXY || process.env.https_proxy))
+    throw new UsageError(
+      `${proxyUrl ? 'proxy-url' : 'HTTPS_PROXY'} needs Node.js 22.21 or 24.5, and this is ${process.version}.`,
+    );
+  return { proxyEnv: proxyUrl ? { HTTPS_PROXY: proxyUrl } : process.env };
 }
 
 export interface Target extends Partial<Connection> {

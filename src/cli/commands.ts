@@ -1,6 +1,7 @@
-/** The management commands. Every start loads these modules, so they `import()` what is heavy. */
+/** The commands of the standalone client. Every start loads these modules, so they `import()` what is heavy. */
 
-import type { Command } from 'commander';
+import { Command } from 'commander';
+import manifest from '../../package.json' with { type: 'json' };
 import { declareAgent } from './agent/command.ts';
 import { backupCommands } from './backup/commands.ts';
 import { declareCheck } from './cluster/check.ts';
@@ -15,11 +16,17 @@ import { declareGet, declareList } from './cluster/show.ts';
 import { declareResume, declareSuspend } from './cluster/suspend.ts';
 import { declareUpdate } from './cluster/update.ts';
 import { declareConsole } from './console.ts';
+import { declareCredential } from './credential/command.ts';
+import { declareDoctor } from './doctor/command.ts';
+import { clusterName } from './management.ts';
 import { declareAddons } from './node/addons.ts';
 import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/commands.ts';
 import { declareNodeToken } from './node/token.ts';
-import { declareRootKeyRotate } from './root-key/command.ts';
+import { outputOption } from './output.ts';
+import { declareQuota } from './quota.ts';
 import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
+import { withTargetFlags } from './target.ts';
+import { declareUsage } from './usage.ts';
 
 type Declare = (parent: Command) => void;
 
@@ -34,7 +41,7 @@ const clusterCommands: Declare[] = [declareKubeconfig, declareCredentials, decla
 
 const snapshotCommands: Declare[] = [declareSave, declareRestore, declareSnapshotList, declareVerify];
 
-export const managementCommands: Declare[] = [
+const managementCommands: Declare[] = [
   group('cluster', 'create and manage the clusters of a deployment', [
     declareCreate,
     declareList,
@@ -56,7 +63,40 @@ export const managementCommands: Declare[] = [
   ]),
   declareAgent,
   declareConsole,
-  group('root-key', "manage the deployment's root key", [declareRootKeyRotate]),
   group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
   group('backup', 'back up a whole deployment, and rebuild it', backupCommands),
 ];
+
+export function emptyProgram(): Command {
+  return new Command('gunwale')
+    .description('A Kubernetes control plane on Cloudflare Workers.')
+    .version(manifest.version)
+    .enablePositionalOptions()
+    .configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'gunwale: ')) });
+}
+
+export function declareClientCommands(program: Command): void {
+  declareCredential(program);
+  for (const declare of [...managementCommands, declareQuota, declareUsage]) declare(program);
+  declareDoctor(program);
+  addReplicas(
+    program.command('replicas').description('list, replace, recover or abandon Raft replicas, or transfer leadership'),
+  );
+}
+
+function addReplicas(command: Command): void {
+  withClusterFlags(command)
+    .argument('[action]', 'list (default), replace, transfer, recover or abandon')
+    .argument('[id]', 'the replica to replace or to abandon as lost, or the new leader')
+    .option('--shard <name>', 'the Raft group (main)')
+    .option('--yes', 'recover without asking for confirmation')
+    .action(async () => {
+      process.exitCode = await (await import('./replicas.ts')).replicas(command.args, command.opts());
+    });
+}
+
+function withClusterFlags(command: Command): Command {
+  return withTargetFlags(command)
+    .option('--cluster <name>', "the cluster (default, or the kubeconfig's own)", clusterName)
+    .addOption(outputOption());
+}

@@ -9,8 +9,8 @@ import {
   signInUrl,
 } from '../apiserver/tenants/sign-in.ts';
 import { duration } from '../local/options.ts';
+import { openBrowser } from '../local/platform/desktop.ts';
 import { UsageError } from '../local/usage.ts';
-import { openBrowser } from './browser.ts';
 import { Client, hasStatus, isLoopback } from './client.ts';
 import { repeatable } from './credential/flags.ts';
 import { clusterName, clusterPath, managementCommand, systemClient } from './management.ts';

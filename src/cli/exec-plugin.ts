@@ -1,8 +1,9 @@
 /** Runs a kubeconfig's credential plugin, as kubectl does. */
-import { spawn } from 'node:child_process';
+
 import { once } from 'node:events';
 import * as v from 'valibot';
 import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
+import { spawnProgram } from '../local/platform/children.ts';
 import { UsageError } from '../local/usage.ts';
 import { parseFields } from '../local/webhook-kubeconfig.ts';
 
@@ -81,7 +82,7 @@ export class ExecPlugin {
     const interactive = interactiveMode !== 'Never' && process.stdin.isTTY === true;
     if (interactiveMode === 'Always' && !interactive) throw this.#error('needs a terminal');
     const spec = { interactive, ...(provideClusterInfo && { cluster: this.#describe(cluster) }) };
-    const child = spawn(command, args, {
+    const child = spawnProgram(command, args, {
       stdio: [interactive ? 'inherit' : 'ignore', 'pipe', 'inherit'],
       env: {
         ...process.env,

@@ -1,7 +1,7 @@
 /** The commands of `gunwale`. Each is loaded when it runs. */
+
 import { join } from 'node:path';
-import { Command } from 'commander';
-import manifest from '../../package.json' with { type: 'json' };
+import type { Command } from 'commander';
 import { USAGE as EGRESS_USAGE } from '../local/commands/egress.ts';
 import { DEVELOPMENT, lastRelease } from '../local/data-folder.ts';
 import { envtestVersion } from '../local/envtest/defaults.ts';
@@ -10,17 +10,11 @@ import { usage, versionText } from '../local/flags/describe.ts';
 import { parseFlags, printNotices } from '../local/flags/parse.ts';
 import { processFlags } from '../local/flags/process.ts';
 import { releasesOf } from '../local/flags/release.ts';
-import { managementCommands } from './commands.ts';
-import { declareCredential } from './credential/command.ts';
+import { declareClientCommands, emptyProgram } from './commands.ts';
 import { declareDeployFlags } from './deploy/flags.ts';
 import { declareDestroy } from './destroy/command.ts';
-import { declareDoctor } from './doctor/command.ts';
-import { clusterName } from './management.ts';
-import { outputOption } from './output.ts';
 import { declareEnvtest, declareRun } from './preview-commands.ts';
-import { declareQuota } from './quota.ts';
-import { withTargetFlags } from './target.ts';
-import { declareUsage } from './usage.ts';
+import { declareRootKeyRotate } from './root-key/command.ts';
 
 type Run = (args: string[]) => Promise<number>;
 
@@ -28,20 +22,12 @@ const DEV_USAGE =
   'usage: gunwale dev [flags of start]\nwrangler listens on --port (8787), TLS on the next port and egress on the one after.';
 
 export function createProgram(): Command {
-  const program = new Command('gunwale')
-    .description('A Kubernetes control plane on Cloudflare Workers.')
-    .version(manifest.version)
-    .enablePositionalOptions()
-    .configureOutput({ outputError: (text, write) => write(text.replace(/^error: /, 'gunwale: ')) });
+  const program = emptyProgram();
   addLocalCommands(program);
   addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
   declareDestroy(program);
-  declareCredential(program);
-  for (const declare of [...managementCommands, declareQuota, declareUsage]) declare(program);
-  declareDoctor(program);
-  addReplicas(
-    program.command('replicas').description('list, replace, recover or abandon Raft replicas, or transfer leadership'),
-  );
+  declareClientCommands(program);
+  declareRootKeyRotate(program.command('root-key').description("manage the deployment's root key"));
   program
     .command('defrag')
     .description('return the free disk space of a stopped local cluster')
@@ -108,21 +94,4 @@ function serverCommand(name: 'start' | 'dev' | 'run', run: Run): Run {
 function addDeploy(command: Command): void {
   const flags = declareDeployFlags(command);
   command.action(async () => (await import('./deploy/index.ts')).deploy(flags()));
-}
-
-function addReplicas(command: Command): void {
-  withClusterFlags(command)
-    .argument('[action]', 'list (default), replace, transfer, recover or abandon')
-    .argument('[id]', 'the replica to replace or to abandon as lost, or the new leader')
-    .option('--shard <name>', 'the Raft group (main)')
-    .option('--yes', 'recover without asking for confirmation')
-    .action(async () => {
-      process.exitCode = await (await import('./replicas.ts')).replicas(command.args, command.opts());
-    });
-}
-
-function withClusterFlags(command: Command): Command {
-  return withTargetFlags(command)
-    .option('--cluster <name>', "the cluster (default, or the kubeconfig's own)", clusterName)
-    .addOption(outputOption());
 }

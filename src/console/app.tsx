@@ -1,7 +1,9 @@
 /** The frame of every page, and the choice of page. */
+
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { Access } from './access.ts';
+import { ClientPage } from './client-page.tsx';
 import { ClusterPage } from './cluster-page.tsx';
 import { ClusterList } from './clusters/list.tsx';
 import { DialogHost, dialog } from './components/dialog.tsx';
@@ -62,6 +64,9 @@ export function App(): VNode {
         <Toast />
         <DialogHost />
       </main>
+      <footer>
+        <a href="#/client">Install the client</a>
+      </footer>
     </>
   );
 }
@@ -78,6 +83,7 @@ function Page({ access }: { access: Access | undefined }): VNode {
         At this address, pages of your workloads could read your credential. This command prints the right one.
       </Notice>
     );
+  if (section === 'client') return <ClientPage />;
   if (section === 'sign-in') return <LinkSignIn key={location.hash} />;
   if (access === undefined) return isAsking.value ? <Loading /> : <SignIn />;
   const { system, session: own } = access;

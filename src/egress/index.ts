@@ -1,5 +1,13 @@
 import { timingSafeEqual } from 'node:crypto';
-import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http';
+import { once } from 'node:events';
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerOptions,
+  type ServerResponse,
+} from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { Duplex } from 'node:stream';
 import {
@@ -35,10 +43,22 @@ const REFUSAL: string[] = [REFUSED_HEADER, WRONG_KEY, ...VERSION];
  * listens on a unix socket in a folder of this user's, in production on a port of the network of the peers; it answers
  * only calls with the key. With `tls` it serves HTTPS.
  */
-export async function openEgress(
+export function openEgress(
   address: string | { host: string; port: number },
   key: string,
   tls?: KeyPair,
+): Promise<Egress> {
+  return serveEgress(key, async (handler, options) => {
+    const server = tls ? createSecureServer({ ...options, ...tls }, handler) : createServer(options, handler);
+    await once(server.listen(address), 'listening');
+    return server;
+  });
+}
+
+/** As {@link openEgress}, on the server that `listen` opens. */
+export async function serveEgress(
+  key: string,
+  listen: (handler: RequestListener, options: ServerOptions) => Promise<Server>,
 ): Promise<Egress> {
   const agents = new EgressAgents();
   const isOwn = (request: IncomingMessage) =>
@@ -59,8 +79,7 @@ export async function openEgress(
     if (isOwn(request)) handle(request, response).catch((error: Error) => fail(response, error.message));
     else response.writeHead(403, REFUSAL).end();
   };
-  const options = { maxHeaderSize: MAX_HEADER_BYTES, requestTimeout: 0 };
-  const server = tls ? createSecureServer({ ...options, ...tls }, serve) : createServer(options, serve);
+  const server = await listen(serve, { maxHeaderSize: MAX_HEADER_BYTES, requestTimeout: 0 });
   const upgraded = new Set<Duplex>();
   server.on('upgrade', async (request: IncomingMessage, client: Duplex, head: Buffer) => {
     upgraded.add(client);
@@ -76,10 +95,6 @@ export async function openEgress(
     } catch (error) {
       failUpgrade(client, (error as Error).message);
     }
-  });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(address, resolve);
   });
   return {
     close: () => {

@@ -1,13 +1,8 @@
-import { createServer } from 'node:http';
+import type { RequestListener } from 'node:http';
 import { join } from 'node:path';
 import type { Options } from './options.ts';
 import { rotatingFile } from './rotating-file.ts';
 import { UsageError } from './usage.ts';
-
-/** The open audit log. */
-export interface AuditLog {
-  close(): void;
-}
 
 type Where = Pick<
   Options,
@@ -16,11 +11,11 @@ type Where = Pick<
 
 const DAY_MS = 86_400_000;
 
-/** Takes audit events from the Worker on a unix socket and appends them to a file that rotates, or to standard output. */
-export async function openAuditLog(where: Where, socket: string): Promise<AuditLog> {
+/** Takes audit events from the Worker and appends them to a file that rotates, or to standard output. */
+export function auditLogService(where: Where): RequestListener {
   const path = where.auditLogPath ?? join(where.data, 'audit.log');
   const write = path === '-' ? (lines: Buffer) => void process.stdout.write(lines) : appender(path, where);
-  const server = createServer((request, response) => {
+  return (request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
     request.on('end', async () => {
@@ -31,16 +26,6 @@ export async function openAuditLog(where: Where, socket: string): Promise<AuditL
         response.writeHead(507).end();
       }
     });
-  });
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(socket, resolve);
-  });
-  return {
-    close: () => {
-      server.close();
-      server.closeAllConnections();
-    },
   };
 }
 

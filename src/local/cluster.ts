@@ -1,15 +1,14 @@
 import { randomBytes, X509Certificate } from 'node:crypto';
-import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { parseAuditPolicy, passedOver } from '../apiserver/config/audit/policy.ts';
 import { operatorToken } from '../apiserver/tenants/root-key.ts';
-import { openEgress } from '../egress/index.ts';
-import { openAuditLog } from './audit-log.ts';
-import { createdShards, openCreations, SYSTEM } from './creations.ts';
+import { serveEgress } from '../egress/index.ts';
+import { auditLogService } from './audit-log.ts';
+import { createdShards, creationsService, SYSTEM } from './creations.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
 import { defragmentAtStart } from './defrag.ts';
 import { drain } from './drain.ts';
@@ -19,19 +18,20 @@ import { http2Flags } from './flags/lifecycle.ts';
 import { processFlags } from './flags/process.ts';
 import { chosenRelease } from './flags/release.ts';
 import { servingFlags } from './flags/tls.ts';
-import { openFolderBucket } from './folder-bucket.ts';
-import { lockFolder, MAX_SOCKET_PATH } from './folder-lock.ts';
+import { bucketService } from './folder-bucket.ts';
+import { lockFolder } from './folder-lock.ts';
 import { dataFlag, KUBECONFIG, localUrl, writeLocalKubeconfigs } from './kubeconfig.ts';
-import { planProcesses } from './layout.ts';
+import { listenersOf, planProcesses } from './layout.ts';
 import { checkPort, listenError } from './listening.ts';
 import { lostQuorum } from './lost-quorum.ts';
 import { type Options, UsageError } from './options.ts';
 import type { ClusterKeys } from './pki/certificates.ts';
 import { serverTls } from './pki/host-certificates.ts';
 import { localRootKey, watchRootKey } from './pki/root-key.ts';
-import { openProcessStats } from './process-stats.ts';
+import { startReaper } from './platform/children.ts';
+import { removeFolder } from './platform/files.ts';
+import { ProcessMeter, processStatsService } from './process-stats.ts';
 import { buildFolder } from './project.ts';
-import { startReaper } from './reaper.ts';
 import { setupReloader } from './reloading.ts';
 import { deployWarnings, type Settings, settingsWithDefaults, wantsAuditLog } from './settings.ts';
 import { checkInputs, firstServiceAddresses, prepareKeys, type Setup, warnOfMissingNames, withKeys } from './setup.ts';
@@ -39,6 +39,8 @@ import { serviceAddresses } from './stored-network.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
 import { type Front, type FrontOptions, startFront } from './tls-proxy/front.ts';
 import { cfBlob } from './tls-proxy/request-head.ts';
+import { openTransport } from './transport/open.ts';
+import type { Transport } from './transport/transport.ts';
 import { FolderVersion, forDataFolder } from './version-change.ts';
 import { WorkerClient } from './worker-client.ts';
 import { CLUSTER_SCRIPT, type ClusterWiring, workerdConfig } from './workerd-config.ts';
@@ -95,22 +97,25 @@ export async function startCluster(
   const keys = await prepareKeys(options, firstServiceAddresses(options));
   const files = setupReloader(options, settings, keys);
   const runFolder = join(data, 'run');
-  const socketFolder = prepareFolders(runFolder, disks);
+  removeFolder(runFolder);
+  for (const folder of [runFolder, ...disks]) mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const transport = await openTransport(runFolder, plans.flatMap(listenersOf));
   const cfBlobHeader = `cf-${randomBytes(16).toString('hex')}`;
-  const socket = (name: string) => join(socketFolder, `${name}.sock`);
+  const api = transport.endpoint('api');
   const tls = serverTls(keys.ca, () => files.value.certificates);
-  const frontWiring: FrontWiring = { tls, upstream: { path: socket('api') }, cfBlobHeader };
+  const frontWiring: FrontWiring = { tls, upstream: api, cfBlobHeader };
   const front = await openFront(options, frontWiring);
   const configOf = ({ fields }: Setup): string =>
     configText({ ...options, port: front.port }, tenantOf(record), fields);
   for (const fault of passedOver(readChecked('audit policy', options.auditPolicyFile, parseAuditPolicy)))
     say(`The audit policy ${options.auditPolicyFile} has a fault that is passed over: ${fault}.`);
-  const auditLog = logsAudits(options) ? await openAuditLog(options, socket('audit')) : undefined;
+  if (logsAudits(options)) await transport.serve('audit', auditLogService(options));
   const egressKey = randomBytes(32).toString('hex');
-  const egress = await openEgress(socket('egress'), egressKey);
-  const bucket = await openFolderBucket(join(data, 'snapshots'), socket('bucket'));
-  const processStats = await openProcessStats(socket('stats'));
-  const creations = await openCreations(data, socket('record'));
+  const egress = await serveEgress(egressKey, (handler, limits) => transport.serve('egress', handler, limits));
+  const meter = new ProcessMeter();
+  await transport.serve('bucket', await bucketService(join(data, 'snapshots')));
+  await transport.serve('stats', processStatsService(meter));
+  await transport.serve('record', creationsService(data));
   const url = localUrl(options.bindAddress, front.port);
   const { suspend = [], 'dry-run': isDryRun } = processFlags.values(options);
   const variables = {
@@ -120,14 +125,14 @@ export async function startCluster(
     GUNWALE_MARKER: `running-${randomBytes(8).toString('hex')}:`,
     GUNWALE_HOLD: isDryRun ? 'dry-run' : suspend.join(),
   };
-  const wiring: ClusterWiring = {
+  const wiring: Wiring = {
+    transport,
     plans,
     config: configOf(files.value),
     variables,
     cfBlobHeader,
     egressKey,
-    socket,
-    audits: auditLog !== undefined,
+    audits: logsAudits(options),
     isolatesClusters: processFlags.values(options)['isolate-clusters'],
   };
   const writeKubeconfigs = ({ trust }: Setup): Promise<string> =>
@@ -139,18 +144,18 @@ export async function startCluster(
   const specs = writeConfigs(wiring, runFolder, options.inspect).map((spec) => ({ ...spec, onLines: onLogLines }));
   const supervisor = new Supervisor(specs, say, (pids) => {
     reaper.watch([...pids.values()]);
-    processStats.meter.children = [...pids.values()];
+    meter.children = [...pids.values()];
     const running = {
       launcher: process.pid,
       port: front.port,
       url,
-      sockets: socketFolder,
+      sockets: runFolder,
       kubeconfig: kubeconfigFile,
       processes: Object.fromEntries(pids),
     };
     writePrivately(runFile, `${JSON.stringify(running, null, 2)}\n`);
   });
-  const worker = new WorkerClient(socket('api'), cfBlobHeader);
+  const worker = new WorkerClient(api, cfBlobHeader);
   const useRootKey = async (key: string): Promise<void> => {
     if (key === variables.GUNWALE_ROOT_KEY) return;
     variables.GUNWALE_ROOT_KEY = key;
@@ -185,16 +190,12 @@ export async function startCluster(
     unwatch();
     front.close();
     await supervisor.stop();
-    auditLog?.close();
     egress.close();
-    bucket.close();
-    processStats.close();
-    creations.close();
+    transport.close();
     reaper.watch([]);
     reaper.end();
     rmSync(runFile, { force: true });
-    rmSync(runFolder, { recursive: true, force: true });
-    if (socketFolder !== runFolder) rmSync(socketFolder, { recursive: true, force: true });
+    removeFolder(runFolder);
     lock.close();
   };
   const startedAt = performance.now();
@@ -203,12 +204,7 @@ export async function startCluster(
     if (message !== undefined) say(message);
     return message === undefined ? undefined : 'lost';
   };
-  const version = new FolderVersion(
-    { address: { socketPath: socket('api') }, rootKey, signal: stopping },
-    options,
-    settings,
-    say,
-  );
+  const version = new FolderVersion({ address: api, rootKey, signal: stopping }, options, settings, say);
   // Without a quorum the server must run all the same, because recovery goes through it.
   const readiness = async (): Promise<'ready' | 'suspended' | 'lost' | undefined> => {
     const isSettled = await version.settle();
@@ -258,13 +254,6 @@ export async function startCluster(
   return cluster;
 }
 
-function prepareFolders(runFolder: string, disks: string[]): string {
-  rmSync(runFolder, { recursive: true, force: true });
-  for (const folder of [runFolder, ...disks]) mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const longest = join(runFolder, 'replicas.sock  ');
-  return Buffer.byteLength(longest) <= MAX_SOCKET_PATH ? runFolder : mkdtempSync(join(tmpdir(), 'gunwale-'));
-}
-
 /** JSON text of the Worker's configuration, see src/apiserver/config/index.ts. */
 export function workerConfig(options: Options, tenant: object, keys: ClusterKeys): string {
   return configText(options, tenant, withKeys(options, settingsWithDefaults(options), keys));
@@ -281,6 +270,7 @@ function logsAudits(options: Options): boolean {
   return options.auditPolicyFile !== undefined && wantsAuditLog(options);
 }
 
+type Wiring = ClusterWiring & { transport: Transport };
 type FrontWiring = Pick<FrontOptions, 'tls' | 'upstream' | 'cfBlobHeader' | 'fixedHost'>;
 
 /** Starts the front; throws UsageError when its port cannot be opened. */
@@ -295,7 +285,7 @@ export async function openFront(options: Options, wiring: FrontWiring): Promise<
 }
 
 /** Returns the processes to run. `inspect`: port of the API process's debugger. */
-function writeConfigs(wiring: ClusterWiring, runFolder: string, inspect: number | undefined): ProcessSpec[] {
+function writeConfigs(wiring: Wiring, runFolder: string, inspect: number | undefined): ProcessSpec[] {
   const binary = createRequire(import.meta.url)('workerd').default as string;
   return wiring.plans.map((plan) => {
     const bundle = plan.api ? 'worker.js' : 'replica.js';
@@ -303,7 +293,7 @@ function writeConfigs(wiring: ClusterWiring, runFolder: string, inspect: number 
       if (!existsSync(join(runFolder, name))) copyFileSync(join(buildFolder, name), join(runFolder, name));
     const file = join(runFolder, `${plan.role}.capnp`);
     writePrivately(file, workerdConfig(plan, wiring, bundle));
-    const client = new WorkerClient(wiring.socket(plan.role), wiring.cfBlobHeader);
+    const client = new WorkerClient(wiring.transport.endpoint(plan.role), wiring.cfBlobHeader);
     return {
       role: plan.role,
       binary,
@@ -314,7 +304,8 @@ function writeConfigs(wiring: ClusterWiring, runFolder: string, inspect: number 
         ...(plan.api && wiring.isolatesClusters ? ['--experimental'] : []),
         ...(plan.api && inspect ? ['--inspector-addr', `127.0.0.1:${inspect}`] : []),
       ],
-      sockets: plan.api ? [wiring.socket('api'), wiring.socket('loops')] : [wiring.socket(plan.role)],
+      listeners: listenersOf(plan),
+      transport: wiring.transport,
       logFile: join(runFolder, `${plan.role}.log`),
       marker: plan.api ? wiring.variables?.GUNWALE_MARKER : undefined,
       // A debugger may pause it.

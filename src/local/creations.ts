@@ -1,7 +1,7 @@
 /** The record in `cluster.json` of the shards of `default` and `system` that have been created. */
-import { once } from 'node:events';
+
 import { existsSync } from 'node:fs';
-import { createServer } from 'node:http';
+import type { RequestListener } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { MAIN } from '../keyspace/shards.ts';
@@ -50,14 +50,11 @@ export function applyCreation(data: string, { tenant, shard, record, members }: 
   return true;
 }
 
-/** Serves the `CREATIONS` binding on a Unix socket. */
-export async function openCreations(data: string, socket: string): Promise<{ close(): void }> {
-  const server = createServer((request, response) => {
-    response.setHeader('Connection', 'close');
+/** Serves the `CREATIONS` binding. */
+export function creationsService(data: string): RequestListener {
+  return (request, response) => {
     json(request)
       .then((body) => response.end(String(applyCreation(data, body as CreationRequest))))
       .catch((error: unknown) => response.writeHead(500).end(String(error)));
-  });
-  await once(server.listen(socket), 'listening');
-  return { close: () => server.close().closeAllConnections() };
+  };
 }

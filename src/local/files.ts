@@ -5,6 +5,7 @@ import {
   fstatSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readFileSync,
   readSync,
   renameSync,
@@ -15,6 +16,7 @@ import { getSystemErrorMap } from 'node:util';
 import { parseTokenFile, tokenFileWarnings } from '../apiserver/config/authn/token-file.ts';
 import { pemBlocks } from '../util/pem.ts';
 import { versionOf } from './file-versions.ts';
+import { dropInheritedAccess } from './platform/files.ts';
 import { UsageError } from './usage.ts';
 
 const MAX_MEBIBYTES = 32;
@@ -132,6 +134,7 @@ export const IGNORE_FILE = '.gitignore';
 /** Creates a private folder for keys and data that git, npm and Biome skip, wherever it is. */
 export function markDataFolder(folder: string): void {
   mkdirSync(folder, { recursive: true, mode: 0o700 });
+  if (readdirSync(folder).length === 0) dropInheritedAccess(folder);
   const path = join(folder, IGNORE_FILE);
   if (!existsSync(path)) writeFileSync(path, '*\n');
   else if (!/^\*\r?$/m.test(readFileSync(path, 'utf8'))) appendFileSync(path, '\n*\n');

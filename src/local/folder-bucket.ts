@@ -3,10 +3,9 @@
  * protocol that scheduled snapshots make.
  */
 import { randomUUID } from 'node:crypto';
-import { once } from 'node:events';
 import { createReadStream, existsSync } from 'node:fs';
 import { appendFile, mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http';
 import { dirname, join, sep } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
@@ -81,16 +80,13 @@ async function respond(root: string, request: IncomingMessage, response: ServerR
 }
 
 /** Serves the folder `root` on a unix socket. The first upload creates the folder. */
-export async function openFolderBucket(root: string, socket: string): Promise<{ close(): void }> {
+export async function bucketService(root: string): Promise<RequestListener> {
   await rm(join(root, UPLOADS), { recursive: true, force: true });
-  const server = createServer({ keepAliveTimeout: 0 }, (request, response) =>
+  return (request, response) =>
     respond(root, request, response).catch(({ code, message }: NodeJS.ErrnoException) => {
       const { status, v4code } = code === 'ENOENT' ? NO_SUCH_KEY : INTERNAL_ERROR;
       const error = JSON.stringify({ version: 1, v4code, message }).replace(/[^ -~]/g, '?');
       if (response.headersSent) response.destroy();
       else response.writeHead(status, { 'cf-r2-error': error }).end();
-    }),
-  );
-  await once(server.listen(socket), 'listening');
-  return { close: () => server.close().closeAllConnections() };
+    });
 }

@@ -1,12 +1,6 @@
-import { createHash } from 'node:crypto';
-import { rmSync } from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { ipcPath, removeStaleSocket } from './platform/files.ts';
 import { UsageError } from './usage.ts';
-
-/** The longest path of a unix socket that every system takes. */
-export const MAX_SOCKET_PATH = 100;
 
 /**
  * Takes a data folder for this process until the server that it gives is closed. The lock is a socket that listens: a
@@ -17,7 +11,7 @@ export async function lockFolder(data: string): Promise<Server> {
   const lock = await listen(path);
   if (lock !== undefined) return lock;
   const owner = await ownerOf(path);
-  if (owner === undefined) rmSync(path, { force: true });
+  if (owner === undefined) removeStaleSocket(path);
   const taken = owner === undefined ? await listen(path) : undefined;
   if (taken === undefined)
     throw new UsageError(`${data} is in use by ${owner ? `process ${owner}` : 'another process'}.`);
@@ -26,11 +20,7 @@ export async function lockFolder(data: string): Promise<Server> {
 
 export const isLocked = async (data: string): Promise<boolean> => (await ownerOf(lockPath(data))) !== undefined;
 
-function lockPath(data: string): string {
-  const path = join(data, 'lock.sock');
-  if (Buffer.byteLength(path) <= MAX_SOCKET_PATH) return path;
-  return join(tmpdir(), `gunwale-${createHash('sha256').update(data).digest('hex').slice(0, 16)}.sock`);
-}
+const lockPath = (data: string): string => ipcPath(data, 'lock.sock');
 
 /** Listens, and tells whoever connects the id of this process; undefined where the path is taken. */
 function listen(path: string): Promise<Server | undefined> {

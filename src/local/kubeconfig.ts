@@ -5,8 +5,8 @@ import { normalizeAddress } from '../apiserver/config/fields/network.ts';
 import { kubeconfigText } from '../apiserver/tenants/kubeconfig.ts';
 import type { KeyPair } from '../apiserver/tenants/pki.ts';
 import { operatorToken } from '../apiserver/tenants/root-key.ts';
-import { shellWord } from '../util/shell.ts';
 import { writePrivately } from './files.ts';
+import { exportCommand, localShellWord } from './platform/desktop.ts';
 
 /** The credential of a kubeconfig: a client certificate, or a bearer token. */
 export type Credential = KeyPair | { token: string };
@@ -84,12 +84,12 @@ export function localUrl(address: string, port: number): string {
 
 /** The commands to go on with, as a shell reads them. */
 export function firstCommands(file: string): string {
-  return `  export KUBECONFIG=${shellWord(file)}\n  kubectl get namespaces\n`;
+  return `  ${exportCommand('KUBECONFIG', file)}\n  kubectl get namespaces\n`;
 }
 
 /** What a management command needs to find this data folder, with a leading space. */
 export const dataFlag = (data: string): string =>
-  resolve(data) === resolve('.gunwale') ? '' : ` --data ${shellWord(data)}`;
+  resolve(data) === resolve('.gunwale') ? '' : ` --data ${localShellWord(data)}`;
 
 function base64(text: string): string {
   return Buffer.from(text).toString('base64');

@@ -1,23 +1,36 @@
 // Starts the bundled `gunwale` command from any supported Node.js. A checkout is installed and built first.
+
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { forwardSignals } from './platform/system.mjs';
+import {
+  findNode,
+  installNode,
+  isCurrentNode,
+  isNodeAtLeast,
+  nodeInCache,
+  OLDEST_RUNTIME,
+  supportsProxies,
+} from './private-node.mjs';
 
-const OLDEST_NODE = 20;
-const major = Number(process.versions.node.split('.')[0]);
+const OLDEST_NODE = '20';
+/** They may run wrangler. */
+const WRANGLER_COMMANDS = ['dev', 'deploy', 'destroy', 'login', 'root-key'];
+/** They connect to no deployment. */
+const LOCAL_COMMAND = /^(start|run|envtest|defrag|egress|-)/;
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const PROGRAM = join(root, 'build/local.mjs');
 
-/** Runs a command. An older Node.js continues in 24, for wrangler, type stripping and HTTP/2. */
+/** Runs a command. An older Node.js continues in a private one, which is installed if the command cannot do without. */
 export async function launch(args) {
-  if (major < OLDEST_NODE) fail(`Node.js ${OLDEST_NODE} or newer is needed, this is ${process.version}.`);
+  if (!isNodeAtLeast(OLDEST_NODE)) fail(`Node.js ${OLDEST_NODE} or newer is needed, this is ${process.version}.`);
   await update();
   if (!existsSync(PROGRAM))
     fail('This package was packed without its prepare script: reinstall it with scripts allowed.');
-  await continueIn(major >= 24 ? undefined : nodeBinary(args[0]), [PROGRAM, ...args]);
+  await continueIn(findNode(root) ?? (await requiredNode(args)), [PROGRAM, ...args]);
 }
 
 /** Installs and builds what is out of date. The packed package has no build script, and is never written to. */
@@ -32,15 +45,33 @@ export async function update(outputs) {
   }
 }
 
-/** The binary of the `node` package; undefined if it is missing and the command can do without. */
-function nodeBinary(command) {
-  const binary = join(createRequire(import.meta.url).resolve('node/package.json'), '../bin/node');
-  if (existsSync(binary)) return binary;
-  if (command === 'script' || (major < 22 && ['dev', 'deploy', 'destroy', 'login', 'agent'].includes(command)))
+/**
+ * What this Node.js is too old for, if the command needs it.
+ * @param {string[]} args
+ * @returns {string | undefined}
+ */
+function missingFeature([command = '--help', ...rest]) {
+  if (!isNodeAtLeast(OLDEST_RUNTIME)) return 'Gunwale';
+  if (command === 'script' && !isCurrentNode) return 'This script';
+  if (LOCAL_COMMAND.test(command) || rest.includes('--help')) return undefined;
+  if (!supportsProxies && (process.env.HTTPS_PROXY || process.env.https_proxy)) return 'HTTPS_PROXY';
+  if (isNodeAtLeast('22.13')) return undefined;
+  if (rest.some((arg) => arg.startsWith('--from-kubeconfig'))) return '--from-kubeconfig';
+  return WRANGLER_COMMANDS.includes(command) ? 'wrangler' : undefined;
+}
+
+/**
+ * @param {string[]} args
+ * @returns {Promise<string | undefined>}
+ */
+async function requiredNode(args) {
+  const feature = missingFeature(args);
+  if (feature === undefined) return undefined;
+  return installNode(nodeInCache()).catch(({ message }) =>
     fail(
-      'The Node.js 24 binary is missing, npm ran no install scripts: npm rebuild node --ignore-scripts=false gets it.',
-    );
-  return undefined;
+      `${feature} needs a newer Node.js than ${process.version}, and none could be installed: ${message}\nUse Node.js 24, or set GUNWALE_NODE to its path.`,
+    ),
+  );
 }
 
 /** Runs the bundled program here, or in a child that ends when this process does (its IPC channel closes). */
@@ -53,7 +84,7 @@ export function continueIn(binary, argv) {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     cwd: process.cwd(),
   });
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => child.kill(signal));
+  forwardSignals(child);
   child.on('error', (error) => fail(`${binary}: ${error.message}`));
   child.on('exit', (code, signal) => {
     process.exitCode = code ?? (signal === 'SIGINT' ? 130 : 1);

@@ -26,3 +26,7 @@ export function planProcesses(dataFolder: string, replicas: number[], processes:
   });
   return [{ ...api, owns: [] }, ...rest];
 }
+
+/** The names under which a process listens. Replicas in other processes notify the control loops at `loops`. */
+export const listenersOf = ({ role, api, owns }: ProcessPlan): string[] =>
+  api && owns.length === 0 ? [role, 'loops'] : [role];

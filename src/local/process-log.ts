@@ -46,7 +46,7 @@ export class ProcessLog {
     let text = first;
     for (const part of marked) {
       const end = part.indexOf('\n');
-      this.cluster = part.slice(0, end);
+      this.cluster = part.slice(0, end).trimEnd();
       text += part.slice(end + 1);
     }
     if (text === '') return;

@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
@@ -14,3 +14,12 @@ export const buildFolder = join(projectFolder, 'build');
 export function projectFile(...parts: string[]): string {
   return join(projectFolder, ...parts);
 }
+
+/** The standalone client has no package around it, so its build defines the files that it reads. */
+declare const EMBEDDED_FILES: Record<string, string> | undefined;
+const embedded = typeof EMBEDDED_FILES === 'undefined' ? undefined : EMBEDDED_FILES;
+
+export const readProjectFile = (path: string): string => embedded?.[path] ?? readFileSync(projectFile(path), 'utf8');
+
+/** The bundle of the `gunwale` command. */
+export const programFile: string = embedded ? fileURLToPath(import.meta.url) : join(buildFolder, 'local.mjs');

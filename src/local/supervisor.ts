@@ -1,9 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { rmSync } from 'node:fs';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import { watchClock } from './clock-watch.ts';
+import { OWN_SESSION } from './platform/children.ts';
+import { processInfo } from './platform/process-info.ts';
 import { ProcessLog } from './process-log.ts';
-import { activityOf } from './process-stats.ts';
 import { storageWarning } from './storage-warning.ts';
+import type { Transport } from './transport/transport.ts';
 import { CHECK_MS, Watchdog, type Watched } from './watchdog.ts';
 
 /** A workerd process to keep running. */
@@ -11,8 +14,9 @@ export interface ProcessSpec {
   role: string;
   binary: string;
   args: string[];
-  /** Unix sockets it listens on; left-overs are removed before each start. */
-  sockets: string[];
+  /** Names in the transport. */
+  listeners: string[];
+  transport: Transport;
   /** Receives its output; the file of the start before is kept beside it as `.1`. */
   logFile: string;
   /** See {@link ProcessLog}. */
@@ -76,14 +80,14 @@ export class Supervisor {
 
   #launch(slot: Slot): void {
     const { spec } = slot;
-    for (const path of spec.sockets) rmSync(path, { force: true });
+    for (const name of spec.listeners) spec.transport.reset(name);
     const log = new ProcessLog(spec.logFile, spec.marker);
     log.onLines = (lines) => {
       this.#warnOfStorage(lines);
       spec.onLines?.(lines);
     };
-    const child = spawn(spec.binary, spec.args, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
-    for (const stream of [child.stdout, child.stderr]) log.read(stream);
+    const child = spawnWorkerd(spec);
+    for (const stream of [child.stdout, child.stderr]) log.read(stream!);
     slot.child = child;
     const startedAt = performance.now();
     let hang: string | undefined;
@@ -124,6 +128,18 @@ export class Supervisor {
   }
 }
 
+function spawnWorkerd({ binary, args, transport }: ProcessSpec): ChildProcess {
+  const child = spawn(binary, [...args, '--control-fd=3'], {
+    stdio: ['ignore', 'pipe', 'pipe', 'pipe'],
+    ...OWN_SESSION,
+  });
+  createInterface(child.stdio[3] as Readable).on('line', (line) => {
+    const { event, socket, port }: { event: string; socket: string; port: number } = JSON.parse(line);
+    if (event === 'listen') transport.setPort?.(socket, port);
+  });
+  return child;
+}
+
 async function end(slot: Slot): Promise<void> {
   clearTimeout(slot.timer);
   const { child } = slot;
@@ -138,7 +154,7 @@ async function end(slot: Slot): Promise<void> {
 /** Returns a function that ends the watch. */
 function watch(child: ChildProcess, { probe }: ProcessSpec, onHang: (seconds: number) => void): () => void {
   if (probe === undefined) return () => undefined;
-  const watchdog = new Watchdog({ probe, activity: () => activityOf(child.pid!) });
+  const watchdog = new Watchdog({ probe, activity: () => processInfo.activity(child.pid!) });
   const timer = setInterval(async () => {
     const seconds = await watchdog.check();
     if (seconds !== undefined) onHang(seconds);

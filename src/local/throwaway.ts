@@ -1,9 +1,11 @@
 /** Clusters that are not kept. */
-import { mkdtempSync, rmSync } from 'node:fs';
+
+import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { ParsedFlags } from './flags/group.ts';
-import { startReaper } from './reaper.ts';
+import { startReaper } from './platform/children.ts';
+import { removeFolder } from './platform/files.ts';
 
 /** The folder is removed afterwards, even if this process is killed. */
 export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>): Promise<T> {
@@ -12,7 +14,7 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
   try {
     return await use(folder);
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    removeFolder(folder);
     reaper.end();
   }
 }

@@ -1,8 +1,10 @@
 /** The command of `gunwale run` as a child process. */
-import { type ChildProcess, spawn } from 'node:child_process';
+
+import type { ChildProcess } from 'node:child_process';
 import { constants } from 'node:os';
 import { isatty } from 'node:tty';
-import { startReaper } from './reaper.ts';
+import { OWN_SESSION, spawnProgram, startReaper } from './platform/children.ts';
+import { signalChild } from './platform/system.mjs';
 
 /** A shell's exit codes. */
 const NOT_EXECUTABLE = 126;
@@ -21,7 +23,7 @@ export class UserCommand {
   readonly #reaper = startReaper();
 
   constructor([program, ...args]: readonly string[], env: NodeJS.ProcessEnv, say: (line: string) => void) {
-    const child = spawn(program!, args, { stdio: 'inherit', env, detached: this.#ownGroup });
+    const child = spawnProgram(program!, args, { stdio: 'inherit', env, ...(this.#ownGroup && OWN_SESSION) });
     this.#child = child;
     if (child.pid !== undefined) this.#reaper.watch([this.#ownGroup ? -child.pid : child.pid]);
     this.exitCode = new Promise((resolve) => {
@@ -34,17 +36,8 @@ export class UserCommand {
   }
 
   signal(signal: NodeJS.Signals): void {
-    const { pid } = this.#child;
-    if (!this.#ownGroup) {
-      // The terminal has sent it, and many programs skip their cleanup on a second one.
-      if (signal !== 'SIGINT') this.#child.kill(signal);
-    } else if (pid !== undefined) {
-      try {
-        process.kill(-pid, signal);
-      } catch {
-        // The group is empty.
-      }
-    }
+    // The terminal has sent SIGINT, and many programs skip their cleanup on a second one.
+    if (this.#ownGroup || signal !== 'SIGINT') signalChild(this.#child, signal, { group: this.#ownGroup });
   }
 
   /** Kills what is left of it. */

@@ -1,7 +1,7 @@
 /** The Kubernetes version of an existing data folder. The cluster stores it, so only its Worker can read or change it. */
 
 import { once } from 'node:events';
-import { type IncomingMessage, type RequestOptions, request } from 'node:http';
+import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { VERSION_PATH } from '../apiserver/tenants/management.ts';
@@ -13,6 +13,7 @@ import { chosenRelease } from './flags/release.ts';
 import { acceptingRelease } from './flags/release-check.ts';
 import type { Options } from './options.ts';
 import { type Settings, validateSettings } from './settings.ts';
+import { agentFor, type Endpoint } from './transport/endpoint.ts';
 import { UsageError } from './usage.ts';
 import {
   CHANGE_TIMEOUT_MS,
@@ -34,8 +35,8 @@ export const forDataFolder = (options: Options, exists = hasCluster(options.data
 });
 
 export interface VersionServer {
-  /** Of the Worker's plain HTTP listener. */
-  address: Pick<RequestOptions, 'socketPath' | 'host' | 'port'>;
+  /** Of the Worker's own listener. */
+  address: Endpoint;
   rootKey: string;
   signal?: AbortSignal | undefined;
 }
@@ -126,7 +127,7 @@ export class FolderVersion {
       'user-agent': 'gunwale',
     };
     const signal = AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(stopping ? [stopping] : [])]);
-    const outgoing = request({ ...address, method, path: VERSION_PATH, headers, agent: false, signal });
+    const outgoing = request({ method, path: VERSION_PATH, headers, agent: agentFor(address), signal });
     try {
       outgoing.on('error', () => {}).end(body && JSON.stringify(body));
       const [response] = (await once(outgoing, 'response')) as [IncomingMessage];

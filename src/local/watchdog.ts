@@ -2,8 +2,8 @@
 
 export interface Activity {
   cpuSeconds: number;
-  /** Read and write system calls so far. Constant where the system does not report them. */
-  ioCalls: number;
+  /** Read and write system calls so far, where the system reports them. */
+  ioCalls?: number | undefined;
 }
 
 export interface Watched {
@@ -48,7 +48,7 @@ export class Watchdog {
     const now = await this.#process.activity().catch(() => undefined);
     if (now === undefined || this.#responded) return undefined;
     const { response = now, io = now } = this.#since ?? {};
-    this.#since = { response, io: io.ioCalls === now.ioCalls ? io : now };
+    this.#since = { response, io: now.ioCalls !== undefined && io.ioCalls === now.ioCalls ? io : now };
     const spent = now.cpuSeconds - response.cpuSeconds;
     return now.cpuSeconds - this.#since.io.cpuSeconds >= SILENT_SECONDS || spent >= BUSY_SECONDS ? spent : undefined;
   }

@@ -1,8 +1,9 @@
-import { type IncomingMessage, type RequestOptions, request } from 'node:http';
+import { type Agent, type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { statusHasCause } from '../machinery/status/server-causes.ts';
 import type { LauncherMessage } from '../protocol/launcher.ts';
+import { agentFor, type Endpoint } from './transport/endpoint.ts';
 import { UsageError } from './usage.ts';
 import { statusOf } from './version-report.ts';
 
@@ -18,11 +19,11 @@ const bodyOf = async (response: IncomingMessage | undefined): Promise<string> =>
 
 /** The launcher's own requests to the API process. */
 export class WorkerClient {
-  readonly #socketPath: string;
+  readonly #agent: Agent;
   readonly #cfHeader: string;
 
-  constructor(socketPath: string, cfHeader: string) {
-    this.#socketPath = socketPath;
+  constructor(endpoint: Endpoint, cfHeader: string) {
+    this.#agent = agentFor(endpoint);
     this.#cfHeader = cfHeader;
   }
 
@@ -80,8 +81,7 @@ export class WorkerClient {
       const outgoing = request({
         timeout: TIMEOUT_MS,
         ...options,
-        socketPath: this.#socketPath,
-        agent: false,
+        agent: this.#agent,
         headers,
       });
       outgoing

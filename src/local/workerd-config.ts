@@ -1,7 +1,9 @@
 import { KEY_HEADER } from '../apiserver/outbound/egress-protocol.ts';
 import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../protocol/compatibility.ts';
 import type { ProcessPlan } from './layout.ts';
+import { listenersOf } from './layout.ts';
 import { LOOPS_NAMESPACE_KEY, REPLICA_NAMESPACE_KEY } from './object-files.ts';
+import type { Addresses } from './transport/transport.ts';
 
 /** In the build folder, and beside the configuration. */
 export const CLUSTER_SCRIPT = 'cluster.txt';
@@ -38,8 +40,7 @@ export interface ClusterWiring {
   /** Whether audit events go to the socket `audit`. */
   audits: boolean;
   isolatesClusters?: boolean;
-  /** Path of a unix socket: `api`, `loops`, or the role of a replica process. */
-  socket(name: string): string;
+  transport: Addresses;
 }
 
 /**
@@ -83,13 +84,13 @@ export function workerdConfig(plan: ProcessPlan, wiring: ClusterWiring, bundle: 
   const services = [
     `( name = "main", worker = .main )`,
     `( name = "disk", disk = ( path = ${quote(plan.disk)}, writable = true ) )`,
-    ...peers.map((peer) => external(peer.role, wiring.socket(peer.role))),
-    ...(plan.api && wiring.audits ? [external('audit', wiring.socket('audit'))] : []),
-    ...(plan.api ? [external('bucket', wiring.socket('bucket'))] : []),
-    ...(plan.api ? [external('egress', wiring.socket('egress'), egressHeaders(wiring.egressKey))] : []),
-    ...(plan.api ? [external('stats', wiring.socket('stats'))] : []),
-    ...(plan.api ? [external('record', wiring.socket('record'))] : []),
-    ...(plan.api ? [] : [external('loops', wiring.socket('loops'))]),
+    ...peers.map((peer) => external(peer.role, wiring.transport)),
+    ...(plan.api && wiring.audits ? [external('audit', wiring.transport)] : []),
+    ...(plan.api ? [external('bucket', wiring.transport)] : []),
+    ...(plan.api ? [external('egress', wiring.transport, egressHeaders(wiring.egressKey))] : []),
+    ...(plan.api ? [external('stats', wiring.transport)] : []),
+    ...(plan.api ? [external('record', wiring.transport)] : []),
+    ...(plan.api ? [] : [external('loops', wiring.transport)]),
   ];
   return `using Workerd = import "/workerd/workerd.capnp";
 
@@ -98,7 +99,9 @@ const config :Workerd.Config = (
     ${services.join(',\n    ')}
   ],
   sockets = [
-    ${sockets(plan, wiring, separate).join(',\n    ')}
+    ${listenersOf(plan)
+      .map((name) => socket(name, wiring))
+      .join(',\n    ')}
   ],
   v8Flags = [ ${(plan.api ? V8_FLAGS : REPLICA_V8_FLAGS).map(quote).join(', ')} ]
 );
@@ -118,23 +121,30 @@ const main :Workerd.Worker = (
 `;
 }
 
-function sockets(plan: ProcessPlan, wiring: ClusterWiring, separate: boolean): string[] {
-  if (!plan.api)
-    return [socket('replicas', wiring.socket(plan.role), '( name = "main", entrypoint = "ReplicaGateway" )', '')];
-  const client = socket('clients', wiring.socket('api'), '"main"', `cfBlobHeader = ${quote(wiring.cfBlobHeader)}`);
-  const loops = socket('loops', wiring.socket('loops'), '( name = "main", entrypoint = "LoopsGateway" )', '');
-  return separate ? [client, loops] : [client];
+function socket(name: string, { transport, cfBlobHeader }: ClusterWiring): string {
+  const gateway = name === 'loops' ? 'LoopsGateway' : 'ReplicaGateway';
+  const service = name === 'api' ? '"main"' : `( name = "main", entrypoint = "${gateway}" )`;
+  const http = name === 'api' ? `cfBlobHeader = ${quote(cfBlobHeader)}` : '';
+  return `( name = ${quote(name)}, address = ${quote(transport.listenAddress(name))}, ${protocol(transport, http)}, service = ${service} )`;
 }
 
-function socket(name: string, path: string, service: string, http: string): string {
-  return `( name = ${quote(name)}, address = ${quote(`unix:${path}`)}, http = ( ${http} ), service = ${service} )`;
+/** `more` holds further fields of `https`. */
+function protocol({ secret }: Addresses, http: string, ...more: string[]): string {
+  if (secret === undefined) return `http = ( ${http} )`;
+  const tls = [
+    `keypair = ( privateKey = ${quote(secret.key)}, certificateChain = ${quote(secret.cert)} )`,
+    `trustedCertificates = [ ${quote(secret.cert)} ]`,
+    'requireClientCerts = true',
+  ];
+  return `https = ( ${[`options = ( ${http} )`, `tlsOptions = ( ${tls.join(', ')} )`, ...more].join(', ')} )`;
 }
 
 const egressHeaders = (key: string) =>
   `injectRequestHeaders = [ ( name = ${quote(KEY_HEADER)}, value = ${quote(key)} ) ]`;
 
-function external(name: string, path: string, http = ''): string {
-  return `( name = ${quote(name)}, external = ( address = ${quote(`unix:${path}`)}, http = (${http}) ) )`;
+function external(name: string, transport: Addresses, http = ''): string {
+  const how = protocol(transport, http, 'certificateHost = "localhost"');
+  return `( name = ${quote(name)}, external = ( address = ${quote(transport.dialAddress(name))}, ${how} ) )`;
 }
 
 function binding(name: string, kind: string, value: string): string {

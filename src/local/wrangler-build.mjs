@@ -7,5 +7,6 @@ import { continueIn, PROGRAM, root, update } from './launch.mjs';
 writeDescriptions(root);
 writeTables(root);
 const isDev = process.env.WRANGLER_COMMAND === 'dev';
-await update(['assets/console/index.html', isDev ? 'local.mjs' : 'cluster.txt']);
-if (isDev) await continueIn(undefined, [PROGRAM, 'configure-wrangler-dev']);
+await update(['assets/console/index.html', 'assets/client/gunwale.cjs', isDev ? 'local.mjs' : 'cluster.txt']);
+// `gunwale dev` has written its own configuration.
+if (isDev && !process.env.GUNWALE_DEV) await continueIn(undefined, [PROGRAM, 'configure-wrangler-dev']);

@@ -1,16 +1,10 @@
 /** The child process that runs a cluster and its clones, as the test process sees it. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { findNode } from '../local/private-node.mjs';
 import { Connection } from './connection.ts';
 import type { CallMessage, ReplyMessage } from './messages.ts';
-
-/** As in src/local/launch.mjs, an older Node.js hands over to the one of the `node` package, if that is installed. */
-function nodeBinary(): string {
-  if (Number.parseInt(process.versions.node, 10) >= 24) return process.execPath;
-  const binary = join(require.resolve('node/package.json'), '../bin/node');
-  return existsSync(binary) ? binary : process.execPath;
-}
 
 export class ServerProcess extends Connection {
   readonly #child: ChildProcess;
@@ -18,7 +12,7 @@ export class ServerProcess extends Connection {
   constructor() {
     super();
     // In its own session, it survives a signal to the test's process group, and cleans up when the channel closes.
-    this.#child = spawn(nodeBinary(), [join(__dirname, 'testing-server.mjs')], {
+    this.#child = spawn(findNode(join(__dirname, '..')) ?? process.execPath, [join(__dirname, 'testing-server.mjs')], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       env: process.env,
       detached: true,
@@ -38,6 +32,7 @@ export class ServerProcess extends Connection {
 
   protected setRef(method: 'ref' | 'unref'): void {
     this.#child[method]();
-    this.#child.channel?.[method]();
+    // Bun's channel has no such method.
+    this.#child.channel?.[method]?.();
   }
 }

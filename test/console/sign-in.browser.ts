@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
@@ -35,6 +36,10 @@ test('a browser at the bare host gets the console: one small file, with a strict
   expect(response.headers()['content-security-policy']).toMatch(/^default-src 'none'; script-src 'sha256-[^' ]+';/);
   expect(response.headers()['content-security-policy']).not.toMatch(/unsafe|\*/);
   await audit(page, 'sign-in');
+
+  await link(page, 'Install the client').click();
+  await sees(page, hash('sha256', readFileSync(projectFile('build/assets/client/gunwale.cjs'))));
+  await audit(page, 'client');
 });
 
 test('a link signs in once; the session survives a reload, reaches new tabs, and ends everywhere at sign-out', async () => {

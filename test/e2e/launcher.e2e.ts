@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { runningEndpoint } from '../../src/local/transport/open.ts';
 import { replicaName } from '../../src/protocol/address.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { askReplica } from '../support/replica-status.ts';
@@ -66,7 +67,7 @@ test('processes of replicas refuse those of others, and do not outlive a launche
   const { child, run, tenant } = await startLocalCluster(['--processes', '3'], join(folder, 'apart'));
   const { sockets } = run();
   const ask = (process: number, id: number) =>
-    askReplica(join(sockets, `replica-${process}.sock`), `/${replicaName(tenant, 'main', id)}/status`);
+    askReplica(runningEndpoint(sockets, `replica-${process}`), `/${replicaName(tenant, 'main', id)}/status`);
   for (const process of [1, 2, 3])
     for (const id of [1, 2, 3])
       if (id === process) await ask(process, id);

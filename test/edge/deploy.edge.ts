@@ -157,7 +157,7 @@ test('the console is uploaded as the only static asset, with its headers, and is
   expect(cloudflare.assets.get(cloudflare.manifest['/console/index.html']!.hash)).toContain('Raft group');
   expect(cloudflare.uploads.at(-1)!.assets!.config).toMatchObject({
     _headers: expect.stringContaining("Content-Security-Policy: default-src 'none'"),
-    run_worker_first: ['/*', '!/console/'],
+    run_worker_first: ['/*', '!/console/', '!/client/gunwale.cjs', '!/client/gunwale.cjs.sha256'],
   });
   for (const { contents } of (await buildBundle()).modules)
     expect(Buffer.from(contents).includes('u-cursor')).toBe(false);

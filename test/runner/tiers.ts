@@ -175,6 +175,7 @@ export function fullTier(): Groups {
   return {
     slow: withTimeout(120, [
       dialing(endToEnd('e2e-slow', SLOW_E2E)),
+      { ...dialing(endToEnd('e2e-loopback', [])), env: { GUNWALE_TRANSPORT: 'loopback' } },
       suite('scenarios-slow', vitest([], ...SLOW_SCENARIOS)),
       ...laterTranscripts('transcripts-slow', slowAreas()),
       { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
@@ -183,6 +184,7 @@ export function fullTier(): Groups {
       suite('action', vitest('cli', '/action.e2e')),
       // Not isolated: these install from the npm registry.
       { name: 'package-git', command: vitest('cli', 'package-git.e2e') },
+      { name: 'installers', command: vitest('cli', 'installers.e2e'), requires: [networkNamespace] },
       { name: 'action-install', command: vitest('cli', 'action-install.e2e') },
       // It installs from the npm registry, and then isolates each runner.
       { name: 'testing-runners', command: vitest('cli', 'testing-runners.e2e'), requires: [networkNamespace] },

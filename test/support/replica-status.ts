@@ -1,5 +1,6 @@
 import { request } from 'node:http';
-import { join } from 'node:path';
+import { agentFor, type Endpoint } from '../../src/local/transport/endpoint.ts';
+import { runningEndpoint } from '../../src/local/transport/open.ts';
 import { replicaName } from '../../src/protocol/address.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
 import type { StartedCluster } from './local-cluster.ts';
@@ -32,17 +33,17 @@ export async function replicaStatus(cluster: StartedCluster, id: number): Promis
   const places = Object.keys(processes).filter((name) => name.startsWith('replica-')).length;
   const role = places > 0 ? `replica-${((id - 1) % places) + 1}` : 'replicas';
   const path = `/${replicaName(cluster.tenant, 'main', id)}/status`;
-  const bytes = await askReplica(join(sockets, `${role}.sock`), path);
+  const bytes = await askReplica(runningEndpoint(sockets, role), path);
   const { status, payload } = decodeAnswer(bytes);
   if (status !== 'ok') throw new Error(`replica ${id} answered ${status}`);
   return JSON.parse(new TextDecoder().decode(payload)) as ReplicaStatus;
 }
 
 /** Posts to the gateway of a process of replicas. Rejects with the status where it is not 200. */
-export function askReplica(socketPath: string, path: string): Promise<Uint8Array> {
+export function askReplica(endpoint: Endpoint, path: string): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const headers = { host: 'replica', 'content-length': 0 };
-    const outgoing = request({ socketPath, path, method: 'POST', agent: false, headers }, (response) => {
+    const outgoing = request({ path, method: 'POST', agent: agentFor(endpoint), headers }, (response) => {
       const chunks: Buffer[] = [];
       response.on('data', (chunk: Buffer) => chunks.push(chunk));
       response.on('error', reject);

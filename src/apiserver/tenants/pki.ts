@@ -47,6 +47,21 @@ export async function makeAuthority(name = 'gunwale-ca'): Promise<KeyPair> {
   return { cert: `${cert.toString('pem')}\n`, key: await privatePem(keys.privateKey) };
 }
 
+/** A self-signed certificate for both ends of a connection. It is always valid, whatever the clock does. */
+export async function makePeerCertificate(host: string): Promise<KeyPair> {
+  const x509 = await certificateLibrary();
+  const keys = await webcrypto.subtle.generateKey(CURVE, true, ['sign', 'verify']);
+  const cert = await x509.X509CertificateGenerator.createSelfSigned({
+    name: [{ CN: [host] }],
+    keys,
+    signingAlgorithm: SIGNATURE,
+    notBefore: new Date(0),
+    notAfter: new Date('2999-12-31'),
+    extensions: [new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: host }])],
+  });
+  return { cert: `${cert.toString('pem')}\n`, key: await privatePem(keys.privateKey) };
+}
+
 export async function makeLeaf(
   ca: KeyPair,
   subject: Record<string, string[]>[],

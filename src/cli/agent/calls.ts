@@ -1,4 +1,5 @@
 /** Makes the calls that arrive through the tunnel, by way of an egress service in this process. */
+
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -16,6 +17,7 @@ import {
 } from '../../apiserver/outbound/egress-protocol.ts';
 import { type Egress, openEgress } from '../../egress/index.ts';
 import { handshakeHeaders } from '../../egress/streams/websocket.ts';
+import { ipcPath } from '../../local/platform/files.ts';
 import { fieldsOf } from '../../local/tls-proxy/request-head.ts';
 import type { Stream } from '../../protocol/multiplexer.ts';
 import { AGENT_PATH, type CallHead, type ResponseHead } from '../../protocol/tunnel.ts';
@@ -44,7 +46,7 @@ export class Calls {
   readonly #identity: NodeIdentity;
   readonly #upstream: Upstream;
   readonly #folder = mkdtempSync(join(tmpdir(), 'gunwale-agent-'));
-  readonly #socketPath = join(this.#folder, 'egress.sock');
+  readonly #socketPath = ipcPath(this.#folder, 'egress.sock');
   readonly #key = randomUUID();
   readonly #agent = new Agent({ keepAlive: true });
   #egress: Egress | undefined;

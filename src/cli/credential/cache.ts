@@ -1,12 +1,13 @@
 /** Tokens that outlive one run of the plugin, in files that only their owner can read. */
+
 import { createHash } from 'node:crypto';
 import { chmodSync, mkdirSync, readFileSync } from 'node:fs';
-import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
 import { writePrivately } from '../../local/files.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
+import { userCacheFolder } from '../../local/platform/system.mjs';
 import { UsageError } from '../../local/usage.ts';
 import { say } from '../output.ts';
 
@@ -32,9 +33,9 @@ export const isFresh = (token: Token | undefined): token is Token => token !== u
 const digest = (key: unknown): string => createHash('sha256').update(JSON.stringify(key)).digest('hex').slice(0, 24);
 
 function cacheRoot(): string {
-  const { GUNWALE_CACHE_DIR, RUNNER_TEMP, XDG_CACHE_HOME } = process.env;
+  const { GUNWALE_CACHE_DIR, RUNNER_TEMP } = process.env;
   // A runner empties its temporary folder after each job.
-  return GUNWALE_CACHE_DIR || join(RUNNER_TEMP || XDG_CACHE_HOME || join(homedir(), '.cache'), 'gunwale');
+  return GUNWALE_CACHE_DIR || join(RUNNER_TEMP || userCacheFolder(), 'gunwale');
 }
 
 /** The tokens of one account. */

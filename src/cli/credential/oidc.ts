@@ -1,8 +1,8 @@
 /** Signs a person in to an OpenID provider. */
 import * as oidc from 'openid-client';
+import { openBrowser } from '../../local/platform/desktop.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
-import { openBrowser } from '../browser.ts';
 import { say } from '../output.ts';
 import { renewalTime, type Token } from './cache.ts';
 import { awaitCallback, parseRedirectUrl } from './callback.ts';

@@ -1,12 +1,15 @@
 /** Runs wrangler for logins and uploads. Its configuration alone names the Worker and the account. */
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { stripVTControlCharacters } from 'node:util';
 import { writePrivately } from '../../local/files.ts';
+import { removeFolder } from '../../local/platform/files.ts';
+import { signalChild } from '../../local/platform/system.mjs';
 import { UsageError } from '../../local/usage.ts';
 import { type WranglerConfig, wranglerScript } from '../../local/wrangler.ts';
 
@@ -81,7 +84,7 @@ export async function query<T>(config: WranglerConfig, args: string[]): Promise<
 /** wrangler writes beside its configuration and the package may be read-only, so each run gets a private folder. */
 async function run(config: WranglerConfig, args: string[], secrets: Record<string, string> = {}): Promise<Outcome> {
   const folder = mkdtempSync(join(tmpdir(), 'gunwale-deploy-'));
-  const remove = (): void => rmSync(folder, { recursive: true, force: true });
+  const remove = (): void => removeFolder(folder);
   const file = (flag: string, content: object): string => {
     writePrivately(join(folder, `${flag}.json`), JSON.stringify(content));
     return `--${flag}=${join(folder, `${flag}.json`)}`;
@@ -117,7 +120,7 @@ async function runIn(folder: string, args: string[]): Promise<Outcome> {
       ...(captured && { WRANGLER_LOG: 'log' }),
     },
   });
-  const stop = (): boolean => child.kill();
+  const stop = (): void => signalChild(child, 'SIGTERM');
   process.prependOnceListener('exit', stop);
   const [stdout, stderr] = [child.stdout, child.stderr].map((stream) => (stream === null ? '' : text(stream)));
   const [status] = await once(child, 'close');

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join, resolve } from 'node:path';
-import { buildFolder } from '../../local/project.ts';
+import { programFile } from '../../local/project.ts';
 import { UsageError } from '../../local/usage.ts';
 import { say } from '../output.ts';
 import { exampleFile } from './example-files.ts';
@@ -42,7 +42,7 @@ const commandLine = (program: string, ...args: string[]): string =>
 export function unitsOf({ name, stateDir }: JoinedNode, kubeletPath: string): { agent: string; kubelet: string } {
   const state = resolve(stateDir);
   // Not the launcher, which would try to rebuild a checkout that the unit makes read-only.
-  const agent = commandLine(process.execPath, join(buildFolder, 'local.mjs'), 'agent', '--state-dir', state);
+  const agent = commandLine(process.execPath, programFile, 'agent', '--state-dir', state);
   const files = ['--config', join(state, 'kubelet.yaml'), '--kubeconfig', join(state, 'kubelet.kubeconfig')];
   const kubelet = commandLine(kubeletPath, '--hostname-override', name, ...files);
   return {

@@ -1,10 +1,12 @@
 /** `gunwale node token`: prints the command that joins one node. */
+
 import { type Command, Option } from 'commander';
 import type { JoinToken, JoinTokenRequest } from '../../apiserver/tenants/nodes.ts';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
+import { CLIENT_CHECKSUM_PATH, installCommand, parseChecksum } from '../../util/client-download.ts';
 import { shellWord } from '../../util/shell.ts';
-import { hasStatus, isLoopback, type Target } from '../client.ts';
+import { type Client, hasStatus, isLoopback, type Target } from '../client.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { say } from '../output.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
@@ -69,11 +71,22 @@ async function printJoinCommand(cluster: string, flags: Flags): Promise<void> {
   const server = clusterUrl(flags.server ?? (isLoopback(own) ? issued.advertisedUrl : undefined) ?? own, cluster);
   process.stdout.write(`${commandOf(server, system.target, issued.token, flags.node)}\n`);
   say(`Run this as root on one node before ${issued.expiresAt}.`);
+  await sayHowToInstall(system, new URL(server).origin);
   if (isLoopback(server))
     say(
       'Warning: only this machine reaches that URL. Start the server with --bind-address and --advertise-address, or pass --server.',
     );
   for (const warning of issued.warnings) say(`Warning: ${warning}.`);
+}
+
+/** An older deployment serves no client. */
+async function sayHowToInstall(system: Client, origin: string): Promise<void> {
+  const { server, authority, insecure } = system.target;
+  const assets = system.at(new URL(server).origin).withCredentials({});
+  const checksum = await assets.text('GET', CLIENT_CHECKSUM_PATH).then(parseChecksum, () => undefined);
+  if (checksum === undefined) return;
+  say('A node with Node.js but without gunwale first fetches and verifies the standalone client:');
+  say(`  ${installCommand(origin, checksum, Boolean(authority || insecure))}`);
 }
 
 function commandOf(server: string, { authority, serverName }: Target, token: string, node: string | undefined): string {

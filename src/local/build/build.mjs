@@ -2,6 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSyn
 import { basename, join } from 'node:path';
 import { writeDescriptions } from '../descriptions.mjs';
 import { withLock } from './build-lock.mjs';
+import { clientProduct } from './client.mjs';
 import { consolePage, TEMPLATE } from './console-page.mjs';
 import { jsonModule, writeTables } from './tables.mjs';
 
@@ -48,12 +49,12 @@ const forNode = {
   ...common,
   platform: 'node',
   target: 'node20',
-  external: ['commander', 'reflect-metadata', 'workerd'],
+  external: ['commander', 'cross-spawn', 'reflect-metadata', 'workerd'],
   plugins: [lazyPackages(/^(@peculiar\/x509|ws|yaml)$/)],
 };
 
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
-const products = [
+const productsOf = (root) => [
   { output: 'worker.js', entry: 'src/local/worker/main.ts', options: forWorkerd },
   // Named as text, which is how the Worker imports it.
   { output: 'cluster.txt', entry: 'src/deployment/isolates/main.ts', options: forWorkerd },
@@ -71,6 +72,7 @@ const products = [
     entry: 'src/testing/client.ts',
     options: { ...common, platform: 'node', target: 'node20', format: 'cjs', packages: 'external' },
   },
+  clientProduct(root),
   {
     output: 'assets/console/index.html',
     entry: 'src/console/main.tsx',
@@ -81,16 +83,17 @@ const products = [
 ];
 
 /**
- * Bundles the Worker, the replica, the launcher, `gunwale/testing` and the console into build/; with `outputs`, only those.
+ * Bundles the Worker, the replica, the launcher, `gunwale/testing`, the standalone client and the console into build/;
+ * with `outputs`, only those.
  * A product whose inputs kept size and time since its last build is left alone.
  */
-export async function build(root, say, outputs = products.map(({ output }) => output)) {
+export async function build(root, say, outputs) {
+  const products = productsOf(root).filter(({ output }) => outputs?.includes(output) ?? true);
   const cache = join(root, 'build');
   mkdirSync(cache, { recursive: true });
   writeTables(root);
   const lockfile = fingerprint(root, ['package-lock.json', 'src/local/build/build.mjs', 'src/local/descriptions.mjs']);
-  const findStale = () =>
-    products.filter((product) => outputs.includes(product.output) && !fresh(root, cache, product, lockfile));
+  const findStale = () => products.filter((product) => !fresh(root, cache, product, lockfile));
   if (findStale().length === 0) return;
   await withLock(root, 'bundle', say, async () => {
     const stale = findStale();

@@ -8,9 +8,9 @@ import { readCertificates, writePrivately } from '../files.ts';
 import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { projectFile } from '../project.ts';
-import { UsageError } from '../usage.ts';
+import { say, UsageError } from '../usage.ts';
 import { portableConfig, wranglerScript } from '../wrangler.ts';
-import { wranglerFlags } from '../wrangler-flags.ts';
+import { type WranglerFlags, wranglerFlags } from '../wrangler-flags.ts';
 
 const VARIABLES = '.dev.vars';
 const HEADER = '# The next line is generated for wrangler dev';
@@ -18,7 +18,12 @@ const GENERATED = new RegExp(`^${HEADER}\\r?\\n[^\\n]*\\n?`, 'gm');
 const OWN_CONFIGURATION = /^[ \t\ufeff]*(export[ \t]+)?GUNWALE_(CONFIG|ROOT_KEY)[ \t]*=/m;
 
 export async function configureWranglerDev(): Promise<number> {
-  const flags = wranglerFlags();
+  const flags = await wranglerFlags().catch((): WranglerFlags => {
+    say(
+      'The flags of wrangler cannot be read, so the kubeconfig has the address in wrangler.toml. Do not use --remote.',
+    );
+    return {};
+  });
   if (flags['env-file'] !== undefined) return 0;
   const own = textOf(VARIABLES).replace(GENERATED, '');
   const { dev, vars } = portableConfig();

@@ -12,6 +12,7 @@ import { lockFolder } from '../folder-lock.ts';
 import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions, UsageError } from '../options.ts';
 import { serverTls } from '../pki/host-certificates.ts';
+import { forwardSignals, signalChild } from '../platform/system.mjs';
 import { projectFolder } from '../project.ts';
 import { checkInputs } from '../setup.ts';
 import { say } from '../usage.ts';
@@ -84,7 +85,7 @@ export async function dev(args: string[]): Promise<number> {
     ).untilSettled();
     return isDryRun && !exited.signal.aborted ? 0 : await exitCode;
   } finally {
-    child.kill('SIGTERM');
+    signalChild(child, 'SIGTERM');
     await exitCode;
     front.close();
     egress.close();
@@ -97,9 +98,10 @@ function wrangler(data: string, args: string[]): ChildProcess {
   if (!isCheckout) writePrivately(join(data, 'wrangler.json'), JSON.stringify(portableConfig()));
   const child = spawn(process.execPath, [wranglerScript(), ...args], {
     stdio: 'inherit',
+    env: { ...process.env, GUNWALE_DEV: 'true' },
     cwd: isCheckout ? projectFolder : data,
   });
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => child.kill(signal));
-  process.on('disconnect', () => child.kill('SIGTERM'));
+  forwardSignals(child);
+  process.on('disconnect', () => signalChild(child, 'SIGTERM'));
   return child;
 }

@@ -9,6 +9,7 @@ import { isLocked } from '../folder-lock.ts';
 import type { Options } from '../options.ts';
 import { localRootKey } from '../pki/root-key.ts';
 import { checkInputs } from '../setup.ts';
+import { runningEndpoint } from '../transport/open.ts';
 import { say } from '../usage.ts';
 import { FolderVersion, forDataFolder, printDryRun } from '../version-change.ts';
 
@@ -21,7 +22,7 @@ export async function dryRun(given: Options): Promise<number> {
     const settings = checkInputs(options);
     say('Note: the running server checks the change, against the feature gates and APIs that it was started with.');
     const { sockets } = JSON.parse(readFileSync(runFile, 'utf8')) as { sockets: string };
-    const server = { address: { socketPath: join(sockets, 'api.sock') }, rootKey: await localRootKey(options.data) };
+    const server = { address: runningEndpoint(sockets, 'api'), rootKey: await localRootKey(options.data) };
     await new FolderVersion(server, options, settings, say).untilSettled();
   } else await (await startCluster({ ...options, port: 0 }, say)).stop();
   return 0;

@@ -4,6 +4,7 @@ import { lstatSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'n
 import { join, resolve } from 'node:path';
 import type { Release } from '../../machinery/api/releases.ts';
 import { shellWord } from '../../util/shell.ts';
+import { isWindows } from '../platform/system.mjs';
 import { projectFile } from '../project.ts';
 import { UsageError } from '../usage.ts';
 
@@ -29,6 +30,7 @@ function isReplaceable(path: string): boolean {
 
 /** Returns the shell commands that select the launchers. Throws UsageError if another file is in the way. */
 export function writeLaunchers(dir: string, release?: Release): string {
+  if (isWindows) throw new UsageError('The envtest launchers are shell scripts, which Windows cannot run: use WSL.');
   if (dir === '') throw new UsageError('The folder name is empty.');
   const folder = resolve(dir);
   const names = Object.keys(LAUNCHERS);

@@ -2,13 +2,13 @@ import type { AddressInfo, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { createServer, type SecureContextOptions, type TLSSocket, type TlsOptions } from 'node:tls';
 import { normalizeAddress } from '../../apiserver/config/fields/network.ts';
+import type { Endpoint } from '../transport/endpoint.ts';
 import { type Connection, Connections } from './connections.ts';
 import { Limits } from './deadline.ts';
 import { http1Server } from './http1.ts';
 import { type Http2Options, SUPPORTS_HTTP2, serveHttp2 } from './http2.ts';
 import { clientFields } from './request-head.ts';
 import { UpstreamPool } from './upstream.ts';
-import type { UpstreamAddress } from './upstream-types.ts';
 
 /** The running front. */
 export interface Front {
@@ -30,7 +30,7 @@ export interface FrontOptions {
     forAddress?(address: string): SecureContextOptions;
   };
   /** The Worker's socket. */
-  upstream: UpstreamAddress;
+  upstream: Endpoint;
   /** Header in which the Worker's runtime expects `request.cf`. */
   cfBlobHeader: string;
   /** Replaces the host of every request, so that the port serves one cluster. */

@@ -1,4 +1,5 @@
 import http2, { type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2';
+import { isNodeAtLeast } from '../private-node.mjs';
 import { ClientResponse } from './client-response.ts';
 import type { Connection } from './connections.ts';
 import { Deadline, type Limits } from './deadline.ts';
@@ -28,7 +29,7 @@ const OPTIONS = {
   strictFieldWhitespaceValidation: false,
 };
 /** Older versions of Node.js ignore the last option, so they serve HTTP/1.1 only. */
-export const SUPPORTS_HTTP2 = process.versions.node.localeCompare('24.2', 'en', { numeric: true }) >= 0;
+export const SUPPORTS_HTTP2 = isNodeAtLeast('24.2');
 
 /** As many streams as kube-apiserver allows on a connection. */
 const MAX_STREAMS = 250;

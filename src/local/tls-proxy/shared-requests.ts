@@ -1,4 +1,3 @@
-import { connect } from 'node:net';
 import { WebSocket } from 'ws';
 import { FrameSender } from '../../protocol/frames.ts';
 import {
@@ -7,7 +6,8 @@ import {
   type SharedRequestsOffer,
   sendRequest,
 } from '../../protocol/shared-requests.ts';
-import type { Exchange, ResponseSink, UpstreamAddress } from './upstream-types.ts';
+import { dial, type Endpoint } from '../transport/endpoint.ts';
+import type { Exchange, ResponseSink } from './upstream-types.ts';
 
 /** A connection takes no more requests after so long: the runtime keeps some memory of each until it is closed. */
 const LIFE_MS = 10_000;
@@ -20,7 +20,7 @@ const CLUSTER_PREFIX = /^(\w+ )\/clusters\/[^/ ?]+/;
 
 /** Connections that carry small requests of many clients, one at a time; each gives way to the next. */
 export class SharedRequests {
-  readonly #address: UpstreamAddress;
+  readonly #address: Endpoint;
   readonly #headers: Record<string, string>;
   readonly #answered: () => void;
   readonly #connections = new Set<Connection>();
@@ -28,7 +28,7 @@ export class SharedRequests {
   #dialling = false;
 
   /** `cfHeader`: in which the Worker's runtime expects `request.cf`; `answered` is called when responses arrive. */
-  constructor(address: UpstreamAddress, cfHeader: string, answered: () => void) {
+  constructor(address: Endpoint, cfHeader: string, answered: () => void) {
     this.#answered = answered;
     const sharedRequests: SharedRequestsOffer = { cfHeader };
     this.#address = address;
@@ -51,7 +51,7 @@ export class SharedRequests {
     this.#dialling = true;
     const socket = new WebSocket('ws://localhost/', {
       headers: this.#headers,
-      createConnection: () => connect(this.#address),
+      createConnection: () => dial(this.#address),
       perMessageDeflate: false,
       // Between two processes of one machine no proxy could be misled: the mask stays zero, which costs nothing.
       generateMask: () => undefined,

@@ -27,6 +27,3 @@ export interface Exchange {
   /** Cancels the request. The Worker's `request.signal` fires. */
   abort(): void;
 }
-
-/** Where the Worker's runtime listens. */
-export type UpstreamAddress = { path: string } | { port: number; host: string };

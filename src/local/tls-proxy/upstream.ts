@@ -1,5 +1,6 @@
-import { Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
-import { consoleAsset, isConsoleRequest } from '../console-asset.ts';
+import { type Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
+import { assetPathOf, staticAsset } from '../static-assets.ts';
+import { agentFor, type Endpoint } from '../transport/endpoint.ts';
 import { FanOut } from './fan-out.ts';
 import { Pacer } from './pacer.ts';
 import {
@@ -11,7 +12,7 @@ import {
   type RequestHead,
 } from './request-head.ts';
 import { SharedRequests } from './shared-requests.ts';
-import type { Exchange, ResponseSink, UpstreamAddress } from './upstream-types.ts';
+import type { Exchange, ResponseSink } from './upstream-types.ts';
 
 /** workerd closes a connection that was idle for 5 s. */
 const MAX_IDLE_MS = 3000;
@@ -34,12 +35,13 @@ export class UpstreamPool {
   readonly fanOut: FanOut;
   readonly pacer = new Pacer();
   readonly #shared: SharedRequests;
-  readonly #address: { socketPath: string } | { port: number; host: string };
-  readonly #agent = new Agent({ keepAlive: true, timeout: MAX_IDLE_MS });
+  readonly #agent: Agent;
+  readonly #singleUse: Agent;
 
   /** `cfBlobHeader`: the header from which workerd reads `request.cf`. */
-  constructor(address: UpstreamAddress, cfBlobHeader: string) {
-    this.#address = 'path' in address ? { socketPath: address.path } : address;
+  constructor(address: Endpoint, cfBlobHeader: string) {
+    this.#agent = agentFor(address, { keepAlive: true, timeout: MAX_IDLE_MS });
+    this.#singleUse = agentFor(address);
     this.#shared = new SharedRequests(address, cfBlobHeader, () => this.pacer.noteSmall());
     this.fanOut = new FanOut((fanOut, sink) => {
       const fields = fieldsOf(['host', 'localhost', cfBlobHeader, JSON.stringify({ fanOut })]);
@@ -49,7 +51,8 @@ export class UpstreamPool {
 
   /** Sends a complete request, multiplexed if possible. */
   send(head: RequestHead, body: Buffer, sink: ResponseSink): Exchange {
-    if (isConsoleRequest(head.method, head.path)) return serveConsole(head, sink);
+    const asset = assetPathOf(head.method, head.path);
+    if (asset !== undefined) return serveAsset(asset, head, sink);
     const shared = this.#shared.send(
       `${head.method} ${head.path} HTTP/1.1\r\n${headerLines(head.fields)}\r\n`,
       body,
@@ -67,8 +70,8 @@ export class UpstreamPool {
    */
   open({ method, path, fields }: RequestHead, hasBody: boolean, sink: ResponseSink): HttpExchange {
     const headers = fields.flatMap(({ name, value }) => [name, value]);
-    const agent = hasBody ? false : this.#agent;
-    const outgoing = request({ ...this.#address, method, path, headers, agent, maxHeaderSize: MAX_HEADER_BYTES });
+    const agent = hasBody ? this.#singleUse : this.#agent;
+    const outgoing = request({ method, path, headers, agent, maxHeaderSize: MAX_HEADER_BYTES });
     return new HttpExchange(outgoing, hasBody, sink, this);
   }
 
@@ -80,9 +83,9 @@ export class UpstreamPool {
 }
 
 /** Static assets never reach the Worker. */
-function serveConsole({ method, fields }: RequestHead, sink: ResponseSink): Exchange {
+function serveAsset(path: string, { method, fields }: RequestHead, sink: ResponseSink): Exchange {
   try {
-    const { headers, body } = consoleAsset(method, fields.find(({ name }) => name === 'accept-encoding')?.value);
+    const { headers, body } = staticAsset(path, method, fields.find(({ name }) => name === 'accept-encoding')?.value);
     sink.head({ status: 200, fields: fieldsOf(Object.entries(headers).flat()) });
     sink.body(body);
     sink.end();

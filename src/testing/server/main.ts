@@ -1,5 +1,6 @@
 /** The process behind `startCluster`: runs one cluster and its clones until the test process disconnects. */
 
+import '../../local/polyfills.ts';
 import { once } from 'node:events';
 import { startCluster } from '../../local/cluster.ts';
 import { localNotices } from '../../local/flags/commands.ts';

@@ -20,6 +20,7 @@ import { retry } from '../../../src/cli/retry.ts';
 import { readRecord } from '../../../src/local/data-folder.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../../src/local/object-files.ts';
 import { projectFile } from '../../../src/local/project.ts';
+import { runningEndpoint } from '../../../src/local/transport/open.ts';
 import { connectionOf } from '../../../src/local/webhook-kubeconfig.ts';
 import { WorkerClient } from '../../../src/local/worker-client.ts';
 import { replicaName } from '../../../src/protocol/address.ts';
@@ -105,7 +106,7 @@ async function damage(disks: string[], change: () => void): Promise<void> {
   await retry(30_000, async () => {
     for (const disk of disks) {
       expect(run().processes[disk] ?? before[disk]).not.toBe(before[disk]);
-      expect(await new WorkerClient(join(run().sockets, `${disk}.sock`), 'cf').responds()).toBe(true);
+      expect(await new WorkerClient(runningEndpoint(run().sockets, disk), 'cf').responds()).toBe(true);
     }
   });
 }

@@ -3,7 +3,8 @@ import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { openAuditLog } from '../../../src/local/audit-log.ts';
+import { auditLogService } from '../../../src/local/audit-log.ts';
+import { unixTransport } from '../../../src/local/transport/unix.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -22,7 +23,8 @@ function post(socketPath: string, body: string): Promise<number | undefined> {
 it('appends events, rotates at the size, and keeps so many old logs', async () => {
   const socket = join(folder, 'audit.sock');
   const where = { data: folder, auditLogPath: undefined, auditLogMaxSize: 1, auditLogMaxBackup: 2 };
-  const log = await openAuditLog(where, socket);
+  const log = unixTransport(folder);
+  await log.serve('audit', auditLogService(where));
   const large = `${'x'.repeat(700_000)}\n`;
   for (let i = 0; i < 5; i++) expect(await post(socket, `${i}${large}`)).toBe(204);
   log.close();

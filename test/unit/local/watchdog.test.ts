@@ -4,8 +4,8 @@ import { Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { processInfo } from '../../../src/local/platform/process-info.ts';
 import { ProcessLog } from '../../../src/local/process-log.ts';
-import { activityOf } from '../../../src/local/process-stats.ts';
 import { type Activity, Watchdog } from '../../../src/local/watchdog.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
@@ -17,7 +17,7 @@ async function firstReport(
   let check = 0;
   const activity = async (): Promise<Activity> => ({
     cpuSeconds: check * perCheck.cpuSeconds,
-    ioCalls: check * perCheck.ioCalls,
+    ioCalls: perCheck.ioCalls && check * perCheck.ioCalls,
   });
   const watchdog = new Watchdog({ probe: () => probe(check), activity });
   for (; check < 500; check++) {
@@ -34,6 +34,7 @@ test.each([
   ['does so before it listens', 2, 0, async () => false, 9],
   ['does so on a tenth of a core', 0.2, 0, silent, 76],
   ['does so between reads and writes', 2, 1, silent, 151],
+  ['does so where reads and writes are not counted', 2, undefined, silent, 151],
   ['is stopped', 0, 0, silent, undefined],
   ['is busy and responds', 2, 0, async () => true, undefined],
   ['responds once in 12 s of CPU time', 2, 0, async (check: number) => check % 6 === 0, undefined],
@@ -42,9 +43,9 @@ test.each([
 });
 
 test('the activity of a process counts its reads on Linux', async () => {
-  const [before, after] = [await activityOf(process.pid), await activityOf(process.pid)];
+  const [before, after] = [await processInfo.activity(process.pid), await processInfo.activity(process.pid)];
   expect(before.cpuSeconds).toBeGreaterThan(0);
-  expect(after.ioCalls > before.ioCalls).toBe(process.platform === 'linux');
+  expect(after.ioCalls! > before.ioCalls!).toBe(process.platform === 'linux');
 });
 
 async function feed(log: ProcessLog, chunks: Buffer[]): Promise<void> {

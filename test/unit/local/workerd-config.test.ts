@@ -1,17 +1,17 @@
 import { describe, expect, test } from 'vitest';
 import { planProcesses } from '../../../src/local/layout.ts';
+import { unixTransport } from '../../../src/local/transport/unix.ts';
 import { type ClusterWiring, workerdConfig } from '../../../src/local/workerd-config.ts';
 
 function configurations(processes: number): Map<string, string> {
   const plans = planProcesses('/data', [1, 2, 3], processes);
-  const socket = (name: string) => `/run/${name}.sock`;
   const wiring: ClusterWiring = {
     plans,
     config: '{"a":"\\n\\"\u0001"}',
     cfBlobHeader: 'cf-random',
     egressKey: 'egress-random',
     audits: false,
-    socket,
+    transport: unixTransport('/run'),
   };
   return new Map(plans.map((plan) => [plan.role, workerdConfig(plan, wiring, 'bundle.js')]));
 }

@@ -8,7 +8,7 @@ import { auditSinks } from '../../../../src/apiserver/audit/sinks.ts';
 import { splitBatch } from '../../../../src/apiserver/audit/truncate.ts';
 import { parseAuditPolicy } from '../../../../src/apiserver/config/audit/policy.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
-import { openAuditLog } from '../../../../src/local/audit-log.ts';
+import { auditLogService } from '../../../../src/local/audit-log.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 import { rotatingFile } from '../../../../src/local/rotating-file.ts';
 import type { TestApp } from '../../../support/app.ts';
@@ -94,7 +94,5 @@ test('rotation compresses, removes expired logs and leaves other files', async (
 
 test('an audit log that cannot be written fails the start', async () => {
   const folder = temporaryFolder();
-  await expect(openAuditLog(parseOptions(['--audit-log-path', folder]), join(folder, 'socket'))).rejects.toThrow(
-    `${folder} cannot be written`,
-  );
+  expect(() => auditLogService(parseOptions(['--audit-log-path', folder]))).toThrow(`${folder} cannot be written`);
 });

@@ -1,6 +1,0 @@
-export function withLock(
-  root: string,
-  name: string,
-  say: (line: string) => void,
-  step: () => Promise<void>,
-): Promise<void>;

@@ -1,0 +1,41 @@
+/** Sockets and permissions on each operating system. */
+
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { realpathSync, rmSync } from 'node:fs';
+import { tmpdir, userInfo } from 'node:os';
+import { join } from 'node:path';
+import { say } from '../usage.ts';
+import { isWindows } from './system.mjs';
+
+/** macOS allows 104 bytes, and Linux 108. */
+const MAX_SOCKET_PATH = 100;
+
+export const canBeSocket = (path: string): boolean => !isWindows && Buffer.byteLength(path) <= MAX_SOCKET_PATH;
+
+const nameFor = (folder: string): string => `gunwale-${createHash('sha256').update(folder).digest('hex').slice(0, 16)}`;
+
+/** Where Node.js can listen for a folder: at `file` in it, or else at a place that other users may reach. */
+export function ipcPath(folder: string, file: string): string {
+  if (isWindows) return `\\\\.\\pipe\\${nameFor(realpathSync.native(folder))}`;
+  const name = `${nameFor(folder)}.sock`;
+  return [join(folder, file), join(tmpdir(), name)].find(canBeSocket) ?? join('/tmp', name);
+}
+
+/** A Unix socket outlives a killed process, and a named pipe does not. */
+export function removeStaleSocket(path: string): void {
+  if (!isWindows) rmSync(path, { force: true });
+}
+
+/** Windows ignores modes: a new folder has the access list of its parent, which its files inherit in turn. */
+export function dropInheritedAccess(folder: string): void {
+  if (!isWindows) return;
+  const user = [process.env.USERDOMAIN, userInfo().username].filter(Boolean).join('\\');
+  const { status } = spawnSync('icacls', [folder, '/inheritance:r', '/grant:r', `${user}:(OI)(CI)F`], {
+    windowsHide: true,
+  });
+  if (status !== 0) say(`Warning: icacls could not make ${folder} private. Other users may be able to read its keys.`);
+}
+
+/** Windows keeps a file while a process that is ending, or a virus scanner, has it open. */
+export const removeFolder = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 10 });
