@@ -3,9 +3,9 @@
 import { once } from 'node:events';
 import * as v from 'valibot';
 import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
+import { parseFields } from '../local/kubeconfig-reader.ts';
 import { spawnProgram } from '../local/platform/children.ts';
 import { UsageError } from '../local/usage.ts';
-import { parseFields } from '../local/webhook-kubeconfig.ts';
 
 export const EXEC_API_VERSION = 'client.authentication.k8s.io/v1';
 const MAX_OUTPUT_BYTES = 1 << 20;
@@ -13,11 +13,11 @@ const MAX_OUTPUT_BYTES = 1 << 20;
 export const execSchema = v.object({
   apiVersion: v.picklist([EXEC_API_VERSION, `${EXEC_API_VERSION}beta1`]),
   command: v.pipe(v.string(), v.nonEmpty('must not be empty')),
-  args: v.nullish(v.array(v.string()), []),
-  env: v.nullish(v.array(v.object({ name: v.string(), value: v.string() })), []),
+  args: v.nullish(v.array(v.nullish(v.string(), '')), []),
+  env: v.nullish(v.array(v.object({ name: v.string(), value: v.nullish(v.string(), '') })), []),
   installHint: v.nullish(v.string(), ''),
   provideClusterInfo: v.nullish(v.boolean(), false),
-  interactiveMode: v.nullish(v.picklist(['Never', 'IfAvailable', 'Always']), 'IfAvailable'),
+  interactiveMode: v.nullish(v.picklist(['', 'Never', 'IfAvailable', 'Always']), 'IfAvailable'),
 });
 
 export type ExecConfig = v.InferOutput<typeof execSchema>;
@@ -59,6 +59,14 @@ export class ExecPlugin {
   constructor(exec: ExecConfig, clusterConfig: unknown) {
     this.#exec = exec;
     this.#clusterConfig = clusterConfig;
+  }
+
+  /** The value of `--NAME=VALUE` among the arguments of Gunwale's own plugin. */
+  ownFlag(name: string): string | undefined {
+    const { args } = this.#exec;
+    return args.includes('credential')
+      ? args.find((arg) => arg.startsWith(`--${name}=`))?.slice(name.length + 3)
+      : undefined;
   }
 
   /** Runs the plugin again only when its credentials have expired or were rejected. */

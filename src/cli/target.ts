@@ -5,7 +5,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig.ts';
 import { UsageError } from '../local/usage.ts';
-import { type KubeconfigTarget, readKubeconfig } from './kubeconfig.ts';
+import { type KubeconfigTarget, loadKubeconfig, readKubeconfig } from './kubeconfig.ts';
 
 export interface TargetFlags {
   kubeconfig?: string;
@@ -46,10 +46,20 @@ export function subdomainUrl(server: string, name: string): string {
 
 export const clusterAt = (server: string): string => CLUSTER_SUFFIX.exec(server)?.[1] ?? 'default';
 
+/** `NAME.HOST` serves one cluster only, so this gives the address with a path, if the kubeconfig's plugin has it. */
+export function findTarget(flags: TargetFlags): FoundTarget {
+  const found = locate(flags);
+  const { plugin, server } = found.connection;
+  const [system, name] = [plugin?.ownFlag('system'), plugin?.ownFlag('cluster')];
+  if (!system || !name || clusterUrl(server, 'system') === system || !server.startsWith(`https://${name}.`))
+    return found;
+  return { ...found, connection: { ...found.connection, server: clusterUrl(system, name) } };
+}
+
 /** In order: `--kubeconfig`, `--data`, `$GUNWALE_KUBECONFIG`, `.gunwale`. */
-export function findTarget({ kubeconfig, data }: TargetFlags): FoundTarget {
+function locate({ kubeconfig, data }: TargetFlags): FoundTarget {
   const named = kubeconfig ?? (data === undefined ? process.env.GUNWALE_KUBECONFIG || undefined : undefined);
-  if (named !== undefined) return read(resolve(named));
+  if (named !== undefined) return read(named);
   const folder = resolve(data ?? '.gunwale');
   // Earlier versions wrote no operator.kubeconfig.
   const files = [OPERATOR_KUBECONFIG, KUBECONFIG].map((name) => join(folder, name)).filter((path) => existsSync(path));
@@ -63,7 +73,7 @@ export function findTarget({ kubeconfig, data }: TargetFlags): FoundTarget {
 
 /** For commands about one cluster: `--cluster`, else the kubeconfig's own, where `system` stands for `default`. */
 export function findCluster(flags: TargetFlags & { cluster?: string }): FoundTarget & { name: string } {
-  const { file, connection, localData } = findTarget(flags);
+  const { file, connection, localData } = flags.cluster === undefined ? locate(flags) : findTarget(flags);
   const own = clusterAt(connection.server);
   const name = flags.cluster ?? (own === 'system' ? 'default' : own);
   if (name === own) return { file, connection, localData, name };
@@ -73,8 +83,8 @@ export function findCluster(flags: TargetFlags & { cluster?: string }): FoundTar
   return { file, connection: { ...connection, server: clusterUrl(connection.server, name) }, localData, name };
 }
 
-function read(file: string): FoundTarget {
-  const connection = readKubeconfig(file);
+function read(files: string): FoundTarget {
+  const { file, connection } = loadKubeconfig(files);
   // These commands also use the operator's routes, the root key and credentials of their own, where it cannot hold.
   if (connection.impersonation)
     throw new UsageError(

@@ -7,7 +7,9 @@ export const machineFolders = (): string[] =>
 
 /** The absolute path of the first program with this name. */
 export function findProgram(name: string, folders: readonly string[] = machineFolders()): string | undefined {
-  return folders.map((folder) => resolve(folder, name)).find(isExecutable);
+  return folders
+    .map((folder) => resolve(folder, process.platform === 'win32' ? `${name}.exe` : name))
+    .find(isExecutable);
 }
 
 function isExecutable(path: string): boolean {

@@ -141,6 +141,7 @@ export function ciTier(): Groups {
       ...previewSuites,
       webConsole(excluding(SLOW_CONSOLE)),
       suite('sign-in', vitest('cli', 'sign-in.e2e')),
+      suite('kubeconfigs', vitest('cli', 'kubeconfigs.e2e')),
       edgeRollout(),
       importFromMock(),
       { ...suite('prometheus', vitest('monitoring')), requires: [program('prometheus'), program('promtool')] },
@@ -181,6 +182,11 @@ export function fullTier(): Groups {
       { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
       suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
+      {
+        ...suite('providers', vitest('cli', 'providers.e2e')),
+        requires: [networkNamespace, program('curl'), program('install')],
+      },
+      dialing(suite('portable', vitest('cli', 'portable.e2e'))),
       suite('action', vitest('cli', '/action.e2e')),
       // Not isolated: these install from the npm registry.
       { name: 'package-git', command: vitest('cli', 'package-git.e2e') },

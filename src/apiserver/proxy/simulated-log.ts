@@ -91,7 +91,7 @@ function overHttp({ text, follow }: Log): Response {
     },
     cancel: () => closed.abort(),
   });
-  const headers = { 'Content-Type': 'text/plain', 'Cache-Control': 'no-cache, private, no-transform' };
+  const headers = { 'Content-Type': 'text/plain' };
   return new Response(body, { headers });
 }
 

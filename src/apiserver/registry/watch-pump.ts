@@ -51,7 +51,7 @@ export class WatchPump {
     const transport = new (compress ? GzipTransport : HttpTransport)(writable, shared);
     if (shared !== undefined) this.#options.stream.offer?.((events) => this.#share(transport, events));
     this.#run(transport);
-    const headers = { 'Content-Type': contentType, 'Cache-Control': 'no-cache, private, no-transform' };
+    const headers = { 'Content-Type': contentType };
     const all = [...Object.entries(headers), ...(shared ? [[...shared.header]] : [])];
     return new Response(readable, compress ? gzipInit(all) : { headers: all });
   }

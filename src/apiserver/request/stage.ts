@@ -59,6 +59,11 @@ export const responseHeaders: Stage<{ config: { explicitIdentity: boolean } }> =
   const { headers } = c.res;
   if (deps.config.explicitIdentity && !headers.has('Content-Encoding')) headers.set('Content-Encoding', 'identity');
   if (!headers.has('Cache-Control')) headers.set('Cache-Control', 'no-cache, private');
+  const isStream =
+    c.res.ok && c.get('info') !== undefined && isLasting(c.get('info')) && !headers.has('Content-Length');
+  // A proxy that compresses a stream holds its small writes back.
+  if (isStream && !/no-transform/i.test(headers.get('Cache-Control')!))
+    headers.set('Cache-Control', `${headers.get('Cache-Control')}, no-transform`);
   for (const value of warningHeaders(c.get('warnings'))) headers.append('Warning', value);
 };
 

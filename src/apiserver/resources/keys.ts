@@ -76,3 +76,8 @@ export function selectorOf(
   if (options.labels.length === 0 && fields.length === 0) return undefined;
   return { labels: options.labels, fields };
 }
+
+/** Key prefix of the node ports that are taken, a record each. */
+export const NODE_PORT_PREFIX = '/registry/ranges/nodeports/';
+/** Where it is stored that a node port is taken. */
+export const portKey = (port: number): string => `${NODE_PORT_PREFIX}${port}`;

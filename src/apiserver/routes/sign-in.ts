@@ -1,12 +1,13 @@
 /** The routes that sign a browser in to the console and out again. */
+
 import * as v from 'valibot';
 import { ANONYMOUS } from '../../machinery/api/identity.ts';
 import { forbiddenPath, tooManyRequests } from '../../machinery/status/status.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 import type { RequestContext } from '../context/context.ts';
+import { ownIdentityError } from '../management/credentials/login.ts';
 import { closeSession, createLink, linkEntries, openSession } from '../management/credentials/sign-in.ts';
 import type { PolicyStore } from '../management/credentials/store.ts';
-import { identitySchema } from '../management/credentials/subresources.ts';
 import { readJson, respondJson } from '../management/json.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { IssuedCredential } from '../policy/issued-credentials.ts';
@@ -56,9 +57,9 @@ async function linkForCaller(
   if (issued?.session || (issued?.node ?? issued?.join) !== undefined)
     throw forbiddenPath('the credential of a console session or a node cannot create sign-in links');
   const identity = { user: user.name, groups: user.groups.filter((group) => group !== 'system:authenticated') };
-  const [issue] = v.safeParse(identitySchema, identity).issues ?? [];
-  if (issue !== undefined)
-    throw forbiddenPath(`your user name and groups do not fit a sign-in link (${issue.message}): sign in with a token`);
+  const error = ownIdentityError(identity.user, identity.groups);
+  if (error !== undefined)
+    throw forbiddenPath(`your user name and groups do not fit a sign-in link (${error}): sign in with a token`);
   if (issued !== undefined) spendBudget(issued, store.now);
   await policy.confirm();
   return createLink(store, { ...identity, issuedBy: user.name, ...times }, issued);

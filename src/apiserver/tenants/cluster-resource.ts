@@ -86,7 +86,7 @@ export interface ClusterSpec extends Partial<Placement> {
   /** `interval` is a duration, `retain` a count. */
   snapshots?: { interval: string; retain?: number };
   /** A Secret in `system` in which the controller keeps a kubeconfig. */
-  kubeconfigSecret?: { namespace: string; name?: string };
+  kubeconfigSecret?: { namespace: string; name?: string; format?: SecretFormat };
 }
 
 export interface ClusterCondition {
@@ -130,6 +130,11 @@ export interface ClusterObject {
   spec: ClusterSpec;
   status?: ClusterStatus;
 }
+
+export const SECRET_FORMATS = ['kubeconfig', 'argocd'] as const;
+export type SecretFormat = (typeof SECRET_FORMATS)[number];
+
+export const secretFormatOf = ({ spec }: ClusterObject): SecretFormat => spec.kubeconfigSecret?.format ?? 'kubeconfig';
 
 export interface SecretRef {
   namespace: string;

@@ -24,6 +24,7 @@ export function declareKubeconfig(parent: Command): void {
     .option('--exec', "include no token: each user signs in to the deployment's OIDC provider")
     .option('--oidc-issuer-url <url>', 'with --exec: the provider, if system trusts several (the first)')
     .option('--oidc-client-id <id>', "with --exec: the client (the provider's first audience)")
+    .option('--oidc-client-secret <secret>', "with --exec: include a secret that all users may know, as Google's")
     .option('--oidc-scope <name>', 'with --exec: scope besides openid; repeatable', repeatable)
     .option('--oidc-redirect-url <url>', 'with --exec: where the browser returns, such as http://localhost:8000')
     .action((name: string, flags: Flags, command: Command) => {
@@ -60,6 +61,9 @@ async function printWithPlugin(name: string, flags: Flags, expires: string | und
   const url = urlOf(server, name, flags);
   const plugin = await pluginFlags(system, name, { ...flags, expires });
   const names = { context: name, user: `${flags.user ?? 'oidc'}@${name}` };
-  process.stdout.write(kubeconfig(url, authority, execUser(plugin), serverName || undefined, names));
-  say(`This kubeconfig holds no secret. Its users sign in to ${plugin.issuer ?? 'GitHub Actions'}.`);
+  process.stdout.write(
+    kubeconfig(url, authority, execUser(plugin, flags.oidcClientSecret), serverName || undefined, names),
+  );
+  const contents = flags.oidcClientSecret ? "the client's secret" : 'no secret';
+  say(`This kubeconfig holds ${contents}. Its users sign in to ${plugin.issuer ?? 'GitHub Actions'}.`);
 }

@@ -1,6 +1,8 @@
 /** The flags of `cluster create` and `cluster update`, and the spec that they make. */
-import { type Command, InvalidArgumentError } from 'commander';
+
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
+import { SECRET_FORMATS, type SecretFormat } from '../../apiserver/tenants/cluster-resource.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { names, UsageError } from '../../local/usage.ts';
 import { LOCATIONS, type Placement } from '../../protocol/placement.ts';
@@ -28,6 +30,7 @@ interface SpecFlags extends Partial<Placement> {
   snapshotInterval?: string | false;
   snapshotRetain?: number;
   kubeconfigSecret?: ClusterSpec['kubeconfigSecret'] | false;
+  kubeconfigSecretFormat?: SecretFormat;
   clientCertificates?: boolean;
   resetSettings?: true;
   resetLimits?: true;
@@ -48,6 +51,11 @@ export function declareSpecFlags(command: Command): SpecChange {
       '--kubeconfig-secret <namespace[/name]>',
       'keep a renewed kubeconfig in this Secret of system (name: CLUSTER-kubeconfig)',
       secretRef,
+    )
+    .addOption(
+      new Option('--kubeconfig-secret-format <name>', 'argocd also registers the cluster in Argo CD').choices(
+        SECRET_FORMATS,
+      ),
     )
     .optionsGroup('Limits:')
     .option('--storage-limit <size>', 'storage per replica, such as 500Mi')
@@ -106,13 +114,20 @@ function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): C
     from,
     egress: allowEgress && { allow: allowEgress },
     snapshots: scheduleOf(current, flags),
-    kubeconfigSecret: flags.kubeconfigSecret,
+    kubeconfigSecret: secretOf(current, flags),
     settings: nonEmpty({
       ...kept,
       ...requestedSettings(settings, cluster, { from: from ?? current.from, settings: kept }),
     }),
   });
   return merge(spec, { limits: nonEmpty(limitsOf(current, flags)) });
+}
+
+function secretOf({ kubeconfigSecret: current }: ClusterSpec, flags: SpecFlags): SpecFlags['kubeconfigSecret'] {
+  const { kubeconfigSecret: secret = current, kubeconfigSecretFormat: format = current?.format } = flags;
+  if (!secret && flags.kubeconfigSecretFormat)
+    throw new UsageError('--kubeconfig-secret-format needs --kubeconfig-secret.');
+  return secret && { ...secret, ...(format && { format }) };
 }
 
 function limitsOf({ limits = {} }: ClusterSpec, flags: SpecFlags): object {

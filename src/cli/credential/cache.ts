@@ -1,7 +1,7 @@
 /** Tokens that outlive one run of the plugin, in files that only their owner can read. */
 
 import { createHash } from 'node:crypto';
-import { chmodSync, mkdirSync, readFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
@@ -24,6 +24,21 @@ const tokenSchema = v.object({
 
 export type Token = v.InferOutput<typeof tokenSchema>;
 
+const HINTS = 'hints';
+const hintsSchema = v.object({ needsConsent: v.optional(v.boolean()), unfinishedDeviceCodes: v.optional(v.number()) });
+
+/** What earlier sign-ins have shown about the provider. */
+export type Hints = v.InferOutput<typeof hintsSchema>;
+
+/** A damaged file counts as a missing one. */
+function readFile<T>(path: string, schema: v.GenericSchema<unknown, T>): T | undefined {
+  try {
+    return v.parse(schema, JSON.parse(readFileSync(path, 'utf8')));
+  } catch {
+    return undefined;
+  }
+}
+
 /** For a token that was just issued. */
 export const renewalTime = (lifetimeMs: number): number =>
   Date.now() + lifetimeMs - Math.min(lifetimeMs / 5, MAX_MARGIN_MS);
@@ -36,6 +51,15 @@ function cacheRoot(): string {
   const { GUNWALE_CACHE_DIR, RUNNER_TEMP } = process.env;
   // A runner empties its temporary folder after each job.
   return GUNWALE_CACHE_DIR || join(RUNNER_TEMP || userCacheFolder(), 'gunwale');
+}
+
+/** Of every account. The folder may hold other things too. */
+export function removeAllTokens(): void {
+  const root = cacheRoot();
+  const named = (folder: string, pattern: RegExp): string[] =>
+    readdirSync(folder).flatMap((name) => (pattern.test(name) ? join(folder, name) : []));
+  for (const account of existsSync(root) ? named(root, /^[0-9a-f]{24}$/) : [])
+    for (const file of named(account, /^[0-9a-f]{24}\.json/)) rmSync(file, { force: true });
 }
 
 /** The tokens of one account. */
@@ -53,13 +77,16 @@ export class TokenCache {
     }
   }
 
-  /** A damaged file counts as a missing one. */
   read(key: unknown): Token | undefined {
-    try {
-      return v.parse(tokenSchema, JSON.parse(readFileSync(this.#path(key), 'utf8')));
-    } catch {
-      return undefined;
-    }
+    return readFile(this.#path(key), tokenSchema);
+  }
+
+  readHints(): Hints {
+    return readFile(join(this.folder, HINTS), hintsSchema) ?? {};
+  }
+
+  writeHints(hints: Hints): void {
+    writePrivately(join(this.folder, HINTS), JSON.stringify(hints));
   }
 
   write(key: unknown, token: Token): Token {

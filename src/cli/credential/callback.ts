@@ -1,22 +1,16 @@
 /** The loopback server that the browser returns to (RFC 8252). */
+
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { UsageError } from '../../local/usage.ts';
-
-const HOSTS = ['127.0.0.1', '[::1]', 'localhost'];
-
-export function parseRedirectUrl(text = 'http://127.0.0.1/callback'): URL {
-  const url = URL.parse(text);
-  if (url?.protocol === 'http:' && HOSTS.includes(url.hostname) && !url.search && !url.hash) return url;
-  throw new UsageError(`The redirect URL ${text} must be http:// on 127.0.0.1, [::1] or localhost, without a query.`);
-}
+import { throwIfRefused } from './refusals.ts';
 
 /** Calls `ready` with the URL that it listens on, and returns the first request that carries `state`. */
 export async function awaitCallback(
   redirect: URL,
   state: string,
-  ready: (url: string) => void,
+  ready: (url: URL) => Promise<void>,
   signal: AbortSignal,
 ): Promise<URL> {
   const url = new URL(redirect);
@@ -37,8 +31,10 @@ export async function awaitCallback(
   }
   try {
     url.port = String((server.address() as AddressInfo).port);
-    ready(url.href);
+    await ready(url);
     [url.search] = (await once(server, 'callback', { signal })) as [string];
+    // Some providers leave `iss` out of an error, which the library would report instead.
+    throwIfRefused(url.searchParams);
     return url;
   } finally {
     server.close().closeAllConnections();

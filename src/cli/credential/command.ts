@@ -20,5 +20,10 @@ export function declareCredential(parent: Command): void {
     .option('--redirect-url <url>', 'where the browser returns (http://127.0.0.1/callback on a free port)')
     .option('--audience <name>', "audience of GitHub Actions' token (the client id)")
     .addOption(new Option('--flow <name>', 'how to sign in').choices(FLOWS).default('auto').env('GUNWALE_OIDC_FLOW'))
-    .action(async (flags: PluginFlags) => (await import('./plugin.ts')).printCredential(flags));
+    .option('--sign-out', 'forget all cached tokens instead')
+    .action(async (flags: PluginFlags & { signOut?: true }) =>
+      flags.signOut
+        ? (await import('./cache.ts')).removeAllTokens()
+        : (await import('./plugin.ts')).printCredential(flags),
+    );
 }

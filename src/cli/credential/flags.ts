@@ -1,4 +1,6 @@
 /** The plugin's flags, and the kubeconfig user that passes them. */
+import { CONSOLE_PATH } from '../../apiserver/tenants/sign-in.ts';
+import { UsageError } from '../../local/usage.ts';
 import { EXEC_API_VERSION } from '../exec-plugin.ts';
 
 export const FLOWS = ['auto', 'browser', 'device', 'github-actions'] as const;
@@ -23,7 +25,7 @@ export interface PluginFlags {
 
 export const repeatable = (value: string, values: string[] = []): string[] => [...values, value];
 
-export function execUser(flags: PluginFlags): { exec: object } {
+export function execUser(flags: PluginFlags, clientSecret?: string): { exec: object } {
   const args = Object.entries(flags).flatMap(([key, values]: [string, string | string[] | undefined]) => {
     const flag = key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
     return [values ?? []].flat().map((value) => `--${flag}=${value}`);
@@ -33,9 +35,18 @@ export function execUser(flags: PluginFlags): { exec: object } {
       apiVersion: EXEC_API_VERSION,
       command: 'gunwale',
       args: ['credential', ...args],
-      installHint: 'This kubeconfig needs the gunwale command on your PATH.',
+      ...(clientSecret && { env: [{ name: 'GUNWALE_OIDC_CLIENT_SECRET', value: clientSecret }] }),
+      installHint: `This kubeconfig needs the gunwale command on your PATH: see ${new URL(`${CONSOLE_PATH}#/client`, flags.system)}`,
       interactiveMode: 'IfAvailable',
       provideClusterInfo: true,
     },
   };
+}
+
+const HOSTS = ['127.0.0.1', '[::1]', 'localhost'];
+
+export function parseRedirectUrl(text = 'http://127.0.0.1/callback'): URL {
+  const url = URL.parse(text);
+  if (url?.protocol === 'http:' && HOSTS.includes(url.hostname) && !url.search && !url.hash) return url;
+  throw new UsageError(`The redirect URL ${text} must be http:// on 127.0.0.1, [::1] or localhost, without a query.`);
 }

@@ -1,8 +1,11 @@
 /** The OIDC token of a GitHub Actions job. */
+
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
-import { send } from './http.ts';
+import { retry } from '../retry.ts';
+import { send, UnreachableError } from './http.ts';
 
+const RETRY_MS = 35_000;
 const responseSchema = v.pipe(v.string(), v.parseJson(), v.object({ value: v.string() }));
 
 export async function jobToken(audience: string): Promise<string> {
@@ -13,8 +16,13 @@ export async function jobToken(audience: string): Promise<string> {
       'GitHub Actions offers this job no OIDC token. It needs the permission "id-token: write", which pull requests from forks do not get.',
     );
   url.searchParams.set('audience', audience);
-  const response = await send(url.href, { headers: { authorization: `Bearer ${ACTIONS_ID_TOKEN_REQUEST_TOKEN}` } });
-  const body = v.safeParse(responseSchema, await response.text());
-  if (response.ok && body.success) return body.output.value;
-  throw new UsageError(`GitHub Actions returned no OIDC token (status ${response.status}).`);
+  const headers = { authorization: `Bearer ${ACTIONS_ID_TOKEN_REQUEST_TOKEN}` };
+  const attempt = async (): Promise<string> => {
+    const response = await send(url.href, { headers });
+    const body = v.safeParse(responseSchema, await response.text());
+    if (response.ok && body.success) return body.output.value;
+    const message = `GitHub Actions returned no OIDC token (status ${response.status}).`;
+    throw response.status >= 500 || response.status === 429 ? new UnreachableError(message) : new UsageError(message);
+  };
+  return retry(RETRY_MS, attempt, (error) => error instanceof UnreachableError);
 }

@@ -44,7 +44,7 @@ function person(flags: PluginFlags): Identity {
       const refreshToken = cached?.refreshToken;
       if (isFresh(cached) && cached.token !== rejected?.token) return { ...cached, isCached: true };
       const { signIn } = await import('./oidc.ts');
-      return cache.write(ID_TOKEN, await signIn({ ...flags, issuer, clientId }, refreshToken));
+      return cache.write(ID_TOKEN, await signIn({ ...flags, issuer, clientId }, cache, refreshToken));
     },
   };
 }

@@ -42,7 +42,7 @@ export async function printCredential(flags: PluginFlags): Promise<void> {
   const identity = identityOf(flags);
   const { token, renewAt } =
     name === 'system'
-      ? await identity.cache.locked(() => identity.token())
+      ? await systemToken(destination || flags.system ? systemOf(flags, destination) : undefined, identity)
       : await clusterToken(systemOf(flags, destination), name, requestOf(flags, name), identity);
   printJson({ apiVersion, kind: 'ExecCredential', status: { token, expirationTimestamp: new Date(renewAt) } });
 }
@@ -68,6 +68,12 @@ function systemOf({ system, caData, tlsServerName }: PluginFlags, destination: D
 function requestOf({ cluster, user, group: groups, expires }: PluginFlags, name: string): CredentialRequest {
   const expirationSeconds = expires === undefined ? MAX_LOGIN_SECONDS : duration('expires', expires);
   return { ...(name === cluster && { user, groups }), expirationSeconds };
+}
+
+async function systemToken(system: Client | undefined, identity: Identity): Promise<Token> {
+  const token = await identity.cache.locked(() => identity.token());
+  const isStale = token.isCached && system !== undefined && (await isRejected(system, 'system', token));
+  return isStale ? identity.cache.locked(() => identity.token(token)) : token;
 }
 
 async function clusterToken(
@@ -111,8 +117,9 @@ async function exchange(
   const first = await identity.token();
   try {
     return await post(first).catch(async (error: unknown) => {
-      // The provider may have replaced its keys since the token was cached.
-      if (!hasStatus(error, 401) || !first.isCached) throw error;
+      // The provider may have replaced its keys, or changed the user's groups, since the token was cached.
+      const mayBeStale = hasStatus(error, 401) || (hasStatus(error, 403) && first.refreshToken !== undefined);
+      if (!mayBeStale || !first.isCached) throw error;
       return post(await identity.token(first));
     });
   } catch (error) {
@@ -120,6 +127,6 @@ async function exchange(
     const reason = hasStatus(error, 401)
       ? "Cluster system rejects the provider's token: check the issuer, audience and claim rules in its settings."
       : (error as Error).message;
-    throw new UsageError(`${reason}\nTo sign in as someone else, delete ${identity.cache.folder}.`);
+    throw new UsageError(`${reason}\nTo sign in as someone else, run "gunwale credential --sign-out".`);
   }
 }

@@ -4,12 +4,12 @@ import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { Client } from '../client.ts';
 import { clusterPath } from '../management.ts';
-import { parseRedirectUrl } from './callback.ts';
-import type { PluginFlags } from './flags.ts';
+import { type PluginFlags, parseRedirectUrl } from './flags.ts';
 
 export interface ExecFlags extends Pick<PluginFlags, 'user' | 'group' | 'expires'> {
   oidcIssuerUrl?: string;
   oidcClientId?: string;
+  oidcClientSecret?: string;
   oidcScope?: string[];
   oidcRedirectUrl?: string;
 }

@@ -10,6 +10,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { writePrivately } from '../../local/files.ts';
 import { removeFolder } from '../../local/platform/files.ts';
 import { signalChild } from '../../local/platform/system.mjs';
+import { buildFolder } from '../../local/project.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type WranglerConfig, wranglerScript } from '../../local/wrangler.ts';
 
@@ -83,7 +84,8 @@ export async function query<T>(config: WranglerConfig, args: string[]): Promise<
 
 /** wrangler writes beside its configuration and the package may be read-only, so each run gets a private folder. */
 async function run(config: WranglerConfig, args: string[], secrets: Record<string, string> = {}): Promise<Outcome> {
-  const folder = mkdtempSync(join(tmpdir(), 'gunwale-deploy-'));
+  // The bundler looks for Yarn's Plug'n'Play manifest above that folder.
+  const folder = mkdtempSync(join(process.versions.pnp ? buildFolder : tmpdir(), 'gunwale-deploy-'));
   const remove = (): void => removeFolder(folder);
   const file = (flag: string, content: object): string => {
     writePrivately(join(folder, `${flag}.json`), JSON.stringify(content));

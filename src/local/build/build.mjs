@@ -47,6 +47,10 @@ const forWorkerd = {
 
 const forNode = {
   ...common,
+  minifyWhitespace: true,
+  minifySyntax: true,
+  // Node.js prints the line of an uncaught error.
+  lineLimit: 500,
   platform: 'node',
   target: 'node20',
   external: ['commander', 'cross-spawn', 'reflect-metadata', 'workerd'],

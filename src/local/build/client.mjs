@@ -2,7 +2,7 @@
 // The standalone client: one file that needs only Node.js.
 
 import { createHash } from 'node:crypto';
-import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { runNpm } from '../npm.mjs';
@@ -12,8 +12,9 @@ const OUTPUT = 'assets/client/gunwale.cjs';
 const ENTRY = 'src/cli/standalone.ts';
 const EXAMPLES = 'docs/examples/node';
 
-/** @type {(root: string) => string[]} */
-const embeddedFiles = (root) => readdirSync(join(root, EXAMPLES)).map((name) => `${EXAMPLES}/${name}`);
+/** @type {(root: string) => string[]} None if the checkout was copied without its manual. */
+const embeddedFiles = (root) =>
+  existsSync(join(root, EXAMPLES)) ? readdirSync(join(root, EXAMPLES)).map((name) => `${EXAMPLES}/${name}`) : [];
 
 /**
  * CommonJS, because every Node.js runs that from a file without an extension.
@@ -27,8 +28,9 @@ function optionsOf(root) {
     platform: 'node',
     target: 'node20',
     format: 'cjs',
-    minifyWhitespace: true,
-    minifySyntax: true,
+    minify: true,
+    // Node.js prints the line of an uncaught error.
+    lineLimit: 500,
     banner: {
       js: "#!/usr/bin/env node\n'use strict';const ownUrl=require('node:url').pathToFileURL(__filename).href;",
     },

@@ -97,7 +97,7 @@ function serveAsset(path: string, { method, fields }: RequestHead, sink: Respons
 
 /** An API response without a length is large, unless it is a watch, which forbids transformation. */
 const isStreamedList = ({ path }: ClientRequest, { headers }: IncomingMessage): boolean =>
-  API_PATH.test(path) && 'transfer-encoding' in headers && !headers['cache-control']?.includes('no-transform');
+  API_PATH.test(path) && 'transfer-encoding' in headers && !headers['cache-control']?.includes('private, no-transform');
 
 /** Delivers the response to an HTTP request to a sink. */
 export class HttpExchange implements Exchange {

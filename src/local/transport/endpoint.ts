@@ -8,9 +8,17 @@ export type Endpoint = { path: string } | { host: string; port: number; secureCo
 
 export function dial(endpoint: Endpoint): Socket {
   if ('path' in endpoint) return connect(endpoint);
-  return (
-    endpoint.secureContext ? connectTls({ ...endpoint, servername: 'localhost' }) : connect(endpoint)
-  ).setNoDelay();
+  const { host, port, secureContext } = endpoint;
+  const tcp = connect({ host, port, noDelay: true });
+  if (secureContext === undefined) return tcp;
+  const tls = connectTls({ socket: tcp, secureContext, servername: 'localhost' });
+  const destroy = tls.destroy.bind(tls);
+  // workerd takes a FIN for a half-close, and would go on serving an abandoned watch.
+  tls.destroy = (error) => {
+    if (tcp.readyState === 'open' && !tls.destroyed && !tls.writableEnded) tcp.resetAndDestroy();
+    return destroy(error);
+  };
+  return tls;
 }
 
 /** An HTTP agent that sends every request to the endpoint. */

@@ -68,7 +68,10 @@ describe.each(VERSIONS)('Node.js %i', (version) => {
     const offline = (script: string) => online('sh', projectFile('test/runner/network.sh'), manager!, 'run', script);
     writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'project', scripts: SCRIPTS }));
     writeFileSync(join(project, 'program.mjs'), PROGRAM);
-    await outputOf(online(manager!, ...args, `gunwale@file:${tarball}`));
+    const installed = await online(manager!, ...args, `gunwale@file:${tarball}`).ended;
+    // pnpm installs everything, and then asks about install scripts, as for every project that has wrangler.
+    if (manager === 'pnpm') expect(installed.stdout + installed.stderr).toContain('ERR_PNPM_IGNORED_BUILDS');
+    else expect(installed).toMatchObject({ code: 0 });
 
     const hasPrivateNode = version < 24 && install === 'npm install';
     const protocol = version === 24 || hasPrivateNode ? 'h2' : 'http/1.1';

@@ -58,11 +58,11 @@ async function run(command: string, path: string): Promise<string> {
   return outputOf(launch([...isolated(['sh', '-c', `${command} 2>&1`])], project, env));
 }
 
-// Version 2 of the client does not load in Node.js 20. npx would find the Node.js 24 of the `node` package.
+// Version 2 of the client does not load in Node.js 20.
 describe.each([
-  ["the machine's Node.js", [], '1', 'node node_modules/.bin/'],
-  ['Node.js 24', [dirname(process.execPath)], '2', 'npx '],
-])('in %s', (_, first, clientVersion, npx) => {
+  ["the machine's Node.js", [], '1'],
+  ['Node.js 24', [dirname(process.execPath)], '2'],
+])('in %s', (_, first, clientVersion) => {
   beforeAll(async () => void (await npm(project, 'install', `@kubernetes/client-node@${clientVersion}`)));
   const path = [...first, dirname(process.env.KUBECTL!), PATH].join(delimiter);
   test.each([
@@ -71,7 +71,7 @@ describe.each([
     [commands[2], /Tests +1 passed/],
     ['node --test node.mjs', /pass 1/],
   ])('%s', async (command, summary) => {
-    expect(await run(command!.replace('npx ', npx), path)).toMatch(summary);
+    expect(await run(command!, path)).toMatch(summary);
   });
 });
 

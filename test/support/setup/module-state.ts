@@ -19,7 +19,7 @@ export const STATE: Readonly<Record<string, readonly string[]>> = {
   'src/apiserver/routes/health-probes.ts': ['passed'],
   'src/keyspace/bounded-get.ts': ['slotsTakenUntil'],
   'src/local/files.ts': ['drained', 'warned'],
-  'src/local/webhook-kubeconfig.ts': ['warned'],
+  'src/local/kubeconfig-reader.ts': ['warned'],
   'src/protocol/multiplexer.ts': ['growth'],
   'src/protocol/platform-errors.ts': ['sources', 'bursts'],
   'src/util/compiled-cache.ts': ['entries', 'account'],

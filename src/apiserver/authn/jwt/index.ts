@@ -78,7 +78,7 @@ class JwtIssuer {
     }
     const kid = header?.kid ?? '';
     if (typeof kid !== 'string' || header?.b64 === false) throw unverified('malformed jwt');
-    const payload = await provider.verified(token, { alg: algorithm, kid }, deps.outbound, deps.now().getTime());
+    const payload = await provider.verified(token, { alg: algorithm, kid }, deps);
     const claims = JSON.parse(payload) as JsonObject;
     this.#check(registeredClaims(claims), issuer, deps.now().getTime() / 1000);
     return claims;

@@ -1,11 +1,17 @@
 import { compactVerify, importJWK, type JWK } from 'jose';
 import * as v from 'valibot';
 import { logLimited } from '../../../protocol/platform-errors.ts';
+import { within } from '../../../protocol/within.ts';
+import { followRedirects } from '../../../util/redirects.ts';
 import type { Outbound } from '../../outbound/index.ts';
 import { boundedText } from '../../outbound/response-text.ts';
 import { TokenFault } from '../token.ts';
+import type { TokenDeps } from '../types.ts';
+import { type PublishedKeys, StoredKeys } from './stored-keys.ts';
 
 const TIMEOUT_MILLISECONDS = 30_000;
+/** After so long, a token of a known key no longer waits for the provider. */
+const PATIENCE_MILLISECONDS = 2_000;
 /** A provider that does not answer is asked again after so long, as upstream does. */
 const RETRY_MILLISECONDS = 10_000;
 /** Unknown keys make the keys be read again, at most so often: anybody can send a token that names one. */
@@ -32,6 +38,12 @@ interface KeySet {
   expires: number;
 }
 
+const keySetOf = ({ jwks, readAt }: PublishedKeys, expires: number): KeySet => ({
+  keys: jwks.map((jwk) => ({ kid: typeof jwk.kid === 'string' ? jwk.kid : '', jwk, imported: new Map() })),
+  readAt,
+  expires,
+});
+
 export interface ProviderOptions {
   issuer: string;
   /** Where the discovery document is; empty: at the issuer's usual place. */
@@ -53,34 +65,45 @@ function maxAge(response: Response): number {
  */
 export class Provider {
   readonly #options: ProviderOptions;
+  readonly #stored: StoredKeys;
+  #loadedAt = Number.NEGATIVE_INFINITY;
   #jwksURL: string | undefined;
   #keys: KeySet | undefined;
   #failedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: ProviderOptions) {
     this.#options = options;
+    this.#stored = new StoredKeys([options.issuer, options.discoveryURL, options.authority]);
   }
 
-  /** The payload of a token of this issuer. Throws TokenFault when no key signed it. `now` in milliseconds. */
-  async verified(
-    token: string,
-    header: { alg: string; kid: string },
-    outbound: Outbound,
-    now: number,
-  ): Promise<string> {
-    const cached = this.#keys;
+  /** The payload of a token of this issuer. Throws TokenFault when no key signed it. */
+  async verified(token: string, header: { alg: string; kid: string }, deps: TokenDeps): Promise<string> {
+    const [cached, now] = [this.#keys, deps.now().getTime()];
     if (cached !== undefined && now < cached.expires) {
       const payload = await this.#verify(token, header, cached.keys);
       if (payload !== undefined) return payload;
       if (now - cached.readAt < SHORTEST_MILLISECONDS) throw wrongSignature();
     }
-    const keys = await this.#read(outbound, now).catch((error: unknown) => {
-      if (cached === undefined || !(error instanceof TokenFault)) throw error;
-      return cached;
-    });
-    const payload = await this.#verify(token, header, keys.keys);
-    if (payload === undefined) throw wrongSignature();
-    return payload;
+    const reading = this.#read(deps, now);
+    deps.keep?.(reading);
+    const prompt = await within(PATIENCE_MILLISECONDS, reading).catch(() => undefined);
+    const earlier = prompt === undefined ? await this.#lastKnown(deps) : undefined;
+    const payload =
+      (await this.#verify(token, header, earlier?.keys ?? [])) ??
+      (await this.#verify(token, header, (await reading)?.keys ?? []));
+    if (payload !== undefined) return payload;
+    throw this.#keys === undefined ? new TokenFault('oidc: authenticator not initialized') : wrongSignature();
+  }
+
+  /** The newest keys that any isolate has read. They serve until the provider is asked again. */
+  async #lastKnown({ keyspace, now: clock }: TokenDeps): Promise<KeySet | undefined> {
+    const now = clock().getTime();
+    if (now - this.#loadedAt < RETRY_MILLISECONDS) return this.#keys;
+    const stored = await this.#stored.load(keyspace, now);
+    this.#loadedAt = now;
+    if (stored !== undefined && stored.readAt > (this.#keys?.readAt ?? 0)) this.#keys = keySetOf(stored, 0);
+    if (this.#keys !== undefined) this.#keys.expires = Math.max(this.#keys.expires, now + RETRY_MILLISECONDS);
+    return this.#keys;
   }
 
   async #verify(
@@ -103,21 +126,23 @@ export class Provider {
     return undefined;
   }
 
-  async #read(outbound: Outbound, now: number): Promise<KeySet> {
-    if (now - this.#failedAt < RETRY_MILLISECONDS) throw new TokenFault('oidc: authenticator not initialized');
+  /** Undefined if the provider fails. */
+  async #read({ outbound, keyspace, keep }: TokenDeps, now: number): Promise<KeySet | undefined> {
+    if (now - this.#failedAt < RETRY_MILLISECONDS) return undefined;
     try {
       this.#jwksURL ??= await this.#discover(outbound);
       const { value, response } = await this.#get(outbound, this.#jwksURL, keySetSchema);
-      const keys = value.keys
-        .filter((jwk) => jwk.use === undefined || jwk.use === 'sig')
-        .map((jwk) => ({ kid: typeof jwk.kid === 'string' ? jwk.kid : '', jwk: jwk as JWK, imported: new Map() }));
-      this.#keys = { keys, readAt: now, expires: now + maxAge(response) };
+      const published = { jwks: value.keys.filter((jwk) => jwk.use === undefined || jwk.use === 'sig'), readAt: now };
+      this.#keys = keySetOf(published, now + maxAge(response));
+      const saving = this.#stored.save(keyspace, published);
+      if (keep) keep(saving);
+      else await saving;
       return this.#keys;
     } catch (error) {
       this.#failedAt = now;
       const why = error instanceof Error ? error.message : String(error);
       logLimited('OpenID provider', `${this.#options.issuer}: ${why}`, 'warn');
-      throw new TokenFault(this.#keys === undefined ? 'oidc: authenticator not initialized' : `fetching keys ${why}`);
+      return undefined;
     }
   }
 
@@ -133,13 +158,15 @@ export class Provider {
   }
 
   async #get<S extends v.GenericSchema>(outbound: Outbound, url: string, schema: S) {
-    const response = await outbound({
-      url,
-      method: 'GET',
-      headers: { accept: 'application/json' },
-      authority: this.#options.authority,
-      timeoutMilliseconds: TIMEOUT_MILLISECONDS,
-    });
+    const response = await followRedirects(url, (next) =>
+      outbound({
+        url: next,
+        method: 'GET',
+        headers: { accept: 'application/json' },
+        authority: this.#options.authority,
+        timeoutMilliseconds: TIMEOUT_MILLISECONDS,
+      }),
+    );
     const text = await boundedText(response, LARGEST_BYTES);
     if (response.status !== 200) throw new Error(`${url} answers ${response.status}`);
     if (text === undefined) throw new Error(`${url} answers too much`);

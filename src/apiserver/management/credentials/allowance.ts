@@ -1,4 +1,6 @@
 /** How users and issuers share the number of credentials that a cluster may have. */
+
+import { Buffer } from 'node:buffer';
 import { forbidden } from '../../../machinery/status/status.ts';
 import { type Account, FairShares } from '../../../util/fair-shares.ts';
 import type { PolicyBundle } from '../../policy/bundle.ts';
@@ -16,8 +18,17 @@ const RESERVE = 64;
 const MAX_PER_USER = 50;
 const MAX_DERIVED = 10;
 const MAX_ISSUER_LENGTH = 256;
+/** Of all self-issued credentials. Other identities are small. */
+const MAX_TOTAL_IDENTITY_BYTES = 7 << 20;
 
 export const issuerName = (user: string): string => user.slice(0, MAX_ISSUER_LENGTH);
+
+const sizes = new WeakMap<object, number>();
+
+export function identityBytes(identity: { user: string; groups: readonly string[] }): number {
+  if (!sizes.has(identity)) sizes.set(identity, Buffer.byteLength(JSON.stringify([identity.user, ...identity.groups])));
+  return sizes.get(identity)!;
+}
 
 /** A login, or a user's own console link or session. Only these are preempted, because their user can get another. */
 const isSelfIssued = ({ login, link, session, user, issuedBy }: Wanted): boolean =>
@@ -55,6 +66,32 @@ function surplus(valid: readonly IssuedCredential[], wanted: Wanted): IssuedCred
 /** The credentials that make room for a new one. Throws 403 if there is none to be made. */
 export function displacedBy(wanted: Wanted, bundle: PolicyBundle, cluster: string, now: Date): IssuedCredential[] {
   const valid = counted(bundle, now).sort((a, b) => a.revision - b.revision);
+  const displaced = beyondCount(wanted, valid, cluster);
+  return [
+    ...displaced,
+    ...beyondSize(
+      wanted,
+      valid.filter((one) => isSelfIssued(one) && !displaced.includes(one)),
+    ),
+  ];
+}
+
+/** The oldest credentials of the users whose identities take the most memory. */
+function beyondSize(wanted: Wanted, preemptible: readonly IssuedCredential[]): IssuedCredential[] {
+  const sizeOf = (all: readonly Wanted[]): number => all.reduce((sum, one) => sum + identityBytes(one), 0);
+  let excess = sizeOf([wanted, ...preemptible]) - MAX_TOTAL_IDENTITY_BYTES;
+  const candidates = preemptible.filter(({ id }) => !wanted.derivedFrom?.includes(id));
+  const byUser = [...Map.groupBy(candidates, ({ user }) => user).values()];
+  const victims: IssuedCredential[] = [];
+  while (excess > 0) {
+    const victim = byUser.reduce((most, own) => (sizeOf(own) > sizeOf(most) ? own : most)).shift()!;
+    victims.push(victim);
+    excess -= identityBytes(victim);
+  }
+  return victims;
+}
+
+function beyondCount(wanted: Wanted, valid: readonly IssuedCredential[], cluster: string): IssuedCredential[] {
   const [holder, isPrivileged, own] = [holderOf(wanted), isAdministrators(wanted), surplus(valid, wanted)];
   const limit = MAX_CREDENTIALS - (isPrivileged ? 0 : KEPT_FOR_ADMINISTRATORS);
   if (own.length > 0 || valid.length < limit) return own;

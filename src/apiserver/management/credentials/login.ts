@@ -8,12 +8,12 @@ import { type LoginProviders, MAX_LOGIN_SECONDS } from '../../tenants/credential
 import { CLUSTERS } from '../../tenants/management.ts';
 import { readJson, respondJson } from '../json.ts';
 import type { Subresource } from '../operations.ts';
-import { issuerName } from './allowance.ts';
+import { identityBytes, issuerName } from './allowance.ts';
 import { addCredential, validity } from './store.ts';
 import { identityName } from './subresources.ts';
 
-/** The groups come from the operator's provider, which cannot be asked for fewer. */
-const MAX_IDENTITY_BYTES = 8 << 10;
+/** The groups come from a provider, which cannot be asked for fewer. This fits 200 names of 160 bytes. */
+const MAX_IDENTITY_BYTES = 32 << 10;
 
 const lifetime = 'must be a whole number of seconds, from 1 second to 1 hour';
 const requestSchema = v.strictObject({
@@ -26,6 +26,16 @@ const requestSchema = v.strictObject({
 /** A service account or node of `system` is not the one of that name in another cluster. */
 const isReserved = (name: string): boolean => name.startsWith('system:');
 
+/** Why a credential cannot carry the identity that a user has authenticated with. */
+export function ownIdentityError(user: string, groups: readonly string[]): string | undefined {
+  const names = [user, ...groups];
+  const [issue] = v.safeParse(v.array(identityName), names).issues ?? [];
+  if (issue !== undefined) return `the name ${JSON.stringify(issue.input)} ${issue.message}`;
+  return identityBytes({ user, groups }) > MAX_IDENTITY_BYTES
+    ? `the user's name and groups have more than ${MAX_IDENTITY_BYTES} bytes`
+    : undefined;
+}
+
 function identityOf(user: UserInfo, isAdmin: boolean, cluster: string): Pick<CredentialFields, 'user' | 'groups'> {
   const refuse = (reason: string): Error => forbidden(CLUSTERS, cluster, reason);
   if (!isAdmin && isReserved(user.name))
@@ -33,12 +43,8 @@ function identityOf(user: UserInfo, isAdmin: boolean, cluster: string): Pick<Cre
       `User ${JSON.stringify(user.name)} cannot log in: names that start with "system:" belong to one cluster`,
     );
   const groups = isAdmin ? ['system:masters'] : [...new Set(user.groups)].filter((group) => !isReserved(group));
-  const names = [user.name, ...groups];
-  const checked = v.safeParse(v.array(identityName), names);
-  if (!checked.success)
-    throw refuse(`the name ${JSON.stringify(checked.issues[0].input)} ${checked.issues[0].message}`);
-  if (new TextEncoder().encode(JSON.stringify(names)).length > MAX_IDENTITY_BYTES)
-    throw refuse(`the user's name and groups have more than ${MAX_IDENTITY_BYTES} bytes`);
+  const error = ownIdentityError(user.name, groups);
+  if (error !== undefined) throw refuse(error);
   return { user: user.name, groups };
 }
 

@@ -49,7 +49,6 @@ const fitting = <T extends Identity>(schema: v.GenericSchema<unknown, T>): v.Gen
     ),
   );
 
-export const identitySchema = fitting(v.object(identityEntries));
 const requestSchema = fitting(
   v.strictObject({ ...identityEntries, expirationSeconds: v.optional(lifetimeSchema, DAY_SECONDS) }),
 );

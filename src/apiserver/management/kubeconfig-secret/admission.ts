@@ -1,4 +1,5 @@
 /** Admission in `system` for `spec.kubeconfigSecret`, and for the labels that tie a Secret to its Cluster. */
+
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
 import { causes, invalid, type StatusCause } from '../../../machinery/status/status.ts';
 import { refusal } from '../../admission/chain.ts';
@@ -13,6 +14,7 @@ import {
   kubeconfigSecretOf,
   OWNER_ANNOTATION,
   type SecretRef,
+  secretFormatOf,
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
@@ -20,6 +22,7 @@ import { mayIssueCredentials } from '../credentials/permission.ts';
 import { isServer } from '../lifecycle/owners.ts';
 import { differs } from '../lifecycle/validation.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from './approval.ts';
+import { FORMAT_LABEL } from './contents.ts';
 
 const FIELD = 'spec.kubeconfigSecret';
 /** What the controller does on the writer's behalf, and `get`, without which the credential would be someone else's. */
@@ -59,7 +62,7 @@ export const kubeconfigSecretAdmission = (deployment: Deployment): Plugin => ({
     if (secret === undefined) return;
     const errors = fieldErrors(cluster, old, secret);
     if (errors.length > 0) throw invalid(CLUSTER_KIND, cluster.metadata.name, errors);
-    if (!namesNewSecret(cluster, old)) return;
+    if (!namesNewSecret(cluster, old) && secretFormatOf(cluster) === secretFormatOf(old!)) return;
     await mayIssueCredentials(attributes.ctx, cluster, () =>
       refusal(attributes, `${FIELD} requires owning the cluster, or "create" on its clusters/kubeconfig`),
     );
@@ -93,8 +96,18 @@ export const kubeconfigSecretLabels: Plugin = {
   admit({ ctx, object, old }) {
     if (isServer(ctx.user)) return;
     const { metadata } = object!;
-    const { [CLUSTER_UID_LABEL]: uid, [CLUSTER_NAME_LABEL]: name = '' } = old?.metadata.labels ?? {};
+    const {
+      [CLUSTER_UID_LABEL]: uid,
+      [CLUSTER_NAME_LABEL]: name = '',
+      [FORMAT_LABEL]: format,
+    } = old?.metadata.labels ?? {};
     if (uid === undefined) delete metadata.labels?.[CLUSTER_UID_LABEL];
-    else metadata.labels = { ...metadata.labels, [CLUSTER_UID_LABEL]: uid, [CLUSTER_NAME_LABEL]: name };
+    else
+      metadata.labels = {
+        ...metadata.labels,
+        [CLUSTER_UID_LABEL]: uid,
+        [CLUSTER_NAME_LABEL]: name,
+        ...(format && { [FORMAT_LABEL]: format }),
+      };
   },
 };

@@ -1,5 +1,5 @@
-/** The Secrets in `system` that the controller has created for a Cluster, in the form that Flux and Cluster API read. */
-import { Buffer } from 'node:buffer';
+/** The Secrets in `system` that the controller has created for a Cluster. */
+
 import type { ObjectMeta } from '../../../machinery/api/object.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
 import {
@@ -18,10 +18,13 @@ export interface Secret {
   data?: Record<string, string>;
 }
 
-const collectionOf = ({ namespace }: SecretRef): string => `/api/v1/namespaces/${namespace}/secrets`;
+export interface Contents {
+  labels: Record<string, string>;
+  /** In base64. */
+  data: Record<string, string>;
+}
 
-export const kubeconfigIn = (secret: Secret | undefined): string =>
-  Buffer.from(secret?.data?.value ?? '', 'base64').toString();
+const collectionOf = ({ namespace }: SecretRef): string => `/api/v1/namespaces/${namespace}/secrets`;
 
 export async function secretsOf({ system }: Deployment, { metadata }: ClusterObject): Promise<Secret[]> {
   const records = eachRecord(system.keyspace(), {
@@ -35,17 +38,17 @@ export async function secretsOf({ system }: Deployment, { metadata }: ClusterObj
 export async function writeSecret(
   deployment: Deployment,
   cluster: ClusterObject,
-  { ref, current, kubeconfig }: { ref: SecretRef; current: Secret | undefined; kubeconfig: string },
+  { ref, current, contents }: { ref: SecretRef; current: Secret | undefined; contents: Contents },
   query: '' | '?dryRun=All' = '',
 ): Promise<void> {
-  const data = { value: Buffer.from(kubeconfig).toString('base64') };
+  const { data } = contents;
   if (current !== undefined) {
     const { uid, resourceVersion } = current.metadata;
-    const patch = { metadata: { uid, resourceVersion }, data };
+    const patch = { metadata: { uid, resourceVersion, labels: contents.labels }, data };
     return void (await callSystem(deployment, 'PATCH', `${collectionOf(ref)}/${ref.name}${query}`, patch));
   }
   const { name, uid } = cluster.metadata;
-  const labels = { [CLUSTER_NAME_LABEL]: name, [CLUSTER_UID_LABEL]: uid };
+  const labels = { ...contents.labels, [CLUSTER_NAME_LABEL]: name, [CLUSTER_UID_LABEL]: uid };
   const ownerReferences = [{ apiVersion: TENANCY_VERSION, kind: 'Cluster', name, uid }];
   const secret = { metadata: { ...ref, labels, ownerReferences }, type: 'cluster.x-k8s.io/secret', data };
   await callSystem(deployment, 'POST', collectionOf(ref) + query, secret);

@@ -1,19 +1,25 @@
 /** Keeps a working kubeconfig in the Secret that `spec.kubeconfigSecret` names. */
+
 import { passiveOf } from '../../../keyspace/view.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
 import { StorageLostError } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
-import { type ClusterObject, kubeconfigSecretOf, type SecretRef } from '../../tenants/cluster-resource.ts';
+import {
+  type ClusterObject,
+  kubeconfigSecretOf,
+  type SecretRef,
+  secretFormatOf,
+} from '../../tenants/cluster-resource.ts';
 import { conditionOf, isSettled } from '../../tenants/conditions.ts';
 import type { NewCredential } from '../../tenants/credentials.ts';
-import { kubeconfigText } from '../../tenants/kubeconfig.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { type Condition, unmet, updateStatus } from '../lifecycle/status.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from './approval.ts';
-import { credentialIn, issue, renewalOf, revokeAllBut, USER } from './credentials.ts';
-import { deleteSecrets, kubeconfigIn, type Secret, secretsOf, writeSecret } from './secrets.ts';
+import { contentsOf, hasContents, storedFormat, tokenTextIn } from './contents.ts';
+import { credentialIn, issue, renewalOf, revokeAllBut } from './credentials.ts';
+import { deleteSecrets, type Secret, secretsOf, writeSecret } from './secrets.ts';
 
 const READY: Condition = { type: 'KubeconfigReady', status: 'True', reason: 'Ready', message: '' };
 const PENDING = unmet(READY, 'Pending', 'the Secret is being written');
@@ -56,10 +62,12 @@ async function converge(managed: ManagedCluster, ref: SecretRef | undefined): Pr
   const isWanted = ref !== undefined && approval === (await approvalOf(deployment, cluster));
   const secrets = await secretsOf(deployment, cluster);
   // An immutable Secret cannot be renewed, so it is replaced.
-  const current = secrets.find(
-    ({ metadata, immutable }) =>
-      isWanted && metadata.namespace === ref.namespace && metadata.name === ref.name && !immutable,
-  );
+  const current = secrets
+    .filter((secret) => storedFormat(secret) === secretFormatOf(cluster))
+    .find(
+      ({ metadata, immutable }) =>
+        isWanted && metadata.namespace === ref.namespace && metadata.name === ref.name && !immutable,
+    );
   if (current === undefined && mayHaveSecret(cluster)) await revokeAllBut(managed);
   await deleteSecrets(
     deployment,
@@ -76,36 +84,29 @@ async function converge(managed: ManagedCluster, ref: SecretRef | undefined): Pr
 const isFresh = ({ deployment }: ManagedCluster, credential: NewCredential): boolean =>
   deployment.now().getTime() < renewalOf(credential);
 
-async function kubeconfigOf({ deployment, cluster }: ManagedCluster, caPem: string, token: string): Promise<string> {
-  const { name } = cluster.metadata;
-  const names = { context: name, user: `${USER}@${name}` };
-  return kubeconfigText({ server: await deployment.urlOf(name), caPem, user: { token }, names });
-}
-
 /** The credential of a Secret that needs no change. A run that a TTL or a schedule causes must not wake the cluster. */
 async function unchanged(managed: ManagedCluster, current: Secret | undefined): Promise<NewCredential | undefined> {
   const { cluster, tenant } = managed;
   if (!isSettled(cluster)) return undefined;
-  const stored = kubeconfigIn(current);
-  const credential = await credentialIn(stored, managed, passiveOf(tenant.keyspace()));
+  const credential = await credentialIn(tokenTextIn(current), managed, passiveOf(tenant.keyspace()));
   if (credential === undefined || !isFresh(managed, credential)) return undefined;
   const { serverCA } = tenant.source.load(tenant.ref, await tenant.settings('passive'));
-  return stored === (await kubeconfigOf(managed, serverCA, credential.token)) ? credential : undefined;
+  return hasContents(current, await contentsOf(managed, serverCA, credential.token)) ? credential : undefined;
 }
 
 /** Leaves at most two credentials, whichever call fails: the one that readers have, and the new one. */
 async function refresh(managed: ManagedCluster, ref: SecretRef, current: Secret | undefined): Promise<NewCredential> {
   const { deployment, cluster, tenant } = managed;
-  const stored = kubeconfigIn(current);
-  let credential = await credentialIn(stored, managed, tenant.keyspace());
+  let credential = await credentialIn(tokenTextIn(current), managed, tenant.keyspace());
   if (credential === undefined || !isFresh(managed, credential)) {
     if (current !== undefined) await revokeAllBut(managed, credential);
     // Retries for a Secret that cannot be written then issue nothing.
-    await writeSecret(deployment, cluster, { ref, current, kubeconfig: '' }, '?dryRun=All');
+    const { labels } = await contentsOf(managed, '', '');
+    await writeSecret(deployment, cluster, { ref, current, contents: { labels, data: { value: '' } } }, '?dryRun=All');
     credential = await issue(managed);
   }
-  const kubeconfig = await kubeconfigOf(managed, (await tenant.config()).serverCA, credential.token);
-  if (kubeconfig !== stored) await writeSecret(deployment, cluster, { ref, current, kubeconfig });
+  const contents = await contentsOf(managed, (await tenant.config()).serverCA, credential.token);
+  if (!hasContents(current, contents)) await writeSecret(deployment, cluster, { ref, current, contents });
   return credential;
 }
 

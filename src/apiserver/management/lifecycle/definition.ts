@@ -1,7 +1,7 @@
 /** The CustomResourceDefinition of `Cluster`. Rules that a schema cannot express are in `validation.ts`. */
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { JURISDICTIONS, LOCATIONS } from '../../../protocol/placement.ts';
-import { TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
+import { SECRET_FORMATS, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
@@ -100,6 +100,10 @@ const spec = object('The desired state. Every field is optional.', {
     {
       namespace: string('Namespace of the Secret.'),
       name: string('Name of the Secret, which must not exist yet. Default: CLUSTER-kubeconfig.'),
+      format: {
+        ...string('With "argocd", the Secret also registers the cluster in Argo CD. Default: kubeconfig.'),
+        enum: [...SECRET_FORMATS],
+      },
     },
     { required: ['namespace'] },
   ),

@@ -13,7 +13,7 @@ import { ObjectReader, snapshotChunks } from './reader.ts';
 const WRITE_BYTES = 64 << 10;
 /** A client that reads nothing for this long loses its download when other requests need the memory. */
 const STALL_MS = 10_000;
-const HEADERS = { 'content-type': 'application/jsonl', 'cache-control': 'no-store' };
+const HEADERS = { 'content-type': 'application/jsonl', 'cache-control': 'no-store, no-transform' };
 
 type Source = AsyncGenerator<Uint8Array, void>;
 

@@ -1,4 +1,5 @@
 /** Writes copied objects into a cluster that serves no clients, with the records and work that they imply. */
+
 import { decodeProtectedHeader } from 'jose';
 import { visitPage } from '../../../keyspace/single-page.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
@@ -17,10 +18,10 @@ import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import { rootCA } from '../../config/agents.ts';
 import type { Config } from '../../config/index.ts';
 import { quotaMark } from '../../policy/quota-marks.ts';
-import { portKey } from '../../registry/services/allocation.ts';
 import { specOf } from '../../registry/services/fields.ts';
 import { nodePortsOf } from '../../registry/services/node-ports.ts';
 import { TOKEN_SECRET } from '../../resources/controlled.ts';
+import { portKey } from '../../resources/keys.ts';
 import { ttlOf, workOfPut } from '../../resources/meta.ts';
 import { workloadWork } from '../../resources/workload-triggers/index.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';

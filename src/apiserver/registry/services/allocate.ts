@@ -3,9 +3,10 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import { causes, internalError, invalid } from '../../../machinery/status/status.ts';
 import type { Operation } from '../../../protocol/keyspace.ts';
 import { parsePortRange } from '../../config/fields/network.ts';
+import { portKey } from '../../resources/keys.ts';
 import type { Allocate, Scope } from '../../resources/scope.ts';
 import { AddressPool } from './address-pool.ts';
-import { Allocation, addressKey, portKey } from './allocation.ts';
+import { Allocation, addressKey } from './allocation.ts';
 import {
   dropForType,
   initFamilies,

@@ -8,20 +8,16 @@ import { validateCreate } from '../../../machinery/validation/index.ts';
 import type { Condition, Operation } from '../../../protocol/keyspace.ts';
 import { normalizeAddress } from '../../config/fields/network.ts';
 import { ALLOCATOR_LABEL } from '../../resources/controlled.ts';
-import { keyOf } from '../../resources/keys.ts';
+import { keyOf, NODE_PORT_PREFIX, portKey } from '../../resources/keys.ts';
 import { recordMeta } from '../../resources/meta.ts';
 import { readConfirmed, type Scope } from '../../resources/scope.ts';
 import { familyOf } from './ranges.ts';
 
-/** Key prefix of the node ports that are taken, a record each. */
-const NODE_PORT_PREFIX = '/registry/ranges/nodeports/';
 const addresses = builtins.get('networking.k8s.io/v1')!.get('ipaddresses')!;
 const encoder = new TextEncoder();
 
 /** Where the IPAddress of a cluster address is stored. */
 export const addressKey = (address: string): string => keyOf(addresses, '', normalizeAddress(address));
-/** Where it is stored that a node port is taken. */
-export const portKey = (port: number): string => `${NODE_PORT_PREFIX}${port}`;
 
 export function portRecord(port: number, namespace: string, name: string): Operation {
   const value = encoder.encode(JSON.stringify({ namespace, name }));

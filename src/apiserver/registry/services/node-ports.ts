@@ -2,7 +2,8 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import { internalError, plainError, type StatusError } from '../../../machinery/status/status.ts';
 import { firstByKey } from '../../../util/lists.ts';
 import { includesPort, type PortRange, portRangeText } from '../../config/fields/network.ts';
-import { type Allocation, portKey } from './allocation.ts';
+import { portKey } from '../../resources/keys.ts';
+import type { Allocation } from './allocation.ts';
 import {
   allocatesNodePorts,
   needsHealthCheckPort,

@@ -422,3 +422,80 @@ describe('a configuration is refused with the path and the reason', () => {
     expect(() => configured(plain(rule, { username: { expression: 'claims.email' } }))).not.toThrow();
   });
 });
+
+describe('a new isolate during an outage of the provider', () => {
+  const DAY = 86_400;
+  let keyspace: ReturnType<typeof memoryKeyspace>;
+  beforeEach(() => {
+    keyspace = memoryKeyspace();
+  });
+
+  async function accepts(
+    key: Signer,
+    after: number,
+    config = configured(plain()),
+    outbound = provider.outbound,
+  ): Promise<boolean> {
+    const deps = makeDeps(config, keyspace, new Date((seconds + after) * 1000), { outbound });
+    return authenticate(request(await sign(key, { exp: seconds + 30 * DAY })), deps).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  test('uses the last keys that any isolate has read, for a week', async () => {
+    const next = await signer('two');
+    await accepts(keys, 0);
+    provider.publish(issuer, next);
+    expect(await accepts(keys, 60)).toBe(false);
+    provider.down = true;
+    expect([await accepts(keys, 120), await accepts(next, 120), await accepts(next, 8 * DAY)]).toEqual([
+      false,
+      true,
+      false,
+    ]);
+  });
+
+  test('does not wait for a provider that hangs, nor ask it for each request', async () => {
+    await accepts(keys, 0);
+    const [config, hanging] = [configured(plain()), vi.fn<Outbound>(() => new Promise(() => {}))];
+    expect([await accepts(keys, 60, config, hanging), await accepts(keys, 65, config, hanging)]).toEqual([true, true]);
+    expect(hanging).toHaveBeenCalledOnce();
+  });
+
+  test('does not use keys from another discovery URL', async () => {
+    await accepts(keys, 0);
+    const moved = plain({ issuer: { url: issuer, discoveryURL: 'https://other.example', audiences: ['cluster'] } });
+    expect(await accepts(keys, 60, configured(moved))).toBe(false);
+  });
+
+  test('costs one write a day, and forged tokens one read in 10 s', async () => {
+    const propose = vi.spyOn(keyspace, 'propose');
+    for (let hour = 0; hour < 48; hour++) await accepts(keys, hour * 3600);
+    expect(propose).toHaveBeenCalledTimes(2);
+    provider.down = true;
+    const [get, config, forger] = [vi.spyOn(keyspace, 'get'), configured(plain()), await signer('forged')];
+    for (let second = 0; second < 20; second++) expect(await accepts(forger, 2 * DAY + second, config)).toBe(false);
+    expect(get).toHaveBeenCalledTimes(2);
+  });
+
+  test('needs no storage while the provider responds', async () => {
+    vi.spyOn(keyspace, 'get').mockRejectedValue(new Error('no quorum'));
+    expect(await accepts(keys, 0)).toBe(true);
+  });
+});
+
+test.each([
+  ['/moved', 'ann'],
+  ['http://id.example/moved', undefined],
+  ['openid-configuration', undefined],
+])('discovery redirects to %s', async (location, name) => {
+  const outbound: Outbound = async (asked) => {
+    if (asked.url.endsWith('configuration')) return new Response(null, { status: 302, headers: { location } });
+    return asked.url.endsWith('/moved')
+      ? Response.json({ issuer, jwks_uri: `${issuer}/keys` })
+      : provider.outbound(asked);
+  };
+  const deps = makeDeps(configured(plain()), memoryKeyspace(), now, { outbound });
+  expect((await authenticate(request(await sign(keys)), deps).catch(() => undefined))?.user.name).toBe(name);
+});

@@ -10,7 +10,7 @@ const USERS = [
   'ops,ops,',
   'eve,eve,',
   'robot,system:serviceaccount:kube-system:robot,,dev',
-  `crowd,crowd,,"dev,${Array.from({ length: 300 }, (_, i) => `${i}`.padEnd(36, 'x')).join(',')}"`,
+  `crowd,crowd,,"dev,${Array.from({ length: 900 }, (_, i) => `${i}`.padEnd(36, 'x')).join(',')}"`,
 ];
 
 let m: Management;
@@ -47,7 +47,7 @@ test.each([
   ['ann', 'shared', {}, 'does not own this cluster'],
   ['bob', 'system', {}, 'requires the verb "escalate"'],
   ['robot', 'anns', {}, 'names that start with "system:"'],
-  ['crowd', 'anns', {}, 'more than 8192 bytes'],
+  ['crowd', 'anns', {}, 'more than 32768 bytes'],
   ['bob', 'anns', { groups: ['system:masters'] }, 'groups: unknown field'],
   ['bob', 'anns', { expirationSeconds: 3601 }, 'from 1 second to 1 hour'],
 ])('%s is refused by %s with %j', async (user, cluster, body, reason) => {
@@ -108,4 +108,27 @@ test.each<[string, number, (i: number) => object, object, number | 'rejected']>(
   const displace = () => displacedBy(wanted as IssuedCredential, bundle, 'c', new Date(0));
   if (expected === 'rejected') expect(displace).toThrow('revoke some');
   else expect(displace()).toHaveLength(expected);
+});
+
+test('large identities displace those of the user who has the most, to keep the policy small', () => {
+  const groups = ['x'.repeat(30_000)];
+  const credentials = new Map<string, IssuedCredential>();
+  for (let revision = 0; revision < 400; revision++) {
+    const user = revision === 0 ? 'first' : `user-${revision % 10}`;
+    const one = {
+      id: String(revision),
+      revision,
+      user,
+      groups,
+      issuedBy: user,
+      login: true,
+      hash: '',
+      issuedAt: '',
+      expiresAt: '2000-01-01',
+    };
+    for (const { id } of displacedBy(one, { credentials } as unknown as PolicyBundle, 'c', new Date(0)))
+      credentials.delete(id);
+    credentials.set(one.id, one);
+  }
+  expect([credentials.size, credentials.has('0'), credentials.has('1')]).toEqual([244, true, false]);
 });

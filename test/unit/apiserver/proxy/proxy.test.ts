@@ -143,6 +143,7 @@ describe('logs and streams', () => {
   test('a log is what the kubelet says', async () => {
     const app = await cluster(() => new Response('line\n'));
     const answer = await log(app, 'tailLines=3&follow=true');
+    expect(answer.headers.get('cache-control')).toBe('no-cache, private, no-transform');
     expect([answer.status, answer.body, answer.headers.get('content-type')]).toEqual([200, 'line\n', 'text/plain']);
     expect(app.sent[0]?.url).toBe('https://10.1.0.1:10250/containerLogs/default/p/c?follow=true&tailLines=3');
   });
