@@ -38,5 +38,5 @@ export default ({ production }) => ({
     ...(production ? ['core-js'] : []),
   ],
   ignoreExportsUsedInFile: production === true,
-  ignoreBinaries: ['go', 'ip', 'kubectl', 'prometheus', 'promtool', 'script', 'taskset'],
+  ignoreBinaries: ['go', 'icacls', 'ip', 'kubectl', 'prometheus', 'promtool', 'script', 'taskset'],
 });

@@ -1,6 +1,7 @@
 // @ts-check
 // A newer Node.js for Gunwale alone, on machines that have an older one. It is never put on PATH.
 
+import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { runNpm } from './npm.mjs';
@@ -54,7 +55,10 @@ export async function installNode(target) {
   try {
     writeFileSync(join(folder, 'package.json'), JSON.stringify({ dependencies: { [name]: `^${MAJOR}.18.0` } }));
     await runNpm(folder, 'install', '--ignore-scripts', '--fetch-retries=1');
-    if (!existsSync(target)) renameSync(join(folder, 'node_modules', name, binary), target);
+    const downloaded = join(folder, 'node_modules', name, binary);
+    // It may need another C library than this machine's.
+    execFileSync(downloaded, ['--version']);
+    if (!existsSync(target)) renameSync(downloaded, target);
     return target;
   } finally {
     rmSync(folder, { recursive: true, force: true });

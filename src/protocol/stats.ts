@@ -30,11 +30,3 @@ export interface QueueStats {
   unfinishedSeconds: number;
   longestSeconds: number;
 }
-
-export interface ProcessStats {
-  cpuSeconds: number;
-  residentBytes: number;
-  virtualBytes: number;
-  /** On Linux only. */
-  openFiles?: number;
-}

@@ -207,3 +207,13 @@ test.each([undefined, 'eu'] as const)(
     expect(await statusWith(first)).toBe(401);
   },
 );
+
+test.each([LOG, `${MAPS}?watch=1`, `${PROXY}/things?watch=1&follow`])(
+  'the stream %s forbids transformation',
+  async (path) => {
+    const { status, headers, body } = await rig.fetch(path);
+    expect(status).toBe(200);
+    await body!.cancel();
+    expect(headers.get('cache-control')).toBe('no-cache, private, no-transform');
+  },
+);

@@ -152,8 +152,12 @@ test('the replicas are where the flags said, and gunwale replicas lists them', a
   });
 });
 
-test('the console is uploaded as the only static asset, with its headers, and is no part of the Worker', async () => {
-  expect(Object.keys(cloudflare.manifest)).toEqual(['/console/index.html']);
+test('the console, with its headers, and the client are the only static assets, and no part of the Worker', async () => {
+  expect(Object.keys(cloudflare.manifest).sort()).toEqual([
+    '/client/gunwale.cjs',
+    '/client/gunwale.cjs.sha256',
+    '/console/index.html',
+  ]);
   expect(cloudflare.assets.get(cloudflare.manifest['/console/index.html']!.hash)).toContain('Raft group');
   expect(cloudflare.uploads.at(-1)!.assets!.config).toMatchObject({
     _headers: expect.stringContaining("Content-Security-Policy: default-src 'none'"),

@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -182,6 +183,10 @@ describe('the edge', () => {
     const page = await rig.fetch('/console/');
     expect(page.headers.get('content-security-policy')).toContain('default-src');
     expect(await page.text()).toContain('<html');
+    const checksum = hash('sha256', await (await rig.fetch('/client/gunwale.cjs', { token: null })).text());
+    expect(await (await rig.fetch('/client/gunwale.cjs.sha256', { token: null })).text()).toBe(
+      `${checksum}  gunwale.cjs\n`,
+    );
     expect(await rig.usage()).toMatchObject({ workerRequests: 0 });
     await rig.fetch('/console/index.html');
     expect(await rig.usage()).toMatchObject({ workerRequests: 1 });

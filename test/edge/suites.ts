@@ -52,6 +52,7 @@ const FEATURES = [
   'encryption',
   'limit-rules',
   'placement',
+  'provider-outage',
   'quota',
   'repair',
   'rules',

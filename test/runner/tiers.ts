@@ -184,7 +184,7 @@ export function fullTier(): Groups {
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
       {
         ...suite('providers', vitest('cli', 'providers.e2e')),
-        requires: [networkNamespace, program('curl'), program('install')],
+        requires: [networkNamespace, program('curl')],
       },
       dialing(suite('portable', vitest('cli', 'portable.e2e'))),
       suite('action', vitest('cli', '/action.e2e')),

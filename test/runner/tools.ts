@@ -10,7 +10,7 @@ import { kubectlPath } from './kubectl.ts';
 /** Git, procps, and the shells and utilities of Debian's essential packages. */
 const UTILITIES = `
   [ awk base64 basename bash cat chmod cksum cmp comm cp cut date dd df diff dirname du echo egrep env expr false find
-  getconf git grep gzip head hostname id kill ln ls mkdir mkfifo mktemp mv nice nohup nproc od paste pgrep printf ps pwd
+  getconf git grep gzip head hostname id install kill ln ls mkdir mkfifo mktemp mv nice nohup nproc od paste pgrep printf ps pwd
   readlink realpath rm rmdir sed seq setsid sh sha256sum sleep sort stat stty tac tail tar tee test timeout touch tr
   true tty uname uniq wc which whoami xargs yes`
   .trim()

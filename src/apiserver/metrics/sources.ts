@@ -3,7 +3,8 @@ import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { loopsObject } from '../../protocol/loops-object.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import type { ProcessStats, QueueStats } from '../../protocol/stats.ts';
+import type { ProcessStats } from '../../protocol/process-stats.ts';
+import type { QueueStats } from '../../protocol/stats.ts';
 import { within } from '../../protocol/within.ts';
 
 const TIMEOUT_MS = 3_000;

@@ -17,7 +17,7 @@ const nameFor = (folder: string): string => `gunwale-${createHash('sha256').upda
 
 /** Where Node.js can listen for a folder: at `file` in it, or else at a place that other users may reach. */
 export function ipcPath(folder: string, file: string): string {
-  if (isWindows) return `\\\\.\\pipe\\${nameFor(realpathSync.native(folder))}`;
+  if (isWindows) return `\\\\.\\pipe\\${nameFor(realpathSync.native(folder).toLowerCase())}`;
   const name = `${nameFor(folder)}.sock`;
   return [join(folder, file), join(tmpdir(), name)].find(canBeSocket) ?? join('/tmp', name);
 }

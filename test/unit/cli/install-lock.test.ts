@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import { chmodSync, readdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { chmodSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { projectFile } from '../../../src/local/project.ts';
@@ -15,7 +15,7 @@ mkdir node_modules && echo '{}' >node_modules/.package-lock.json`;
 test('of two first commands only one runs npm ci, also after an installer was killed', async () => {
   const root = temporaryFolder({ 'package-lock.json': '{}', 'bin/npm': NPM, 'build/other': '' });
   chmodSync(join(root, 'bin/npm'), 0o755);
-  symlinkSync(String(spawnSync('true').pid), join(root, 'build/install.lock'));
+  writeFileSync(join(root, 'build/install.pid'), String(spawnSync('true').pid));
   const script = 'await (await import(process.argv[1])).install(process.cwd(), console.log)';
   const install = (): Running =>
     launch([process.execPath, '--input-type=module', '-e', script, projectFile('src/local/build/install.mjs')], root, {

@@ -7,12 +7,12 @@ import { ciTier, fullTier, quickTier } from '../../runner/tiers.ts';
 
 interface Job {
   strategy?: { matrix: { group: string[] } };
-  with: { group: string };
+  with?: { group: string };
 }
 
 function groupsOf(workflow: string): string[] {
   const jobs: Record<string, Job> = parse(readFileSync(projectFile(`.github/workflows/${workflow}.yml`), 'utf8')).jobs;
-  return Object.values(jobs).flatMap((job) => job.strategy?.matrix.group ?? job.with.group);
+  return Object.values(jobs).flatMap((job) => job.strategy?.matrix.group ?? job.with?.group ?? []);
 }
 
 test('the workflows run every group', () => {

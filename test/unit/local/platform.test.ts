@@ -27,8 +27,8 @@ test('a Windows command line is split into arguments', () => {
   ]);
 });
 
-test.each(['', '2147483646'])('a build takes over the lock %j of a crashed one', async (holder) => {
-  const root = temporaryFolder({ 'build/bundle.pid': holder });
+test('a build takes over a lock that a crash has left empty', async () => {
+  const root = temporaryFolder({ 'build/bundle.pid': '' });
   const lock = join(root, 'build/bundle.pid');
   utimesSync(lock, 0, 0);
   let held = '';

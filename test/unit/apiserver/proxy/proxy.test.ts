@@ -60,6 +60,7 @@ describe('requests passed on', () => {
     const { call, sent } = await cluster(ok);
     const answer = await call('GET', `${ns}/${path}`);
     expect([answer.status, answer.body, answer.headers.get('x-of')]).toEqual([200, 'hello', 'backend']);
+    expect(answer.headers.get('cache-control')).toContain('no-transform');
     expect(sent.map((request) => request.url)).toEqual([url]);
   });
 

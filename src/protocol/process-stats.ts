@@ -1,0 +1,7 @@
+export interface ProcessStats {
+  cpuSeconds: number;
+  residentBytes: number;
+  virtualBytes: number;
+  /** On Linux only. */
+  openFiles?: number;
+}
