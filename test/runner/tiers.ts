@@ -129,12 +129,7 @@ function laterTranscripts(name: string, areas: readonly string[]): Suite[] {
 /** What `.ci/run` adds to `npm test`. Long suites come first, and last those that can use every core. */
 export function ciTier(): Groups {
   return {
-    edge: sideBySide(25, [
-      ...edgeShort(),
-      suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
-      // Not isolated: it installs from the npm registry.
-      { name: 'package', command: vitest('cli', 'package.e2e') },
-    ]),
+    edge: sideBySide(25, [...edgeShort(), suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e'))]),
     tools: sideBySide(25, [
       nodeShort(),
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
@@ -189,6 +184,7 @@ export function fullTier(): Groups {
       dialing(suite('portable', vitest('cli', 'portable.e2e'))),
       suite('action', vitest('cli', '/action.e2e')),
       // Not isolated: these install from the npm registry.
+      { name: 'package', command: vitest('cli', 'package.e2e') },
       { name: 'package-git', command: vitest('cli', 'package-git.e2e') },
       { name: 'installers', command: vitest('cli', 'installers.e2e'), requires: [networkNamespace] },
       { name: 'action-install', command: vitest('cli', 'action-install.e2e') },

@@ -43,7 +43,8 @@ test.each([
 });
 
 test('a command loads no large package that it does not use', async () => {
-  const folder = temporaryFolder({ config: 'clusters: []' });
+  // Only a kubeconfig that kubectl's rules reject goes to the YAML package.
+  const folder = temporaryFolder({ config: 'clusters: [' });
   const { stderr } = await gunwale(['cluster', 'list', '--kubeconfig=config'], folder, { NODE_DEBUG: 'module' }).ended;
   const loaded = ['yaml', 'ws', '@peculiar/x509'].filter((name) => stderr.includes(`node_modules/${name}/`));
   expect(loaded).toEqual(['yaml']);
@@ -51,9 +52,12 @@ test('a command loads no large package that it does not use', async () => {
 
 test('the bundle imports at its start only what every command needs and Node.js 20 has', async () => {
   await outputOf(gunwale(['--version'], temporaryFolder()));
-  const bundle = readFileSync(join(projectFolder, 'build/local.mjs'), 'utf8');
-  const imported = new Set(bundle.match(/(?<=^(?:import .*|\}) from ")[^"]+(?=";$)/gm));
-  expect([...imported].filter((name) => !name.startsWith('node:') || name === 'node:sqlite')).toEqual(['commander']);
+  const bundle = readFileSync(join(projectFolder, 'build/local.mjs'), 'utf8').replaceAll('\\\n', '');
+  const imported = new Set(bundle.match(/(?<=[}\s]from\s?")[\w@:/.-]+(?=";)/g));
+  expect([...imported].filter((name) => !name.startsWith('node:') || name === 'node:sqlite').sort()).toEqual([
+    'commander',
+    'cross-spawn',
+  ]);
 });
 
 test('a signal to the launcher reaches its script', async () => {

@@ -210,7 +210,11 @@ describe('requests that share a connection', () => {
     const exchange = await send(client);
     await eventually(() => expect(client.bytes.length).toBeGreaterThan(0));
     exchange.pause();
-    await sleep(50);
+    // Round trips, not time, bring the pause to the Worker and let its stream fill its buffers.
+    for (let i = 0; i < 100; i++) {
+      sockets[0]!.ping();
+      await once(sockets[0]!, 'pong');
+    }
     const before = [given, client.bytes.length];
     await sleep(50);
     expect([given, client.bytes.length]).toEqual(before);
