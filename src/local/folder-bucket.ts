@@ -79,7 +79,7 @@ async function respond(root: string, request: IncomingMessage, response: ServerR
   else response.end();
 }
 
-/** Serves the folder `root` on a unix socket. The first upload creates the folder. */
+/** Serves the folder `root`. The first upload creates the folder. */
 export async function bucketService(root: string): Promise<RequestListener> {
   await rm(join(root, UPLOADS), { recursive: true, force: true });
   return (request, response) =>

@@ -22,8 +22,7 @@ export function throwIfRefused(query: URLSearchParams): void {
 export type Refused = 'scope' | 'parameter' | 'flow' | 'final';
 
 function refusalOf(error: Error): Refusal | undefined {
-  if (error instanceof oidc.ResponseBodyError || error instanceof oidc.AuthorizationResponseError)
-    return new Refusal(error.error, error.error_description);
+  if (error instanceof oidc.ResponseBodyError) return new Refusal(error.error, error.error_description);
   return error instanceof Refusal ? error : undefined;
 }
 

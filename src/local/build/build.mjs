@@ -53,8 +53,8 @@ const forNode = {
   lineLimit: 500,
   platform: 'node',
   target: 'node20',
-  external: ['commander', 'cross-spawn', 'reflect-metadata', 'workerd'],
-  plugins: [lazyPackages(/^(@peculiar\/x509|ws|yaml)$/)],
+  external: ['commander', 'reflect-metadata', 'workerd'],
+  plugins: [lazyPackages(/^(@peculiar\/x509|cross-spawn|ws|yaml)$/)],
 };
 
 /** What is built, from which entry: name of the output in the cache folder, entry, esbuild options. */
@@ -68,7 +68,7 @@ const productsOf = (root) => [
   {
     output: 'testing-server.mjs',
     entry: 'src/testing/server/main.ts',
-    options: { ...forNode, plugins: [lazyPackages(/^(ws|yaml)$/)] },
+    options: { ...forNode, plugins: [lazyPackages(/^(cross-spawn|ws|yaml)$/)] },
   },
   // CommonJS, which both `import` and Jest's `require` can load.
   {

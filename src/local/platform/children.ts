@@ -1,11 +1,12 @@
 /** Starts child processes, and makes sure that they end, on each operating system. */
 
 import { type SpawnOptions, spawn } from 'node:child_process';
-import crossSpawn from 'cross-spawn';
+import { spawn as crossSpawn } from 'cross-spawn';
 import { isWindows } from './system.mjs';
 
 /** Starts a program that the user has named. On Windows, that may be a batch file such as `npm.cmd`. */
-export const spawnProgram = crossSpawn as typeof spawn;
+export const spawnProgram = ((program: string, args: string[], options: SpawnOptions) =>
+  isWindows ? crossSpawn(program, args, options) : spawn(program, args, options)) as typeof spawn;
 
 /** Keeps the terminal's Ctrl-C from a child. On Windows a child ends with its parent, unless it is detached. */
 export const OWN_SESSION: Pick<SpawnOptions, 'detached' | 'windowsHide'> = { detached: !isWindows, windowsHide: true };

@@ -54,10 +54,7 @@ test('the bundle imports at its start only what every command needs and Node.js 
   await outputOf(gunwale(['--version'], temporaryFolder()));
   const bundle = readFileSync(join(projectFolder, 'build/local.mjs'), 'utf8').replaceAll('\\\n', '');
   const imported = new Set(bundle.match(/(?<=[}\s]from\s?")[\w@:/.-]+(?=";)/g));
-  expect([...imported].filter((name) => !name.startsWith('node:') || name === 'node:sqlite').sort()).toEqual([
-    'commander',
-    'cross-spawn',
-  ]);
+  expect([...imported].filter((name) => !name.startsWith('node:') || name === 'node:sqlite')).toEqual(['commander']);
 });
 
 test('a signal to the launcher reaches its script', async () => {
