@@ -1,108 +1,59 @@
-/** Kubernetes' largest supported cluster on the edge rig. See test/README.md#benchmarks. */
+/** A large cluster on the edge rig. See test/README.md#benchmarks. */
+
 import { resolve } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import { integer } from '../edge/flags.ts';
-import { MEMORY_BOUND, peakLiveMemory } from '../edge/memory-support.ts';
-import { type Rig, startRig } from '../edge/rig.ts';
-import { ensureFilled, type Sizes } from './scale/cluster.ts';
-import { type ListCase, listCases, readList } from './scale/lists.ts';
-import { type Latencies, Load } from './scale/load.ts';
+import { startRig } from '../edge/rig.ts';
+import { positive } from './arguments.ts';
+import { type ApiOptions, measureApi } from './scale/api-only.ts';
+import { failures } from './scale/report.ts';
+import { type ClusterOptions, measureCluster, PHASES } from './scale/whole-cluster.ts';
 
-interface Options extends Sizes {
-  watches?: number;
-  rate: number;
-  seconds: number;
-  isolates: number;
-  sampleSeconds: number;
-  lists: string;
-  data?: string;
-  fillOnly?: boolean;
-}
+type Options = ApiOptions & ClusterOptions & { isolates: number; data?: string; apiOnly?: boolean };
 
-const REQUEST_TARGET_MS = 1_000;
-const LIST_TARGET_MS = 30_000;
+const WHOLE = { pods: 30_000, nodes: 1_000, namespaces: 6, isolates: 9, seconds: 60 };
+const API_ONLY = { pods: 150_000, nodes: 5_000, namespaces: 10_000, isolates: 3, seconds: 30 };
 /** The rig polls every open request once in this time. At 30 s, 5,000 watches would add 167 calls a second. */
 const WAIT_UNTIL_MS = 3_600_000;
 const SHOWN_FAILURES = 10;
 
-const options = new Command('npm run bench:scale --')
-  .description('Exits with 1 if a request fails, a count is wrong or an isolate passes 96 MB. Times are only reported.')
-  .option('--pods <N>', 'pods of about 6 KB', integer(1, 1_000_000), 150_000)
-  .option('--nodes <N>', 'Node objects', integer(1, 100_000), 5_000)
-  .option('--namespaces <N>', 'namespaces', integer(1, 100_000), 10_000)
-  .option('--watches <N>', 'nodes whose pods are watched (default: all)', integer(0, 100_000))
-  .option('--rate <N>', 'writes a second, and as many reads', integer(1, 1_000), 20)
-  .option('--seconds <N>', 'length of the phase without lists', integer(1, 600), 30)
-  .option('--isolates <N>', 'Worker isolates', integer(1, 16), 3)
-  .option('--sample-seconds <N>', 'time between memory samples, which pause the isolates', integer(1, 600), 10)
-  .option('--lists <TEXT>', 'only the lists whose name contains this', '')
+const defaults = (name: keyof typeof WHOLE): string => `(default: ${WHOLE[name]}; ${API_ONLY[name]} with --api-only)`;
+const apiOption = (flags: string, text: string): Option =>
+  new Option(flags, `${text}; implies --api-only`).implies({ apiOnly: true });
+
+const given = new Command('npm run bench:scale --')
+  .description('Exits with 1 if a request fails, a count is wrong or an isolate is too large. Times are only reported.')
+  .option('--pods <N>', `pods of about 6 KB ${defaults('pods')}`, integer(1, 1_000_000))
+  .option('--nodes <N>', `nodes ${defaults('nodes')}`, integer(1, 100_000))
+  .option('--namespaces <N>', `namespaces ${defaults('namespaces')}`, integer(1, 100_000))
+  .option('--seconds <N>', `length of the steady phase ${defaults('seconds')}`, integer(1, 600))
+  .option('--isolates <N>', `Worker isolates ${defaults('isolates')}`, integer(1, 16))
   .option('--data <DIR>', 'keep the filled cluster here, or reuse it (default: a temporary folder)')
   .option('--fill-only', 'stop after filling')
+  .option('--speed <FRACTION>', "of the kubelets' real rates", positive, 0.2)
+  .option('--mounting <PERCENT>', 'Deployments that mount a Secret and a ConfigMap', integer(0, 100), 10)
+  .option('--opening <N>', 'watches that may be connecting at once', integer(1, 100_000), 32)
+  .option('--rtt <MS>', 'round trip between regions', integer(0, 1_000), 100)
+  .option('--shard <RESOURCES>', 'as for `gunwale cluster create`')
+  .addOption(new Option('--phases <NAME...>', 'what to measure').choices(PHASES).default(PHASES))
+  .option('--api-only', 'time lists, reads and writes, without controllers and kubelets')
+  .addOption(apiOption('--watches <N>', 'nodes whose pods are watched, by default all').argParser(integer(0, 100_000)))
+  .addOption(apiOption('--rate <N>', 'writes a second, and as many reads').argParser(integer(1, 1_000)).default(20))
+  .addOption(apiOption('--sample-seconds <N>', 'time between memory samples').argParser(integer(1, 600)).default(10))
+  .addOption(apiOption('--lists <TEXT>', 'only the lists whose name contains this').default(''))
   .parse()
-  .opts<Options>();
-const sizes: Sizes = { pods: options.pods, nodes: options.nodes, namespaces: options.namespaces };
-const failures: string[] = [];
-
-function printTime(name: string, ms: number, target: number, detail: string): void {
-  const verdict = `${ms < target ? 'under' : 'OVER'} ${target / 1000} s`;
-  console.log(`${name.padEnd(34)}${ms.toFixed(0).padStart(7)} ms  ${verdict.padEnd(12)}${detail}`);
-}
-
-function printLatencies(phase: string, latencies: Latencies): void {
-  for (const [kind, times] of Object.entries(latencies)) {
-    const sorted = times.toSorted((a, b) => a - b);
-    const at = (share: number): number => Math.round(sorted[Math.ceil(share * sorted.length) - 1]!);
-    const detail = `${times.length} requests, median ${at(0.5)} ms, slowest ${at(1)} ms`;
-    printTime(`p99 of ${kind}s ${phase}`, at(0.99), REQUEST_TARGET_MS, detail);
-  }
-}
-
-async function timeLists(rig: Rig, lists: ListCase[]): Promise<void> {
-  for (const list of lists) {
-    try {
-      const { ms, items, bytes } = await readList(rig, list);
-      printTime(list.name, ms, LIST_TARGET_MS, `${items} items, ${(bytes / 1e6).toFixed(1)} MB`);
-    } catch (error) {
-      console.log(`${list.name}: ${error}`);
-      failures.push(`${list.name}: ${error}`);
-    }
-  }
-}
-
-async function runLoad(rig: Rig, load: Load, lists: ListCase[]): Promise<void> {
-  const { rate, seconds, watches = sizes.nodes } = options;
-  const started = performance.now();
-  await load.open(watches);
-  console.log(`Requested ${watches} watches in ${Math.round((performance.now() - started) / 1000)} s`);
-  printLatencies('without lists', await load.during(rate, sleep(seconds * 1000)));
-  printLatencies('during lists', await load.during(rate, timeLists(rig, lists)));
-  await load.close();
-  console.log(`The watches received ${load.events} events`);
-}
-
-async function measure(rig: Rig, lists: ListCase[]): Promise<void> {
-  const load = new Load(rig, sizes, (message) => failures.push(message));
-  const sampler = { liveMemory: () => load.suspendedFor(() => rig.liveMemory()) };
-  const { peaks } = await peakLiveMemory(sampler, () => runLoad(rig, load, lists), options.sampleSeconds * 1000);
-  for (const [isolate, bytes] of Object.entries(peaks)) {
-    console.log(`${`peak live memory of ${isolate}`.padEnd(34)}${(bytes / 1e6).toFixed(1).padStart(7)} MB`);
-    if (bytes >= MEMORY_BOUND) failures.unshift(`${isolate} passed ${MEMORY_BOUND / 1e6} MB`);
-  }
-}
+  .opts<Partial<Options>>();
+const options = { ...(given.apiOnly ? API_ONLY : WHOLE), ...given } as Options;
 
 async function main(): Promise<void> {
-  const lists = listCases(sizes).filter(({ name }) => name.includes(options.lists));
-  if (lists.length === 0) throw new Error(`--lists: no list has ${JSON.stringify(options.lists)} in its name.`);
-  console.log(`${sizes.pods} pods, ${sizes.nodes} nodes, ${sizes.namespaces} namespaces, ${options.rate} writes/s`);
+  console.log(`${options.pods} pods, ${options.nodes} nodes, ${options.namespaces} namespaces`);
   const rig = await startRig({
     isolates: options.isolates,
     waitUntilMs: WAIT_UNTIL_MS,
     ...(options.data && { data: resolve(options.data) }),
   });
   try {
-    await ensureFilled(rig, sizes);
-    if (!options.fillOnly) await measure(rig, lists);
+    await (options.apiOnly ? measureApi(rig, options) : measureCluster(rig, options));
   } finally {
     const logged = new Set(rig.logs.map(({ message }) => message.split('\n')[0]));
     for (const line of [...logged].slice(0, SHOWN_FAILURES)) console.error(`server log: ${line}`);

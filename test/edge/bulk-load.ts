@@ -16,12 +16,12 @@ const PARALLEL = 2;
 const ATTEMPTS = 60;
 
 /**
- * Stores complete objects of the core group through the Raft log, encoded and indexed by the server's own functions. They
+ * Stores complete built-in objects through the Raft log, encoded and indexed by the server's own functions. They
  * pass no admission and make no work for the control loops. Ends with a redeploy of the unmodified bundle.
  */
-export async function bulkLoad(rig: Rig, objects: Iterable<KubeObject>): Promise<void> {
+export async function bulkLoad(rig: Rig, objects: Iterable<KubeObject>, tenant = 'default'): Promise<void> {
   const bundle = await buildBundle();
-  await rig.redeploy({ bundle: withProposeRoute(bundle) });
+  await rig.redeploy({ bundle: withProposeRoute(bundle, tenant) });
   const batches = batchesOf(objects);
   const send = async (): Promise<void> => {
     for (const operations of batches) await propose(rig, operations);
@@ -32,12 +32,12 @@ export async function bulkLoad(rig: Rig, objects: Iterable<KubeObject>): Promise
 }
 
 /** The same Durable Objects behind a Worker that forwards `POST /ID` to that replica as a proposal. */
-function withProposeRoute(bundle: Bundle): Bundle {
+function withProposeRoute(bundle: Bundle, tenant: string): Bundle {
   const contents = `
     export * from ${JSON.stringify(`./${bundle.main}`)};
     export default {
       async fetch(request, env) {
-        const replica = env.REPLICA.getByName('default/main' + new URL(request.url).pathname);
+        const replica = env.REPLICA.getByName(${JSON.stringify(`${tenant}/main`)} + new URL(request.url).pathname);
         return new Response(await replica.call('propose', await request.bytes()));
       },
     };`;
@@ -45,11 +45,13 @@ function withProposeRoute(bundle: Bundle): Bundle {
 }
 
 function* batchesOf(objects: Iterable<KubeObject>): Generator<Operation[]> {
-  const resources = new Map([...builtins.get('v1')!.values()].map((resource) => [resource.kind, resource]));
   const batch: Operation[] = [];
   let bytes = 0;
   for (const object of objects) {
-    const resource = resources.get(object.kind!)!;
+    const resource = builtins
+      .get(object.apiVersion!)!
+      .values()
+      .find(({ kind }) => kind === object.kind)!;
     const { value, tag } = encodeStored(object);
     const key = keyOf(resource, object.metadata.namespace ?? '', object.metadata.name!);
     batch.push({ type: 'put', key, value, meta: recordMeta(resource, object, tag) });

@@ -195,6 +195,12 @@ export interface Usage {
   cancelledRequests: number;
 }
 
+/** One Durable Object's part. */
+export type ObjectUsage = Pick<
+  Usage,
+  'objectRequests' | 'objectMessages' | 'rowsRead' | 'rowsWritten' | 'activeMs' | 'objectCpuMs'
+>;
+
 export function noUsage(): Usage {
   return {
     workerRequests: 0,
@@ -236,6 +242,7 @@ export interface Commands {
   resetCounts(): void;
   liveMemory(): number;
   usage(): Usage;
+  objectUsage(): Record<string, ObjectUsage>;
   trace(): TraceEvent[];
   startsOf(name: string): number;
   /** By `objectKey`, the versions of the objects that are in memory. */

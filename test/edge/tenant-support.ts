@@ -38,12 +38,15 @@ export const systemOf = (rig: Rig): ClusterClient => clusterClient(rig, 'system'
 
 /** Resolves when the cluster is ready. */
 export async function createCluster(rig: Rig, name: string, spec: ClusterSpec = {}): Promise<RigCluster> {
-  const system = systemOf(rig);
-  await system.json(CLUSTERS_PATH, {
+  await systemOf(rig).json(CLUSTERS_PATH, {
     body: { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name }, spec },
   });
+  return openCluster(rig, name);
+}
+
+export async function openCluster(rig: Rig, name: string): Promise<RigCluster> {
   const object = await awaitCluster(rig, name);
-  const { token } = await system.json<{ token: string }>(`${CLUSTERS_PATH}/${name}/kubeconfig`, { body: {} });
+  const { token } = await systemOf(rig).json<{ token: string }>(`${CLUSTERS_PATH}/${name}/kubeconfig`, { body: {} });
   return {
     name,
     uid: tenantUidOf(object.metadata.uid!, object.spec.jurisdiction),

@@ -30,7 +30,7 @@ export const podManifest = (name: string): KubeObject => ({
   spec: { nodeName: 'unwatched', containers: [{ name: 'app', image: 'example.com/app:1', env }] },
 });
 
-const NODE_STATUS = {
+export const NODE_STATUS = {
   capacity: { cpu: '16', memory: '64Gi', pods: '110' },
   conditions: [{ type: 'Ready', status: 'True', reason: 'KubeletReady' }],
   images: Array.from({ length: 25 }, (_, n) => ({ names: [`example.com/app@sha256:${`${n}`.padStart(64, '0')}`] })),
@@ -54,7 +54,7 @@ async function templatesOf(rig: Rig): Promise<Templates> {
   };
 }
 
-function copy(template: KubeObject, metadata: KubeObject['metadata']): KubeObject {
+export function copy(template: KubeObject, metadata: KubeObject['metadata']): KubeObject {
   const uid = UID_PREFIX + randomUUID().slice(UID_PREFIX.length);
   return { ...template, metadata: { ...template.metadata, ...metadata, uid } };
 }
@@ -75,7 +75,7 @@ function* objectsOf(templates: Templates, { pods, nodes, namespaces }: Sizes): G
 }
 
 /** The server imports its JSON tables without the attribute that Node.js requires. */
-function importBulkLoad(): Promise<typeof import('../../edge/bulk-load.ts')> {
+export function importBulkLoad(): Promise<typeof import('../../edge/bulk-load.ts')> {
   registerHooks({
     load: (url, context, next) =>
       next(url, url.endsWith('.json') ? { ...context, importAttributes: { type: 'json' } } : context),
@@ -83,19 +83,23 @@ function importBulkLoad(): Promise<typeof import('../../edge/bulk-load.ts')> {
   return import('../../edge/bulk-load.ts');
 }
 
+export async function fill(rig: Rig, sizes: Sizes): Promise<void> {
+  const { bulkLoad } = await importBulkLoad();
+  await bulkLoad(rig, objectsOf(await templatesOf(rig), sizes));
+}
+
 /** Fills the cluster, unless an earlier run did. Throws if that run had other sizes. */
-export async function ensureFilled(rig: Rig, sizes: Sizes): Promise<void> {
+export async function ensureFilled(rig: Rig, sizes: object, store: () => Promise<void>): Promise<void> {
   const file = join(rig.data, 'scale.json');
   if (existsSync(file)) {
-    const earlier = JSON.parse(readFileSync(file, 'utf8')) as { sizes: Sizes; complete: boolean };
+    const earlier = JSON.parse(readFileSync(file, 'utf8')) as { sizes: object; complete: boolean };
     if (!isDeepStrictEqual(earlier.sizes, sizes))
       throw new Error(`${rig.data} holds ${JSON.stringify(earlier.sizes)}: pass those sizes or another --data.`);
     if (earlier.complete) return;
   }
   const started = performance.now();
   writeFileSync(file, JSON.stringify({ sizes, complete: false }));
-  const { bulkLoad } = await importBulkLoad();
-  await bulkLoad(rig, objectsOf(await templatesOf(rig), sizes));
+  await store();
   writeFileSync(file, JSON.stringify({ sizes, complete: true }));
   console.log(`Filled in ${Math.round((performance.now() - started) / 1000)} s`);
 }

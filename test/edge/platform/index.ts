@@ -9,6 +9,7 @@ import {
   EXCEEDED,
   type LiveSettings,
   noUsage,
+  type ObjectUsage,
   objectKey,
   type Party,
   type PlacedObject,
@@ -269,6 +270,11 @@ export class Platform {
     const total = { ...noUsage(), ...this.#proxy.coupled.usage() };
     for (const part of parts) for (const name of Object.keys(total) as (keyof Usage)[]) total[name] += part[name];
     return { ...total, maxDepth: Math.max(...parts.map((part) => part.maxDepth)) };
+  }
+
+  /** By name, for the objects that have used anything. */
+  async objectUsage(): Promise<Record<string, ObjectUsage>> {
+    return Object.assign({}, ...(await (await this.isolates()).broadcast('objectUsage')));
   }
 
   /** Bytes of heap and buffers by isolate name. */

@@ -74,12 +74,16 @@ const commands: Commands = {
   configure: (settings) => void Object.assign(isolate, settings),
   resetCounts() {
     chargeDurations();
-    Object.assign(isolate, { usage: noUsage(), trace: [] });
+    Object.assign(isolate, { usage: noUsage(), objectUsage: new Map(), trace: [] });
   },
   liveMemory,
   usage() {
     chargeDurations();
     return isolate.usage;
+  },
+  objectUsage() {
+    chargeDurations();
+    return Object.fromEntries(isolate.objectUsage);
   },
   trace() {
     if (isolate.trace === undefined) throw new Error('The trace overflowed: call resetCounts() before measuring.');

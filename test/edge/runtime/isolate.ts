@@ -44,6 +44,7 @@ export const isolate = {
   /** The exports of each version. */
   versions: new Map<string, Record<string, unknown>>(),
   usage: noUsage(),
+  objectUsage: new Map<string, Usage>(),
   /** How often each object was constructed, by name. */
   starts: new Map<string, number>(),
   /** Undefined once it has overflowed. */
@@ -63,10 +64,16 @@ export function limitsOf({ version }: Caller): InvocationLimits {
 }
 
 export const charging =
-  (item: keyof Usage) =>
-  (amount: number): void => {
-    isolate.usage[item] += amount;
-  };
+  (item: keyof Usage, object?: string) =>
+  (amount: number): void =>
+    charge(item, object, amount);
+
+export function charge(item: keyof Usage, object: string | undefined, amount = 1): void {
+  isolate.usage[item] += amount;
+  if (object === undefined) return;
+  if (!isolate.objectUsage.has(object)) isolate.objectUsage.set(object, noUsage());
+  isolate.objectUsage.get(object)![item] += amount;
+}
 
 export function record(event: Omit<TraceEvent, 'at'>): void {
   if (isolate.trace?.length === MAX_TRACE_EVENTS) isolate.trace = undefined;

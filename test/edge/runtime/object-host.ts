@@ -4,7 +4,7 @@ import { tick } from './clock.ts';
 import { holdWhileStreaming, isCoupled, trackHibernatingSockets } from './holds.ts';
 import { intercept } from './intercept.ts';
 import { IoContext, realNow } from './io-context.ts';
-import { type Caller, charging, exportFor, isolate, limitsOf, record, versionOf } from './isolate.ts';
+import { type Caller, charge, charging, exportFor, isolate, limitsOf, record, versionOf } from './isolate.ts';
 import { countInvocationLog } from './logs.ts';
 import { limitStorage } from './storage.ts';
 import { DEPTH_HEADER, environmentOf, type HostCalls } from './stubs.ts';
@@ -46,10 +46,10 @@ function contextOf(ctx: DurableObjectState, caller: Caller): IoContext {
     name: caller.name,
     limits: () => limitsOf(caller),
     abort: (message) => ctx.abort(message),
-    chargeCpu: charging('objectCpuMs'),
-    chargeDuration: charging('activeMs'),
+    chargeCpu: charging('objectCpuMs', caller.name),
+    chargeDuration: charging('activeMs', caller.name),
     onMessage() {
-      isolate.usage.objectMessages++;
+      charge('objectMessages', caller.name);
       context.topUp();
     },
   });
@@ -93,7 +93,7 @@ export class ObjectHost extends DurableObject<unknown> implements HostCalls {
     if (depth !== undefined) {
       // workerd attributes all of an object's outgoing calls to its newest incoming request.
       this.#caller.depth = depth;
-      isolate.usage.objectRequests++;
+      charge('objectRequests', this.#caller.name);
       countInvocationLog();
     }
     if (!(method in this.#inner)) throw new TypeError(`The RPC receiver does not implement the method "${method}".`);
@@ -142,7 +142,7 @@ export class ObjectHost extends DurableObject<unknown> implements HostCalls {
   }
 
   override webSocketMessage(...args: unknown[]): Promise<void> {
-    isolate.usage.objectMessages++;
+    charge('objectMessages', this.#caller.name);
     return this.#socketEvent('webSocketMessage', args);
   }
 

@@ -4,17 +4,17 @@
  */
 import { LIMITS } from '../model.ts';
 import { tickWhenSettled } from './clock.ts';
-import { isolate, totalSize } from './isolate.ts';
+import { charge, isolate, totalSize } from './isolate.ts';
 
 const GROWS = /^\s*(INSERT|REPLACE|UPDATE)\b/i;
 
 export function limitStorage(storage: DurableObjectStorage, name: string): void {
-  limitSql(storage.sql);
-  limitKeyValues(storage);
+  limitSql(storage.sql, name);
+  limitKeyValues(storage, name);
   for (const api of [storage, storage.kv, storage.sql]) failIfDamaged(api, name);
   const setAlarm = storage.setAlarm.bind(storage);
   storage.setAlarm = (time, options) => {
-    isolate.usage.rowsWritten++;
+    charge('rowsWritten', name);
     const fault = isolate.rules.alarms.find(({ to }) => new RegExp(to).test(name));
     if (fault === undefined) return setAlarm(time, options);
     return fault.lateMs === undefined ? storage.deleteAlarm() : setAlarm(Number(time) + fault.lateMs, options);
@@ -33,41 +33,41 @@ function failIfDamaged(api: object, name: string): void {
   }
 }
 
-function limitSql(sql: SqlStorage): void {
+function limitSql(sql: SqlStorage, name: string): void {
   const exec = sql.exec.bind(sql);
   sql.exec = <T extends Record<string, SqlStorageValue>>(query: string, ...values: unknown[]) => {
     if (GROWS.test(query)) requireSpace(sql, largestRow(query, values));
     const cursor = exec<T>(query, ...values);
     // A cursor's counts are final only after the caller has iterated it.
     queueMicrotask(() => {
-      isolate.usage.rowsRead += cursor.rowsRead;
-      isolate.usage.rowsWritten += cursor.rowsWritten;
+      charge('rowsRead', name, cursor.rowsRead);
+      charge('rowsWritten', name, cursor.rowsWritten);
     });
     return cursor;
   };
 }
 
 /** `storage.kv` keeps one row per key. */
-function limitKeyValues({ kv, sql }: DurableObjectStorage): void {
+function limitKeyValues({ kv, sql }: DurableObjectStorage, name: string): void {
   const [get, list, put, remove] = [kv.get.bind(kv), kv.list.bind(kv), kv.put.bind(kv), kv.delete.bind(kv)];
   Object.assign(kv, {
     get(key: string) {
-      isolate.usage.rowsRead++;
+      charge('rowsRead', name);
       return get(key);
     },
     *list(options?: SyncKvListOptions) {
       for (const entry of list(options)) {
-        isolate.usage.rowsRead++;
+        charge('rowsRead', name);
         yield entry;
       }
     },
     put(key: string, value: unknown) {
       requireSpace(sql, totalSize([key, value]));
-      isolate.usage.rowsWritten++;
+      charge('rowsWritten', name);
       put(key, value);
     },
     delete(key: string) {
-      isolate.usage.rowsWritten++;
+      charge('rowsWritten', name);
       return remove(key);
     },
   });

@@ -1,0 +1,207 @@
+/** A cluster with the built-in controllers and its kubelets' traffic: steady, in a rollout, losing nodes and in a deploy. */
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { at, condition, objects } from '../../../src/machinery/api/fields.ts';
+import type { KubeObject } from '../../../src/machinery/api/object.ts';
+import { DEFAULT_LIMITS } from '../../edge/model.ts';
+import type { Rig } from '../../edge/rig.ts';
+import { createCluster, openCluster, type RigCluster, updateCluster } from '../../edge/tenant-support.ts';
+import { ensureFilled } from './cluster.ts';
+import { Kubelet, nodeName, nodeToken } from './kubelet.ts';
+import { appCount, appOf, type Population, podSpec, populate, REPLICAS, until } from './population.ts';
+import { failures, printMemory, printP99, REQUEST_TARGET_MS } from './report.ts';
+import { RoleMeter } from './roles.ts';
+import { type Caller, inBackground, Traffic } from './traffic.ts';
+
+export const PHASES = ['steady', 'rollout', 'deploy', 'loss'] as const;
+
+export interface ClusterOptions extends Population {
+  speed: number;
+  opening: number;
+  seconds: number;
+  isolates: number;
+  rtt: number;
+  shard?: string;
+  phases: (typeof PHASES)[number][];
+  fillOnly?: boolean;
+}
+
+const NAME = 'large';
+/** Those that docs/performance.md gives for a cluster of this size. */
+const LIMITS = { storage: '4Gi', requestsPerSecond: 2_000, watches: 50_000, controllerWritesPerHour: 2_000_000 };
+const GRACE_SECONDS = 50;
+const POD_STARTS = 'pod starts';
+const POD_TARGET_MS = 5_000;
+const PROBE_MS = 3_000;
+const ROLLED_APPS = 5;
+const LOST_SHARE = 0.1;
+/** For the requests that a memory sample has held up. */
+const SETTLE_MS = 5_000;
+
+function specOf({ nodes, shard }: ClusterOptions): object {
+  const tokens = Array.from({ length: nodes }, (_, i) => `${nodeToken(i)},system:node:${nodeName(i)},,system:nodes`);
+  const settings = {
+    workloadControllers: true,
+    clusterCIDR: '10.128.0.0/9',
+    serviceClusterIPRange: '10.0.0.0/16',
+    staticTokens: tokens.join('\n'),
+    nodeMonitorGracePeriodSeconds: 86_400,
+  };
+  return { settings, limits: LIMITS, shards: shard?.split(',') };
+}
+
+class Run {
+  readonly #rig: Rig;
+  readonly #cluster: RigCluster;
+  readonly #traffic: Traffic;
+  readonly #options: ClusterOptions;
+  readonly #kubelets: Kubelet[];
+  readonly #stop = new AbortController();
+  readonly #user: Caller;
+  /** By name, when each probe pod that does not run yet was requested. */
+  readonly #probes = new Map<string, number>();
+  readonly peaks: Record<string, number> = {};
+
+  constructor(rig: Rig, cluster: RigCluster, traffic: Traffic, options: ClusterOptions) {
+    [this.#rig, this.#cluster, this.#traffic, this.#options] = [rig, cluster, traffic, options];
+    this.#user = { token: cluster.token, isolate: 0, signal: this.#stop.signal };
+    this.#kubelets = Array.from(
+      { length: options.nodes },
+      (_, i) => new Kubelet(traffic, i, i % options.isolates, (pod) => this.#endProbe(pod)),
+    );
+  }
+
+  stop(): void {
+    this.#stop.abort();
+    for (const kubelet of this.#kubelets) kubelet.stop();
+  }
+
+  /** The change of settings has the controllers check every object, as a restart of kube-controller-manager does. */
+  async start(): Promise<void> {
+    const { speed, rtt } = this.#options;
+    await updateCluster(this.#rig, NAME, {
+      settings: { nodeMonitorGracePeriodSeconds: Math.ceil(GRACE_SECONDS / speed) },
+    });
+    for (const kubelet of this.#kubelets) kubelet.start();
+    await this.#untilRunning();
+    await this.#untilWatching();
+    this.#probe();
+    await until('a new pod runs', () => this.#probes.size === 0);
+    await this.#rig.configure({ rtt });
+  }
+
+  steady(): Promise<void> {
+    return this.#probing(sleep(this.#options.seconds * 1000));
+  }
+
+  async rollout(): Promise<void> {
+    const image = `example.com/app:${Date.now()}`;
+    const patch = { spec: { template: { spec: { containers: [{ name: 'app', image }] } } } };
+    const roll = async (index: number): Promise<void> => {
+      const { name, namespace } = appOf(index, this.#options);
+      const path = `/apis/apps/v1/namespaces/${namespace}/deployments/${name}`;
+      const { generation } = (await this.#traffic.call(this.#user, 'PATCH', path, patch))!.metadata;
+      await until(`${name} is rolled out`, async () => {
+        const status = (await this.#traffic.call(this.#user, 'GET', path))!.status;
+        const counts = ['replicas', 'updatedReplicas', 'availableReplicas'].map((field) => at(status, field));
+        return at(status, 'observedGeneration') === generation && counts.every((count) => count === REPLICAS);
+      });
+    };
+    const rollAll = async (): Promise<void> => {
+      for (let i = 0; i < Math.min(ROLLED_APPS * 10, appCount(this.#options)); i += 10) await roll(i);
+    };
+    await this.#probing(rollAll());
+  }
+
+  async deploy(): Promise<void> {
+    await this.#rig.redeploy();
+    await this.#probing(this.#untilWatching());
+  }
+
+  /** Evictions take ten seconds a node, as upstream. So the Nodes are deleted instead, as by a cloud's node controller. */
+  async loss(): Promise<void> {
+    const lost = this.#kubelets.splice(-Math.ceil(this.#kubelets.length * LOST_SHARE));
+    const startedAt = performance.now();
+    for (const kubelet of lost) kubelet.stop();
+    for (const { name } of lost)
+      await until(`${name} is not ready`, async () => {
+        const node = await this.#traffic.call(this.#user, 'GET', `/api/v1/nodes/${name}`);
+        return (
+          condition(at(node, 'status', 'conditions'), 'Ready')?.status === 'Unknown' &&
+          objects(at(node, 'spec', 'taints')).length > 0
+        );
+      });
+    console.log(`${lost.length} nodes were marked after ${Math.round((performance.now() - startedAt) / 1000)} s`);
+    for (const { name } of lost) await this.#traffic.call(this.#user, 'DELETE', `/api/v1/nodes/${name}`);
+    await this.#probing(this.#untilRunning());
+  }
+
+  async measure(phase: 'start' | (typeof PHASES)[number]): Promise<void> {
+    const { latencies, counts, watches } = this.#traffic;
+    console.log(`\n== ${phase}`);
+    const meter = await RoleMeter.start(this.#rig, this.#cluster.uid);
+    latencies.clear();
+    counts.clear();
+    await this[phase]();
+    for (const [kind, times] of latencies)
+      printP99(kind, times, kind === POD_STARTS ? POD_TARGET_MS : REQUEST_TARGET_MS);
+    console.log([`${watches.open} open watches`, ...[...counts].map(([name, count]) => `${count} ${name}`)].join(', '));
+    await meter.print();
+    for (const { name, wasTainted } of this.#kubelets) if (wasTainted) failures.push(`the healthy ${name} was tainted`);
+    for (const [name, bytes] of Object.entries(await this.#rig.liveMemory()))
+      this.peaks[name] = Math.max(bytes, this.peaks[name] ?? 0);
+    await sleep(SETTLE_MS);
+  }
+
+  #untilRunning(): Promise<void> {
+    const isRunning = (pod: KubeObject): boolean =>
+      pod.metadata.ownerReferences !== undefined && at(pod, 'status', 'phase') === 'Running';
+    const running = (): number =>
+      this.#kubelets.reduce((sum, { pods }) => sum + [...pods.values()].filter(isRunning).length, 0);
+    return until('all pods run', () => running() === appCount(this.#options) * REPLICAS);
+  }
+
+  #untilWatching(): Promise<void> {
+    const { watches } = this.#traffic;
+    return until('all watches are open', () => watches.open === watches.wanted, 20);
+  }
+
+  /** Starts single pods during `work`, and waits for the last of them. */
+  async #probing(work: Promise<unknown>): Promise<void> {
+    const timer = setInterval(() => this.#probe(), PROBE_MS);
+    this.#probe();
+    await work.finally(() => clearInterval(timer));
+    await until('the new pods run', () => this.#probes.size === 0, 100);
+  }
+
+  #probe(): void {
+    const name = `probe-${Date.now()}`;
+    this.#probes.set(name, performance.now());
+    inBackground(
+      this.#user,
+      this.#traffic.call(this.#user, 'POST', '/api/v1/namespaces/ns-0/pods', { metadata: { name }, spec: podSpec() }),
+    );
+  }
+
+  #endProbe({ metadata: { name = '' } }: KubeObject): void {
+    const startedAt = this.#probes.get(name);
+    if (startedAt === undefined) return;
+    this.#probes.delete(name);
+    this.#traffic.time(POD_STARTS, startedAt);
+  }
+}
+
+export async function measureCluster(rig: Rig, options: ClusterOptions): Promise<void> {
+  const { pods, nodes, namespaces, mounting, shard = '' } = options;
+  await using resources = new AsyncDisposableStack();
+  const traffic = resources.adopt(new Traffic(rig, NAME, options), (one) => one.close());
+  await ensureFilled(rig, { pods, nodes, namespaces, mounting, shard }, async () =>
+    populate(rig, await createCluster(rig, NAME, specOf(options)), traffic, options),
+  );
+  if (options.fillOnly) return;
+  const run = resources.adopt(new Run(rig, await openCluster(rig, NAME), traffic, options), (one) => one.stop());
+  console.log(`The kubelets run at ${options.speed} of their real rates`);
+  for (const phase of ['start', ...options.phases] as const) await run.measure(phase);
+  console.log();
+  printMemory(run.peaks, DEFAULT_LIMITS.memoryBytes);
+}
