@@ -5,6 +5,7 @@ import { EventFilter } from '../../src/controllers/event-filter.ts';
 import { Notes } from '../../src/controllers/notes.ts';
 import { Slice } from '../../src/controllers/step-meter.ts';
 import { ViewCache } from '../../src/controllers/view-cache.ts';
+import { ViewStore } from '../../src/controllers/view-store.ts';
 import { FIRST_EPOCH } from '../../src/protocol/epoch.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { placementOf } from './budget/consumers.ts';
@@ -15,6 +16,8 @@ import type { Supervisor } from './supervisor.ts';
 /** So that the items that wait for one hanging webhook leave connections for other peers, and for the replicas. */
 const RESERVED_CONNECTIONS = 2;
 
+let isolateId: string | undefined;
+
 /** Holds what the runs of one ControlLoops object share, and connects each of them. */
 export class RunFactory {
   readonly #connection: LoopConnection;
@@ -24,11 +27,14 @@ export class RunFactory {
   readonly #peers = new ConnectionQueue(RESERVED_CONNECTIONS);
   readonly #slice = new Slice();
   readonly #eventFilter = new EventFilter();
-  #views = new ViewCache();
+  readonly #viewStore: ViewStore;
+  #views!: ViewCache;
   #epoch = FIRST_EPOCH.revision;
 
   constructor(connection: LoopConnection, storage: DurableObjectStorage, events: EventSink, mayStore: () => boolean) {
     [this.#connection, this.#storage, this.#events, this.#mayStore] = [connection, storage, events, mayStore];
+    this.#viewStore = new ViewStore(storage, mayStore);
+    this.enter(this.#epoch);
   }
 
   /** In which the queue's rows were read. */
@@ -37,7 +43,10 @@ export class RunFactory {
   }
 
   enter(epoch: Revision): void {
-    [this.#epoch, this.#views] = [epoch, new ViewCache()];
+    isolateId ??= crypto.randomUUID();
+    // Other code may summarize differently.
+    const scope = `${this.#connection.codeVersion ?? isolateId} ${epoch} `;
+    [this.#epoch, this.#views] = [epoch, new ViewCache(undefined, this.#viewStore, scope)];
   }
 
   /** For the runtime's own reads and writes. */

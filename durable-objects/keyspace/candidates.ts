@@ -1,8 +1,9 @@
 /** The stored live records that a list has to examine: all of a range, or those that the indexes name. */
+
+import { isBefore, successor } from '../../src/protocol/key-order.ts';
 import type { RecordMeta, Selector } from '../../src/protocol/keyspace.ts';
 import { matchesMeta } from '../../src/protocol/selector-match.ts';
 import { type Lookup, lookupsOf } from './index-terms.ts';
-import { isBefore, successor } from './key-order.ts';
 import { BATCH_ROWS, type KeyBatch, type Range, type RecordRef, type Storage } from './storage.ts';
 
 export interface Filter {

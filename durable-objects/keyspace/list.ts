@@ -1,7 +1,7 @@
-import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
+import { isBefore, predecessor, successor } from '../../src/protocol/key-order.ts';
+import type { Revision, Selector, Since } from '../../src/protocol/keyspace.ts';
 import type { PolicyPage } from '../../src/protocol/messages.ts';
 import { bareRecord } from '../../src/protocol/records.ts';
-import { isBefore, predecessor, successor } from './key-order.ts';
 import { metaOfRef, sizeOfRef } from './snapshots.ts';
 import type { StateMachine } from './state.ts';
 import { type Range, type RecordRef, rangeOf } from './storage.ts';
@@ -20,6 +20,8 @@ export interface ListQuery {
   selector: Selector | undefined;
   term: string | undefined;
   keysOnly: boolean;
+  /** Records up to its revision are read as with `keysOnly`. */
+  since?: Since | undefined;
   withTags?: boolean;
   maxBytes?: number | undefined;
   /** The read has a pin, which protects its revision. */
@@ -98,9 +100,9 @@ export class PageReader {
 
   load(): Page {
     const records = this.#state.snapshots.load(this.#refs);
-    const { after, keysOnly, prefix } = this.#query;
+    const { after, keysOnly, since, prefix } = this.#query;
     const more = this.#hasMore;
-    if (this.#isCacheable && !more && !keysOnly && after === undefined) {
+    if (this.#isCacheable && !more && !keysOnly && !since?.revision && after === undefined) {
       const entries = () => this.#refs.map(({ key, revision }, i) => ({ key, revision, record: records[i]! }));
       this.#state.ranges.remember(rangeOf(prefix), entries);
     }
@@ -117,8 +119,9 @@ export class PageReader {
   #take(found: RecordRef): boolean {
     if (this.#isAtLimit) return false;
     const { key, revision, checksum } = found;
-    const { keysOnly, withTags } = this.#query;
-    const record = keysOnly ? bareRecord(key, revision, withTags ? metaOfRef(found).tag : undefined) : found.record;
+    const { keysOnly, since, withTags } = this.#query;
+    const isBare = keysOnly || revision <= (since?.revision ?? 0);
+    const record = isBare ? bareRecord(key, revision, withTags ? metaOfRef(found).tag : undefined) : found.record;
     const size = record?.length ?? sizeOfRef(found);
     if (this.#refs.length > 0 && this.#bytes + size > this.#maxBytes) return false;
     this.#refs.push({ key, revision, checksum, record });

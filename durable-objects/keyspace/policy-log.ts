@@ -1,5 +1,5 @@
 import type { Revision } from '../../src/protocol/keyspace.ts';
-import { lowerBound } from './search.ts';
+import { lowerBound } from '../../src/util/lower-bound.ts';
 import type { LiveKey } from './storage.ts';
 
 /** Changes that are remembered at least, once there were as many. */

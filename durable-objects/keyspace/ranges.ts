@@ -1,6 +1,6 @@
+import { positionOf } from '../../src/protocol/key-order.ts';
 import type { CacheAccount, MemoryBudget } from '../../src/util/memory-budget.ts';
 import { RECORD_OVERHEAD } from './cache.ts';
-import { positionOf } from './key-order.ts';
 import type { Range, Version } from './storage.ts';
 
 type Entry = Pick<Version, 'key' | 'revision' | 'record'>;

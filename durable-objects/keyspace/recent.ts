@@ -1,7 +1,7 @@
 import type { Revision } from '../../src/protocol/keyspace.ts';
+import { lowerBound } from '../../src/util/lower-bound.ts';
 import type { CacheAccount, MemoryBudget } from '../../src/util/memory-budget.ts';
 import { RECORD_OVERHEAD } from './cache.ts';
-import { lowerBound } from './search.ts';
 import type { Range, Version } from './storage.ts';
 
 /** The newest versions, in revision order without gaps: for watchers that lag a little. */

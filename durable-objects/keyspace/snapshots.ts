@@ -1,9 +1,10 @@
 /** Reads the state at any retained revision in bounded steps, without writing and without loading values. */
+
+import { byKey, inRange, isBefore, positionOf, successor } from '../../src/protocol/key-order.ts';
 import type { RecordMeta, Revision } from '../../src/protocol/keyspace.ts';
 import { decodeMeta, metaOf } from '../../src/protocol/records.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { candidatesOf, type Filter, passes } from './candidates.ts';
-import { byKey, inRange, isBefore, positionOf, successor } from './key-order.ts';
 import { type Difference, type Overlay, PastOverlays, unwrittenOverlay } from './overlays.ts';
 import { BATCH_ROWS, EVERYTHING, type KeyChange, type Range, type RecordRef, type Storage } from './storage.ts';
 import type { Unwritten } from './unwritten.ts';

@@ -12,6 +12,7 @@ import {
   type Format,
   levelOf,
 } from '../../src/protocol/commands.ts';
+import { inRange } from '../../src/protocol/key-order.ts';
 import type { Compaction, Condition, Revision, Selector, WorkItem } from '../../src/protocol/keyspace.ts';
 import { isPolicyKey } from '../../src/protocol/keyspace.ts';
 import { createRevisionOf, metaOf, stampRecord, termsOf } from '../../src/protocol/records.ts';
@@ -20,7 +21,6 @@ import { RecordCache } from './cache.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { checksum, minus, plus, shareOf } from './checksum.ts';
 import { KeyFilter } from './key-filter.ts';
-import { inRange } from './key-order.ts';
 import { type Answer, type Answered, Outcomes, type StampRange } from './outcomes.ts';
 import { PolicyLog } from './policy-log.ts';
 import { RangeCache } from './ranges.ts';

@@ -69,7 +69,7 @@ export class ReadServer {
       if (changes !== undefined) return changes;
     }
     const pin = consistency.type === 'exact' ? (query.pin ?? implicitPin(query, revision)) : undefined;
-    const reader = new PageReader(state, { ...query, revision, pin });
+    const reader = new PageReader(state, { ...query, revision, pin, since });
     this.#requireSnapshot(state, revision);
     if (pin !== undefined) this.#source.pin?.(pin, revision, false);
     for (const _ of reader.select(resumable ? STEPS_PER_RESPONSE : undefined)) {

@@ -1,9 +1,10 @@
 /** Writes what a replica derives from its versions for lists: the live keys and the label index. */
+
+import { isBefore } from '../../src/protocol/key-order.ts';
 import type { RecordMeta, Revision } from '../../src/protocol/keyspace.ts';
 import { decodeMeta, metaBytesOf, metaOf } from '../../src/protocol/records.ts';
 import { checksum } from '../keyspace/checksum.ts';
 import { labelTermsOf } from '../keyspace/index-terms.ts';
-import { isBefore } from '../keyspace/key-order.ts';
 import { type Changes, EVERYTHING, type Version } from '../keyspace/storage.ts';
 import { liveChecksum } from './row-checksums.ts';
 import { bulkInsert, exchangingRows, type Sql } from './sql.ts';

@@ -2,9 +2,10 @@
  * The label index: a sorted set of postings, each a term's hash followed by a key. Rows are billed, so a row holds a
  * block of postings, and changes collect in one buffer row before they are merged into the blocks.
  */
+
+import { compareKeys, inRange, isBefore, successor } from '../../src/protocol/key-order.ts';
+import { lowerBound } from '../../src/util/lower-bound.ts';
 import { checksum } from '../keyspace/checksum.ts';
-import { compareKeys, inRange, isBefore, successor } from '../keyspace/key-order.ts';
-import { lowerBound } from '../keyspace/search.ts';
 import type { KeyBatch, Range } from '../keyspace/storage.ts';
 import { verify } from './damage.ts';
 import { firstRow, type Sql } from './sql.ts';

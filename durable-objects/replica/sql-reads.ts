@@ -1,8 +1,8 @@
+import { isBefore, successor } from '../../src/protocol/key-order.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { metaBytesOf } from '../../src/protocol/records.ts';
 import { checksum } from '../keyspace/checksum.ts';
 import type { Lookup } from '../keyspace/index-terms.ts';
-import { isBefore, successor } from '../keyspace/key-order.ts';
 import {
   BATCH_ROWS,
   EVERYTHING,

@@ -42,6 +42,8 @@ export interface LoopConnection {
   /** The bare keyspace: index terms and linearizable reads of owners. */
   keyspace: Keyspace;
   outbox: Outbox;
+  /** See `codeVersionOf`. */
+  codeVersion?: string | undefined;
   /** The highest revision that `keyspace` or `api` has read or written, if that is known. */
   latestRevision?: () => Revision | undefined;
   /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */

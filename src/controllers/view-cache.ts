@@ -1,79 +1,66 @@
-/** The views of one cluster, as a cache within the isolate's memory budget. */
-import type { Revision, StoredRecord } from '../protocol/keyspace.ts';
+/** The views of one cluster: in the isolate's memory budget, and the large ones also in storage. */
+
+import { logLimited, logPlatformError } from '../protocol/platform-errors.ts';
 import { BudgetedCache } from '../util/budgeted-cache.ts';
 import type { MemoryBudget } from '../util/memory-budget.ts';
+import type { StepMeter } from './step-meter.ts';
+import type { Snapshot } from './view-snapshot.ts';
+import type { ViewStore } from './view-store.ts';
 
 const MAX_BYTES = 16 << 20;
-/** Estimated heap sizes. */
-const BYTES = { snapshot: 512, entry: 128, object: 32, member: 12, string: 16 } as const;
+/** A smaller view is read again in about one page. */
+const MIN_STORED_ENTRIES = 256;
+/** Bounds the index of the store. A selector can be much longer. */
+const MAX_STORED_NAME = 16 << 10;
+/** A copy is replaced once catching up with it would read this share of the records. That takes as long as a save. */
+const OUTDATED_SHARE = 1 / 32;
+const STEPS_PER_STORED_ENTRY = 500;
 
-/** A record that passes the view's filter. */
-export interface Entry<T> {
-  key: string;
-  revision: Revision;
-  summary: T | undefined;
-  bytes: number;
-}
-
-/** Never changed, so a reader can keep one while others refresh or evict the view. */
-export interface Snapshot<T> {
-  /** Every change up to this revision is included. */
-  revision: Revision;
-  /** In key order. */
-  entries: readonly Entry<T>[];
-  summaries: ReadonlyMap<string, T>;
-  bytes: number;
-}
-
-/** Freezes a value and returns its size. Member names count too, because those of labels are the user's. */
-function freeze(value: unknown): number {
-  if (typeof value === 'string') return BYTES.string + value.length;
-  if (typeof value !== 'object' || value === null) return 0;
-  let bytes: number = BYTES.object;
-  if (Array.isArray(value) || value instanceof Map || value instanceof Set)
-    for (const member of value) bytes += BYTES.member + freeze(member);
-  else for (const [name, member] of Object.entries(value)) bytes += BYTES.member + name.length + freeze(member);
-  Object.freeze(value);
-  return bytes;
-}
-
-export function entryOf<T>({ key, modRevision }: StoredRecord, summary: T | undefined): Entry<T> {
-  // Parsed strings may be slices of the whole text, which a copy does not keep alive.
-  const copy = typeof summary === 'boolean' || summary === undefined ? summary : structuredClone(summary);
-  return { key, revision: modRevision, summary: copy, bytes: BYTES.entry + key.length + freeze(copy) };
-}
-
-/** Takes over `entries`. */
-export function snapshotOf<T>(revision: Revision, entries: Entry<T>[]): Snapshot<T> {
-  const summaries = new Map<string, T>();
-  let bytes: number = BYTES.snapshot;
-  for (const entry of entries.sort((a, b) => (a.key < b.key ? -1 : 1))) {
-    if (entry.summary !== undefined) summaries.set(entry.key, entry.summary);
-    bytes += entry.bytes;
-  }
-  return { revision, entries, summaries, bytes };
-}
-
-interface Cached {
+export interface CachedView<T> extends Snapshot<T> {
   version: string;
-  snapshot: Snapshot<unknown>;
+  /** The changes that the stored copy lacks. */
+  unsaved: number;
 }
 
 export class ViewCache {
-  readonly #views: BudgetedCache<string, Cached>;
+  readonly #views: BudgetedCache<string, CachedView<unknown>>;
+  readonly #store: ViewStore | undefined;
+  readonly #scope: string;
 
-  constructor(budget?: MemoryBudget) {
-    const sizeOf = ({ version, snapshot }: Cached, id: string): number => id.length + version.length + snapshot.bytes;
+  /** Stored views are valid within one `scope`. */
+  constructor(budget?: MemoryBudget, store?: ViewStore, scope = '') {
+    const sizeOf = (view: CachedView<unknown>, id: string): number =>
+      id.length + view.version.length + view.summaries.bytes;
     this.#views = new BudgetedCache(MAX_BYTES, sizeOf, budget);
+    [this.#store, this.#scope] = [store, scope];
   }
 
-  get(id: string, version: string): Snapshot<unknown> | undefined {
+  async get(id: string, version: string, meter: StepMeter): Promise<CachedView<unknown> | undefined> {
     const cached = this.#views.get(id);
-    return cached?.version === version ? cached.snapshot : undefined;
+    if (cached?.version === version) return cached;
+    const stored = await this.#store?.load(id, this.#scope + version, (entries) =>
+      meter.spend(entries * STEPS_PER_STORED_ENTRY),
+    );
+    return stored && { ...stored, version, unsaved: 0 };
   }
 
-  /** Keeps the snapshot, unless there is a newer one. */
-  offer(id: string, version: string, snapshot: Snapshot<unknown>): void {
-    if (snapshot.revision >= (this.get(id, version)?.revision ?? 0)) this.#views.set(id, { version, snapshot });
+  /** Keeps the view, unless there is a newer one. */
+  async offer(id: string, view: CachedView<unknown>, meter: StepMeter): Promise<void> {
+    const [cached, { all, bytes }] = [this.#views.get(id), view.summaries];
+    if (cached?.version === view.version && cached.revision > view.revision) return;
+    const isStorable = all.length >= MIN_STORED_ENTRIES && id.length + view.version.length < MAX_STORED_NAME;
+    const saves = isStorable && view.unsaved >= Math.max(MIN_STORED_ENTRIES, all.length * OUTDATED_SHARE);
+    this.#views.set(id, saves ? { ...view, unsaved: 0 } : view);
+    if (this.#views.get(id) === undefined)
+      logLimited(
+        'controller cache',
+        `${all.length} objects (${bytes} bytes) do not fit in memory, so each run loads them again: ${id}`,
+        'warn',
+      );
+    if (!saves) return;
+    await meter.spend(all.length * STEPS_PER_STORED_ENTRY);
+    await this.#store
+      ?.save(id, this.#scope + view.version, view)
+      .catch((error) => logPlatformError('storing a view', error));
   }
 }

@@ -5,13 +5,15 @@ import { type Query, visitPage } from '../keyspace/single-page.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
+import { isBefore, positionOf, successor } from '../protocol/key-order.ts';
 import type { Requirement, Revision, StoredRecord } from '../protocol/keyspace.ts';
 import { holds } from '../protocol/selector-match.ts';
 import { ownValue } from '../util/own.ts';
 import type { Cluster, Filter } from './cluster.ts';
 import { stepsOfBytes } from './step-meter.ts';
 import { pageByPage } from './task.ts';
-import { type Entry, entryOf, type Snapshot, snapshotOf } from './view-cache.ts';
+import type { CachedView } from './view-cache.ts';
+import { type Changes, type Entry, entryOf, Summaries } from './view-snapshot.ts';
 
 /** A replica cannot yield within a page, so it gets no more of a selector than so many keys and values. */
 const MAX_SELECTOR_SIZE = 128;
@@ -87,52 +89,66 @@ async function read<T>(
 ): Promise<ReadonlyMap<string, T>> {
   const cache = cluster.connection.run.views;
   const id = JSON.stringify([name, query]);
-  const base = (cache.get(id, version) ?? snapshotOf(0, [])) as Snapshot<T>;
-  const next = await refresh(cluster, query, base, summarize, version.length);
-  cache.offer(id, version, next);
-  await cluster.meter.spend(Math.ceil(next.bytes / CACHED_BYTES_PER_STEP));
+  const empty: CachedView<T> = { version, revision: 0, summaries: new Summaries(), unsaved: 0 };
+  const base = (await cache.get(id, version, cluster.meter)) as CachedView<T> | undefined;
+  const next =
+    (base && (await refresh(cluster, query, base, summarize))) ?? (await refresh(cluster, query, empty, summarize))!;
+  await cache.offer(id, next, cluster.meter);
+  await cluster.meter.spend(Math.ceil(next.summaries.wholeBytes / CACHED_BYTES_PER_STEP));
   return next.summaries;
 }
 
 /**
  * Pages are read at different revisions. The result has that of the first, so the next refresh reads again whatever
- * changed between them.
+ * changed between them. Undefined if `base` has writes that a recovery has lost.
  */
 async function refresh<T>(
   cluster: Cluster,
   query: Query,
-  base: Snapshot<T>,
+  base: CachedView<T>,
   summarize: Summarize<T>,
-  versionBytes: number,
-): Promise<Snapshot<T>> {
-  const changes = new Map<string, Entry<T> | undefined>();
-  let revision: Revision | undefined;
-  let since = { revision: base.revision, records: base.entries.length };
-  /** Set once the replica has responded with all records in place of the changed ones. */
-  let earlier: Map<string, Entry<T>> | undefined;
-  await pageByPage(cluster.pause, async (after) => {
-    let restarts = false;
-    const next = await visitPage(cluster.connection.keyspace, { ...query, after, since }, async (records, page) => {
-      if (page.removed === undefined && earlier === undefined) {
-        earlier = new Map(base.entries.map((entry) => [entry.key, entry]));
-        [since, revision, restarts] = [{ revision: 0, records: 0 }, undefined, after !== ''];
-        changes.clear();
-        if (restarts) return;
-      }
+): Promise<CachedView<T> | undefined> {
+  const { summaries, version } = base;
+  const since = { revision: base.revision, records: summaries.all.length };
+  const changes: Changes<T> = new Map();
+  let [revision, isLost]: [Revision | undefined, boolean] = [undefined, false];
+  let latest: Entry<T> | undefined;
+  const take = async (record: StoredRecord): Promise<void> => {
+    isLost ||= record.modRevision <= base.revision;
+    if (isLost) return;
+    if (!query.keysOnly) await cluster.meter.spend(stepsOfBytes(record.value.length + version.length));
+    const before = summaries.all[positionOf(summaries.all, successor(record.key)) - 1];
+    const like = before && !(latest && isBefore(before.key, latest.key)) ? before : latest;
+    latest = entryOf(record, summarize(record), like);
+    changes.set(record.key, latest);
+  };
+  await pageByPage(cluster.pause, (after) =>
+    visitPage(cluster.connection.keyspace, { ...query, after, since }, async (records, page, last) => {
       revision ??= page.revision;
-      for (const key of page.removed ?? []) changes.set(key, undefined);
-      for (const record of records) {
-        const known = earlier?.get(record.key);
-        const isKnown = known?.revision === record.modRevision;
-        if (!isKnown && !query.keysOnly) await cluster.meter.spend(stepsOfBytes(record.value.length + versionBytes));
-        changes.set(record.key, isKnown ? known : entryOf(record, summarize(record)));
-      }
-    });
-    return restarts ? '' : next;
-  });
-  const kept = earlier !== undefined ? [] : base.entries.filter(({ key }) => !changes.has(key));
-  const added = [...changes.values()].filter((entry) => entry !== undefined);
-  const isSame =
-    kept.length + added.length === base.entries.length && added.every((entry) => earlier?.get(entry.key) === entry);
-  return isSame ? { ...base, revision: revision! } : snapshotOf(revision!, kept.concat(added));
+      const removed =
+        page.removed?.filter((key) => summaries.entryAt(key)) ?? keysMissing(summaries.all, records, after, last);
+      for (const key of removed) changes.set(key, undefined);
+      for (const record of records)
+        if (summaries.entryAt(record.key)?.revision !== record.modRevision) await take(record);
+      // The replica need not search its history again for each further page.
+      if (page.removed === undefined) since.records = 0;
+    }),
+  );
+  if (isLost) return undefined;
+  return { version, revision: revision!, summaries: summaries.with(changes), unsaved: base.unsaved + changes.size };
+}
+
+/** The keys that an ordinary page shows to be gone. It covers those after `after`, up to `last` if more follow. */
+function keysMissing(
+  entries: readonly Entry<unknown>[],
+  page: readonly StoredRecord[],
+  after: string,
+  last: string | undefined,
+): string[] {
+  const present = new Set(page.map(({ key }) => key));
+  const covered = entries.slice(
+    positionOf(entries, successor(after)),
+    last === undefined ? undefined : positionOf(entries, last),
+  );
+  return covered.map(({ key }) => key).filter((key) => !present.has(key));
 }

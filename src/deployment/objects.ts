@@ -13,6 +13,7 @@ import { readFrom } from '../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
+import { codeVersionOf } from '../protocol/code-version.ts';
 import { type Batch, type Outbox, PLAIN_META, type ProposeResult, type Revision } from '../protocol/keyspace.ts';
 import { GENERATION_HEADER, proposeAs, ReplacedError, readGeneration } from '../protocol/loops-generation.ts';
 import { loopsObject } from '../protocol/loops-object.ts';
@@ -125,6 +126,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
       watch: (request, signal) => runtime().keyspace().watch(request, signal),
     },
     outbox: { work },
+    codeVersion: codeVersionOf(deployment.env),
     // An isolate of the cluster's own makes writes that this one does not see.
     latestRevision: () => (ref && deployment.servesHere(uid) ? runtime().keyspace().latestRevision?.() : undefined),
     api(request) {

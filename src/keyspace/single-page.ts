@@ -9,7 +9,11 @@ export type Query = Pick<ListRequest, 'prefix' | 'after' | 'selector' | 'term' |
 export async function visitPage(
   keyspace: Pick<Keyspace, 'list'>,
   query: Query,
-  visit: (records: ListPage['records'], page: Pick<ListPage, 'revision' | 'removed'>) => unknown,
+  visit: (
+    records: ListPage['records'],
+    page: Pick<ListPage, 'revision' | 'removed'>,
+    next: string | undefined,
+  ) => unknown,
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   let next: string | undefined;
@@ -20,7 +24,7 @@ export async function visitPage(
     return { ...page, more: false };
   };
   const request: ListRequest = { ...query, limit: 0, consistency: { type: 'linearizable' } };
-  for await (const page of pagesOf({ list }, request, { signal })) await visit(page.records, page);
+  for await (const page of pagesOf({ list }, request, { signal })) await visit(page.records, page, next);
   return next;
 }
 

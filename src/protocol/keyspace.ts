@@ -185,7 +185,8 @@ export interface ListRequest {
   pin?: number;
   /**
    * Asks for only the records that changed since; see {@link ListPage.removed}. Any page may be an ordinary one instead:
-   * after a compaction, from older replicas, and with `exact` or a limit.
+   * after a compaction, from older replicas, and with `exact` or a limit. It may have only the keys and revisions of the
+   * records that have not changed.
    */
   since?: Since;
 }

@@ -1,7 +1,5 @@
 import type { Lookup } from '../../durable-objects/keyspace/index-terms.ts';
-import { compareKeys, inRange, isBefore } from '../../durable-objects/keyspace/key-order.ts';
 import type { Answered } from '../../durable-objects/keyspace/outcomes.ts';
-import { lowerBound } from '../../durable-objects/keyspace/search.ts';
 import {
   BATCH_ROWS,
   type Changes,
@@ -16,7 +14,9 @@ import {
   type Version,
   type WorkRow,
 } from '../../durable-objects/keyspace/storage.ts';
+import { compareKeys, inRange, isBefore } from '../../src/protocol/key-order.ts';
 import { metaBytesOf } from '../../src/protocol/records.ts';
+import { lowerBound } from '../../src/util/lower-bound.ts';
 
 /** The state machine's store in maps. Lookups by label name every key, so that selectors scan. */
 export class MapStorage implements Storage {

@@ -91,7 +91,7 @@ class Memory implements MemoryKeyspace {
     };
     const { since, limit } = request;
     const changes = since && revision === undefined && limit === 0 ? changedPage(this.#state, query, since) : undefined;
-    const page = changes ?? wholePage(this.#state, query);
+    const page = changes ?? wholePage(this.#state, { ...query, since });
     const { policyRevision, revision: now } = this.#revisions();
     const records = page.records.map((record) => toPlain(decodeRecord(record)));
     const result: ListPage = { records, revision: revision ?? now, policyRevision, more: page.more };

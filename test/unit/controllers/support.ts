@@ -208,7 +208,7 @@ export class Cluster {
 
   #state(): DurableObjectState {
     const storage = {
-      get: async (key: string) => this.#stored.get(key),
+      get: async (key: string) => structuredClone(this.#stored.get(key)),
       put: async (key: string, value: unknown) => this.#stored.set(key, value),
       delete: async (key: string) => this.#stored.delete(key),
       sync: async () => undefined,

@@ -1,9 +1,11 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { keyOf } from '../../../src/apiserver/resources/keys.ts';
 import { Cluster, core, type Filter } from '../../../src/controllers/cluster.ts';
 import type { RunConnection } from '../../../src/controllers/run.ts';
 import { StepMeter } from '../../../src/controllers/step-meter.ts';
 import { ViewCache } from '../../../src/controllers/view-cache.ts';
+import { Summaries } from '../../../src/controllers/view-snapshot.ts';
+import { ViewStore } from '../../../src/controllers/view-store.ts';
 import { readKeys, readView, type View } from '../../../src/controllers/views.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
 import { encodeStored } from '../../../src/machinery/codec/stored.ts';
@@ -30,18 +32,31 @@ function put(namespace: string, name: string, color: string, data: number): Oper
 }
 
 class Rig {
-  readonly keyspace = memoryKeyspace();
+  keyspace = memoryKeyspace();
   readonly budget = new MemoryBudget(1 << 20);
-  readonly #views = new ViewCache(this.budget);
+  readonly stored = new Map<string, unknown>();
+  #views = new ViewCache(this.budget);
   /** Records that the views have read. */
   records = 0;
+  keys = 0;
   edit = (request: ListRequest): ListRequest => request;
+
+  /** From now on, large views are stored. */
+  restart(scope = ''): void {
+    const storage = {
+      get: async (key: string) => structuredClone(this.stored.get(key)),
+      put: async (key: string, value: unknown) => this.stored.set(key, value),
+      delete: async (key: string) => this.stored.delete(key),
+    };
+    this.#views = new ViewCache(this.budget, new ViewStore(storage as never, () => true), scope);
+  }
 
   /** A reader that shares the cache. */
   reader(pause = async (): Promise<void> => undefined): Cluster {
     const list = async (request: ListRequest) => {
       const page = await this.keyspace.list(this.edit(request));
-      this.records += page.records.length;
+      this.records += page.records.filter(({ value }) => value.length > 0).length;
+      this.keys += page.records.length + (page.removed?.length ?? 0);
       return page;
     };
     return new Cluster(
@@ -76,7 +91,7 @@ class Rig {
   }
 
   async recordsOf(view: View<unknown>): Promise<number> {
-    this.records = 0;
+    [this.records, this.keys] = [0, 0];
     await readView(this.reader(), view);
     return this.records;
   }
@@ -105,6 +120,14 @@ describe('a view', () => {
       await Promise.all(Array.from({ length: below(3) }, () => readView(rig.reader(disturb), viewOf(filter))));
       const all = await rig.everything(filter);
       expect([...(await readView(rig.reader(), viewOf(filter)))]).toEqual(all.filter(([, summary]) => summary));
+      const {
+        all: entries,
+        bytes,
+        wholeBytes,
+        size,
+      } = (await readView(rig.reader(), viewOf(filter))) as Summaries<string>;
+      const rebuilt = new Summaries().with(new Map(entries.map((entry) => [entry.key, entry])));
+      expect([bytes, wholeBytes, size]).toEqual([rebuilt.bytes, rebuilt.wholeBytes, [...rebuilt].length]);
       expect([...(await readKeys(rig.reader(), resource, filter)).keys()]).toEqual(all.map(([key]) => key));
     }
   });
@@ -121,12 +144,12 @@ describe('a view', () => {
     expect(await rig.recordsOf({ ...viewOf(RED), version: 'next' })).toBe(49);
   });
 
-  it('is read whole when that is cheaper than the changes of its neighbours', async () => {
+  it('reads its own keys when that is cheaper than the changes of its neighbours', async () => {
     const rig = new Rig();
     await rig.fill(2);
     await rig.recordsOf(viewOf(RED));
     await rig.write(...Array.from({ length: 100 }, (_, i) => put('a', `other${i}`, 'blue', 1)));
-    expect(await rig.recordsOf(viewOf(RED))).toBe(2);
+    expect([await rig.recordsOf(viewOf(RED)), rig.keys]).toEqual([0, 2]);
   });
 
   it('is not held up by a reader that stays paused', async () => {
@@ -140,10 +163,59 @@ describe('a view', () => {
     expect((await readView(rig.reader(), viewOf(RED))).size).toBe(3);
   });
 
+  it('holds the equal parts of neighbours once', async () => {
+    const rig = new Rig();
+    await rig.fill(100);
+    const summarize = ({ metadata: { name }, data }: KubeObject) => ({
+      name,
+      part: new Map([['x'.repeat(5_000), data]]),
+    });
+    await rig.write(put('a', 'n99', 'red', 2));
+    const parts = [...(await readView(rig.reader(), { ...viewOf(RED), summarize })).values()].map(({ part }) => part);
+    expect([...new Set(parts)].map((part) => [...part.values()])).toEqual([[1], [2]]);
+    expect(rig.budget.usage.cached).toBeLessThan(30_000);
+  });
+
+  it('reads only the changed values after a restart and a compaction, unless the code has changed', async () => {
+    const rig = new Rig();
+    rig.restart();
+    await rig.fill(300);
+    expect(await rig.recordsOf(viewOf(RED))).toBe(300);
+    await rig.write(put('a', 'n1', 'red', 2), put('a', 'n2', 'blue', 1));
+    rig.keyspace.compact();
+    rig.restart();
+    expect(await rig.recordsOf(viewOf(RED))).toBe(1);
+    expect([...(await readView(rig.reader(), viewOf(RED)))]).toEqual(await rig.everything(RED));
+    rig.restart('other code');
+    expect(await rig.recordsOf(viewOf(RED))).toBe(299);
+    expect(rig.stored.size).toBe(2);
+  });
+
+  it('says so if it does not fit in memory, and comes from storage', async () => {
+    const rig = new Rig();
+    using warn = vi.spyOn(console, 'warn').mockReturnValue();
+    rig.restart();
+    await rig.fill(300);
+    const large = { ...viewOf(RED), summarize: ({ metadata }: KubeObject) => metadata.name!.padEnd(4_000) };
+    expect([await rig.recordsOf(large), await rig.recordsOf(large)]).toEqual([300, 0]);
+    expect(warn).toHaveBeenCalledWith(expect.stringMatching(/300 objects .* do not fit in memory.*configmaps/));
+  });
+
+  it('starts again if the store has lost writes that it has seen', async () => {
+    const rig = new Rig();
+    await rig.fill(3);
+    await rig.write(put('a', 'n1', 'red', 2));
+    await rig.recordsOf(viewOf(RED));
+    rig.keyspace = memoryKeyspace();
+    await rig.fill(3);
+    await rig.write({ type: 'compact', key: '', advanceTo: 1_000 });
+    expect([...(await readView(rig.reader(), viewOf(RED)))]).toEqual(await rig.everything(RED));
+  });
+
   it('gives up its memory when other work needs it', async () => {
     const rig = new Rig();
     await rig.fill(100);
-    const large = { ...viewOf(RED), summarize: () => 'x'.repeat(2_000) };
+    const large = { ...viewOf(RED), summarize: ({ metadata }: KubeObject) => metadata.name!.padEnd(2_000) };
     await rig.recordsOf(large);
     expect(rig.budget.usage.cached).toBeGreaterThan(200_000);
     expect(await rig.recordsOf(large)).toBe(0);

@@ -39,7 +39,7 @@ function confirmation(cluster: Cluster, { pod, node }: Preemption, progress: Pro
   let next: Promise<Pod[]> | undefined;
   const readNeeded = async (): Promise<Pod[]> => {
     next = undefined;
-    const { snapshot, pending } = await observe(cluster, progress.holds(cluster.now), progress.shapes);
+    const { snapshot, pending } = await observe(cluster, progress.holds(cluster.now));
     const preemptor = pending.find(({ uid }) => uid === pod.uid);
     return preemptor === undefined ? [] : cluster.meter.run(neededVictims(snapshot, preemptor, node));
   };

@@ -68,7 +68,7 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
   const startedAt = cluster.now;
   const payers = new Payers(cluster.connection, CALLER);
   const holds = progress.holds(cluster.now);
-  const { snapshot, pending } = await observe(cluster, holds, progress.shapes);
+  const { snapshot, pending } = await observe(cluster, holds);
   progress.review(pending);
   const costly = await CostlyPods.load(cluster, pending);
   const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);

@@ -32,11 +32,10 @@ const SPREAD_OWNERS = new Map([
   ['apps/v1 StatefulSet', builtinRow('apps/v1', 'statefulsets')],
 ]);
 
-/** Shapes that are kept for the replicas of later runs. */
-const MAX_SHAPES = 256;
-
-/** Lives as long as the view's summaries, so that each is decoded once. */
-const decoded = new WeakMap<Stored<Pod>, Pod>();
+/** Decoded shapes that one read keeps for the replicas that follow. */
+const MAX_SHAPES = 16;
+/** Pods that are added to a snapshot between two yields. */
+const PODS_PER_STEP = 16;
 
 const read = <T>(
   cluster: Cluster,
@@ -78,13 +77,18 @@ function* addNodes(snapshot: Snapshot, nodes: Iterable<KubeObject>): Sliced<void
   }
 }
 
-interface Bound {
+interface Bound extends Pod {
   node: string;
-  pod: Stored<Pod>;
 }
 
-const summarizeBound = (pod: KubeObject, release: Release): Bound | undefined =>
-  nodeNameOf(pod) === '' || isTerminal(pod) ? undefined : { node: nodeNameOf(pod), pod: summarizePod(pod, release) };
+function readBound(cluster: Cluster): Promise<ReadonlyMap<string, Bound>> {
+  const shapes = new Map<string, Shape>();
+  return read(cluster, pods, {}, (pod, release) => {
+    if (nodeNameOf(pod) === '' || isTerminal(pod)) return undefined;
+    if (shapes.size > MAX_SHAPES) shapes.clear();
+    return { ...withShape(summarizePod(pod, release), shapes), node: nodeNameOf(pod) };
+  });
+}
 
 async function ownerSelector(cluster: Cluster, { namespace, owner }: Shape): Promise<JsonObject> {
   const resource = SPREAD_OWNERS.get(`${owner?.apiVersion} ${owner?.kind}`);
@@ -128,17 +132,14 @@ function* addBound(
   snapshot: Snapshot,
   bound: ReadonlyMap<string, Bound>,
   pending: Map<string, PendingPod>,
-  known: Map<string, Shape>,
 ): Sliced<Set<Shape>> {
   for (const key of pending.keys()) if (bound.has(key)) pending.delete(key);
   const shapes = new Set<Shape>();
-  for (const { node: name, pod: stored } of bound.values()) {
-    yield 0;
-    const node = snapshot.nodes.get(name);
+  let count = 0;
+  for (const pod of bound.values()) {
+    if (count++ % PODS_PER_STEP === 0 || pod.shape.terms.length > 0) yield 0;
+    const node = snapshot.nodes.get(pod.node);
     if (node === undefined) continue;
-    if (known.size > MAX_SHAPES) known.clear();
-    if (!decoded.has(stored)) decoded.set(stored, withShape(stored, known));
-    const pod = decoded.get(stored)!;
     snapshot.add(pod, node);
     shapes.add(pod.shape);
   }
@@ -179,18 +180,13 @@ export interface Observation {
 }
 
 /** `holds` is by uid, and must have been taken before this call: a write that ends meanwhile may not be seen. */
-export async function observe(
-  cluster: Cluster,
-  holds: ReadonlyMap<string, Hold>,
-  knownShapes: Map<string, Shape>,
-): Promise<Observation> {
+export async function observe(cluster: Cluster, holds: ReadonlyMap<string, Hold>): Promise<Observation> {
   const snapshot = new Snapshot(cluster.connection.config);
   const unbound = await readPending(cluster);
   if (unbound.size === 0) return { snapshot, pending: [] };
   await cluster.meter.run(addNodes(snapshot, (await read(cluster, core('nodes'), {}, slimNode)).values()));
   if (snapshot.nodes.size === 0) return { snapshot, pending: [...unbound.values()] };
-  const bound = await read(cluster, pods, {}, summarizeBound);
-  const placed = await cluster.meter.run(addBound(snapshot, bound, unbound, knownShapes));
+  const placed = await cluster.meter.run(addBound(snapshot, await readBound(cluster), unbound));
   const pending: PendingPod[] = [];
   for (const pod of unbound.values()) {
     const { node = pod.nominated, isBinding = false } = holds.get(pod.uid) ?? {};

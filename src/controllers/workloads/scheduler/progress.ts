@@ -2,7 +2,7 @@
 import type { Cluster } from '../../cluster.ts';
 import type { Decision } from './plan.ts';
 import { increase } from './snapshot.ts';
-import type { PendingPod, Shape } from './summaries.ts';
+import type { PendingPod } from './summaries.ts';
 
 const NOTE = 'scheduler/backoff';
 /** Upstream's `podInitialBackoffSeconds` and `podMaxBackoffSeconds`. */
@@ -48,8 +48,6 @@ function holdAfter(decision: Decision, result: WriteResult): Hold {
 export class Progress {
   static readonly #all = new WeakMap<object, Progress>();
 
-  /** The decoded shapes of bound pods. */
-  readonly shapes = new Map<string, Shape>();
   /** Whether a run has been requested that has not started. */
   isWoken = false;
   readonly #writes = new Set<Decision>();

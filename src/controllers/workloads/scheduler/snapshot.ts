@@ -132,9 +132,9 @@ export class Snapshot {
       return results.get(pod.shape)!;
     };
     for (const node of this.nodes.values()) {
-      yield 0;
+      yield 5 * node.pods.size;
       for (const pod of node.pods) {
-        yield 5;
+        if (pod.terminating || !results.has(pod.shape)) yield 0;
         if (passes(pod)) increase(counts, node, 1);
       }
     }

@@ -73,7 +73,7 @@ export interface PendingPod extends Pod {
   failedAt: number;
 }
 
-/** A pod as a view holds it. Its shape is JSON, which is small and equal for replicas. */
+/** A pod whose shape is JSON, which is equal for replicas. */
 export type Stored<T extends Pod> = Omit<T, 'shape'> & { shape: string };
 
 export interface Node {

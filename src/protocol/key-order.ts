@@ -1,5 +1,4 @@
-import { lowerBound } from './search.ts';
-import type { Range } from './storage.ts';
+import { lowerBound } from '../util/lower-bound.ts';
 
 const SURROGATE = /[\ud800-\udfff]/;
 
@@ -16,7 +15,8 @@ export const isBefore = (a: string, b: string): boolean => compareKeys(a, b) < 0
 
 export const byKey = (a: { key: string }, b: { key: string }): number => compareKeys(a.key, b.key);
 
-export const inRange = (key: string, { from, end }: Range): boolean => !isBefore(key, from) && isBefore(key, end);
+export const inRange = (key: string, { from, end }: { from: string; end: string }): boolean =>
+  !isBefore(key, from) && isBefore(key, end);
 
 /** The least key greater than `key`. */
 export const successor = (key: string): string => `${key}\0`;
