@@ -32,7 +32,7 @@ import { Unwritten } from './unwritten.ts';
 
 /** What became of a proposal. */
 export type Outcome =
-  | { type: 'done'; revisions: Revision[]; previous: (Version | undefined)[] }
+  | { type: 'done'; revisions: Revision[]; previous: (Version | undefined)[]; riders?: Map<string, Outcome> }
   | { type: 'failed'; failed: number; current: Version | undefined }
   | { type: 'policyMoved' }
   /** Too old to tell whether it was applied before, or stamped in the future; `time` is the log's. */
@@ -360,14 +360,27 @@ export class StateMachine {
       previous.push(replaced);
     }
     for (const operation of command.operations) if ('work' in operation) this.#addWork(operation.work);
-    const made = this.#scalars.revision - before;
-    this.#remember(command, { type: 'done', first: before + 1, made }, versions[first]);
+    const { riders = [] } = command;
+    const made = this.#scalars.revision - before - riders.length;
+    this.#remember(command, { type: 'done', first: before + 1, made }, made > 0 ? versions[first] : undefined);
     for (const operation of command.operations) if (operation.type === 'compact') this.#compactAll(operation);
-    return { type: 'done', revisions, previous };
+    if (riders.length === 0) return { type: 'done', revisions, previous };
+    const own = revisions.length - riders.length;
+    const outcomes = riders.map((proposal, i): [string, Outcome] => {
+      const revision = revisions[own + i]!;
+      this.#remember({ proposal }, { type: 'done', first: revision, made: 1 }, versions[first + made + i]);
+      return [proposal, { type: 'done', revisions: [revision], previous: [previous[own + i]] }];
+    });
+    return {
+      type: 'done',
+      revisions: revisions.slice(0, own),
+      previous: previous.slice(0, own),
+      riders: new Map(outcomes),
+    };
   }
 
   /** Keeps the answer to a proposal: on the first version that it made, where there is one. */
-  #remember({ proposal }: BatchCommand, answer: Answer, carrier?: Version): void {
+  #remember({ proposal }: Pick<BatchCommand, 'proposal'>, answer: Answer, carrier?: Version): void {
     if (proposal === '') return;
     this.#outcomes.set({ id: proposal, answer });
     if (carrier === undefined || answer.type === 'failed') this.#unwritten.answers.push({ id: proposal, answer });
@@ -387,7 +400,7 @@ export class StateMachine {
     const revisions: Revision[] = [];
     const previous: (Version | undefined)[] = [];
     let revision = first.first - 1;
-    for (const operation of command.operations) {
+    for (const operation of command.operations.slice(0, command.operations.length - (command.riders?.length ?? 0))) {
       const made = revision + 1 < first.first + first.made ? this.version(revision + 1) : undefined;
       const deletes = operation.type === 'delete';
       const mine = 'work' in operation && made?.key === operation.key && made.deleted === deletes;
@@ -487,7 +500,7 @@ export class StateMachine {
   }
 }
 
-function holds(condition: Condition, current: Version | undefined): boolean {
+export function holds(condition: Condition, current: Version | undefined): boolean {
   if (condition.type === 'absent') return current === undefined;
   if (current === undefined) return false;
   if (condition.type === 'revision') return current.revision === condition.revision;

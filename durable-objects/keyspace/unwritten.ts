@@ -111,6 +111,6 @@ export class Unwritten {
   }
 }
 
-function answerOf({ proposal: id, revision: first, made }: Version): Answered {
+export function answerOf({ proposal: id, revision: first, made }: Version): Answered {
   return { id, answer: { type: 'done', first, made } };
 }

@@ -31,7 +31,11 @@ export class AwaitedOutcomes {
 
   applied({ data }: Entry, outcome: Outcome | undefined): void {
     if (outcome === undefined || this.#waiting.size === 0) return;
-    const proposal = proposalOf(data);
+    this.#resolve(proposalOf(data), outcome);
+    if (outcome.type === 'done') for (const rider of outcome.riders ?? []) this.#resolve(...rider);
+  }
+
+  #resolve(proposal: string, outcome: Outcome): void {
     this.#waiting.get(proposal)?.resolve(outcome);
     this.#waiting.delete(proposal);
   }

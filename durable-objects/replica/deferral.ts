@@ -11,6 +11,8 @@ export const DEFERRAL: Readonly<{ entries: number; bytes: number; ms: number }> 
 };
 /** Traffic above this rate would fill the memory before its history is compacted. */
 const BURST = { entries: 512, bytes: 1 << 20, ms: 20_000 };
+/** Renewals show the size of the cluster, and gain even from a short deferral. Each raises that rate by this much. */
+const PER_RENEWAL = { entries: 4, bytes: 8 << 10 };
 /** The shares of the isolate's memory budget, and of the space left below the quota, that a deferral may use. */
 const MEMORY_SHARE = 1 / 4;
 const SPACE_SHARE = 1 / 8;
@@ -34,6 +36,11 @@ export class Deferral {
     this.#host = host;
     this.#burstRevision = core.state().scalars.revision;
     this.#since = { time: core.now(), bytes: 0 };
+  }
+
+  renewed(): void {
+    this.#window.entries -= PER_RENEWAL.entries;
+    this.#window.bytes -= PER_RENEWAL.bytes;
   }
 
   /** Call after each batch of entries. */
@@ -63,7 +70,10 @@ export class Deferral {
   isAllowed(freed: Revision): boolean {
     const { log, transfer } = this.#core;
     const { memory } = this.#host;
-    if (freed < this.#burstRevision || this.#core.state().storedRevision - freed > DEFERRAL.entries) return false;
+    const { storedRevision, scalars } = this.#core.state();
+    // Once compaction has passed the stored history, the next write-back must delete all of it at once.
+    const isTooLong = scalars.compacted > storedRevision && storedRevision - freed > DEFERRAL.entries;
+    if (freed < this.#burstRevision || isTooLong) return false;
     if (transfer.pinned || (memory && memory.usage.reserved > memory.limit * MEMORY_SHARE)) return false;
     return (
       log.lastIndex() - log.firstIndex() < DEFERRAL.entries &&

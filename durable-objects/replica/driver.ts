@@ -126,6 +126,7 @@ export class Driver {
       reading: this.reading,
       pairing: this.pairing,
       commonLevel: () => this.#reports.level(log.members, host.id, this.#format.level),
+      allKnowRiders: () => log.members.every((id) => id === host.id || this.#reports.knowsRiders(id)),
       logTime: () => this.#logTime(),
     });
     const source: ReadSource = {
@@ -224,6 +225,7 @@ export class Driver {
       pinned: this.#housekeeping.pins.oldestOwn(this.#logTime()),
       pairs: this.pairing.report,
       quorumMs: this.#preferred.quorumMs,
+      riders: true,
     };
   }
 
@@ -280,7 +282,7 @@ export class Driver {
     this.#node.tick(now);
     this.#indexBuilder.tick(now);
     this.reading.tick(now);
-    this.#proposer.awaited.expire(now);
+    this.#proposer.tick(now);
     this.#writeBack.runIfDue();
     if (this.#housekeeping.isDue(now)) this.#keepHouse(now);
     const level = this.#reports.level(
@@ -483,8 +485,7 @@ export class Driver {
   stop(): void {
     this.#stopped = true;
     this.#busy = true;
-    this.#proposer.giveUp();
-    this.#proposer.awaited.expire();
+    this.#proposer.stop();
     this.reading.stop();
     this.#writeBack.stop();
     this.tailView.release();
@@ -515,6 +516,7 @@ export class Driver {
     this.#host.followLog?.(state.scalars.time);
     const changes = this.state.takeFresh();
     this.layout.applied(changes);
+    this.#writeBack.changed(changes);
     this.hub.publish(changes);
     const { compacted: compactedNow } = this.state.scalars;
     if (compactedNow > compacted) this.hub.progressBelow(compactedNow);
@@ -568,7 +570,7 @@ export class Driver {
     const now = this.#host.now();
     let next = earliest(this.#node.nextDeadline(), this.#writeBack.deadline(now));
     next = earliest(next, earliest(this.reading.deadline, this.#search.deadline));
-    next = earliest(next, earliest(this.#indexBuilder.deadline, this.#proposer.awaited.deadline));
+    next = earliest(next, earliest(this.#indexBuilder.deadline, this.#proposer.deadline));
     if (this.#node.isLeader && !this.#node.isQuiescent)
       next = earliest(next, Math.min(this.#housekeeping.deadline, this.#quietAt()));
     this.#host.setTimer(next);

@@ -10,8 +10,9 @@ import type { Driver } from './driver.ts';
 import { nearget, nearlist, nearpolicy, outcome, proposeif } from './nearby-operations.ts';
 import { proposeResponse } from './propose-response.ts';
 import { Refusal } from './refusal.ts';
-import { decodeRowRequest, encodeRow, encodeVersion } from './repair.ts';
+import { decodeRowRequest, encodeRow } from './repair.ts';
 import { serveMembers } from './serve-members.ts';
+import { encodeVersion } from './version-codec.ts';
 
 /** One operation of the Worker's: takes the request's body, answers with an encoded answer, throws Refusal. */
 type Operation = (driver: Driver, body: Uint8Array, suspect: number) => Promise<Uint8Array>;

@@ -1,5 +1,3 @@
-import type { Command } from '../../src/protocol/commands.ts';
-
 interface Pending {
   keys: readonly string[];
   done: PromiseWithResolvers<void>;
@@ -14,9 +12,7 @@ export class PendingWrites {
   /** Each key's last proposal. */
   readonly #byKey = new Map<string, Pending>();
 
-  add(command: Command, outcome: Promise<unknown>): void {
-    if (command.kind !== 'batch') return;
-    const keys = command.operations.flatMap((operation) => ('work' in operation ? operation.key : []));
+  add(keys: readonly string[], outcome: Promise<unknown>): void {
     const pending: Pending = { keys, done: Promise.withResolvers() };
     this.#all.add(pending);
     for (const key of keys) this.#byKey.set(key, pending);

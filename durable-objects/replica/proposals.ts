@@ -1,4 +1,4 @@
-import { type Command, type Format, levelOf } from '../../src/protocol/commands.ts';
+import { type BatchCommand, type Command, type Format, levelOf } from '../../src/protocol/commands.ts';
 import { fitsRow, MAX_PROPOSAL_BYTES, ROW_PART_BYTES } from '../../src/protocol/sizes.ts';
 import type { Outcome } from '../keyspace/state.ts';
 import type { Entry } from '../raft/types.ts';
@@ -9,6 +9,8 @@ const MAX_PROPOSALS = 4_096;
 
 interface Proposal {
   term: number;
+  /** The keys that it writes. */
+  keys: readonly string[];
   resolve: (outcome: Outcome) => void;
   reject: (reason: Refusal) => void;
 }
@@ -25,12 +27,17 @@ export class Proposals {
     return this.#waiting.size >= MAX_PROPOSALS;
   }
 
+  /** The keys that the unapplied entries write. */
+  get keys(): string[] {
+    return [...this.#waiting.values()].flatMap(({ keys }) => keys);
+  }
+
   /** Resolves with what becomes of the entry at an index; refused as `notLeader` when another took its place. */
-  add(index: number, term: number): Promise<Outcome> {
+  add(index: number, term: number, keys: readonly string[] = []): Promise<Outcome> {
     // An index repeats when this replica leads again after its log was truncated. Another replica may hold the old entry.
     this.#waiting.get(index)?.reject(new Refusal('unknown'));
     return new Promise((resolve, reject) => {
-      this.#waiting.set(index, { term, resolve, reject });
+      this.#waiting.set(index, { term, keys, resolve, reject });
     });
   }
 
@@ -54,7 +61,10 @@ export class Proposals {
  * The keys of a batch's conditions, and the level it needs. Refuses a payload that cannot be decoded: it must not get into the
  * log, where it would stop every replica.
  */
-export function inspectBatch(entry: Uint8Array, format: Format): { keys: string[]; level: number; command: Command } {
+export function inspectBatch(
+  entry: Uint8Array,
+  format: Format,
+): { keys: string[]; level: number; command: BatchCommand } {
   if (entry.length > MAX_PROPOSAL_BYTES) throw new Refusal('tooLarge');
   let command: Command;
   try {
@@ -62,7 +72,7 @@ export function inspectBatch(entry: Uint8Array, format: Format): { keys: string[
   } catch {
     throw new Refusal('malformed');
   }
-  if (command.kind !== 'batch') return { keys: [], level: 0, command };
+  if (command.kind !== 'batch' || command.riders !== undefined) throw new Refusal('malformed');
   const isStorable = (each: (typeof command.operations)[number]): boolean =>
     each.type !== 'put' || fitsRow(each.key, each.body, each.work);
   if (entry.length > ROW_PART_BYTES / 2 && !command.operations.every(isStorable)) throw new Refusal('tooLarge');

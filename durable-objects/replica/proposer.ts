@@ -1,11 +1,13 @@
-import { encodeEntry, type Format, KIND } from '../../src/protocol/commands.ts';
+import { encodeEntry, type Format, KIND, withRiders, writtenKeys } from '../../src/protocol/commands.ts';
 import { decodeProposalHead, type ProposalHead } from '../../src/protocol/nearby.ts';
 import type { Outcome } from '../keyspace/state.ts';
 import type { Entry } from '../raft/types.ts';
 import { AwaitedOutcomes } from './awaited-outcomes.ts';
 import { requireOpenForProposal } from './closed.ts';
 import type { Core } from './core.ts';
+import { certainOf, HeldRenewals, type Proposal, type Renewal } from './held-renewals.ts';
 import type { Host } from './host.ts';
+import { earliest } from './leader-alarm.ts';
 import type { Pairing } from './pairing.ts';
 import { isOutdated } from './preconditions.ts';
 import { inspectBatch, Proposals } from './proposals.ts';
@@ -20,8 +22,12 @@ export interface ProposerParts {
   pairing: Pairing;
   /** The highest feature level that every member reads. */
   commonLevel(): number;
+  allKnowRiders(): boolean;
   logTime(): number;
 }
+
+/** Leaves room for riders below the limit of an entry. */
+const MAX_CARRIER_BYTES = 256 << 10;
 
 /** Takes the Worker's proposals into the log, and reports their outcomes. */
 export class Proposer {
@@ -29,6 +35,8 @@ export class Proposer {
   readonly #host: Pick<Host, 'group' | 'memory' | 'checkQuota'>;
   readonly #parts: ProposerParts;
   readonly #proposals = new Proposals();
+  #isStopped = false;
+  readonly #held = new HeldRenewals();
   readonly awaited: AwaitedOutcomes = new AwaitedOutcomes();
 
   constructor(core: Core, host: Pick<Host, 'group' | 'memory' | 'checkQuota'>, parts: ProposerParts) {
@@ -38,7 +46,18 @@ export class Proposer {
   }
 
   get pending(): boolean {
-    return this.#proposals.pending;
+    return this.#proposals.pending || this.#held.deadline !== undefined;
+  }
+
+  get deadline(): number | undefined {
+    return earliest(this.#held.deadline, this.awaited.deadline);
+  }
+
+  tick(now: number): void {
+    this.awaited.expire(now);
+    if (now < (this.#held.deadline ?? Infinity)) return;
+    const [first, ...others] = this.#held.take();
+    first!.settle(this.#appendHeld(first!, others));
   }
 
   /** Refuses with `notLeader`, `overloaded` or `malformed` when the batch is certainly not in the log. */
@@ -54,11 +73,11 @@ export class Proposer {
       requireOpenForProposal({ group: this.#host.group, state }, payload);
       this.#host.checkQuota?.(state, payload);
       zeroStaleSecrets(state, command);
-      const { isPossible: pairs } = pairing;
-      if (pairs && isOutdated(state, decodeProposalHead(payload))) return { type: 'policyMoved' };
-      const outcome = this.#append(level <= state.scalars.level ? entry : this.#encodeAt(level, payload));
-      if (pairs) reading.pendingWrites.add(command, outcome);
-      return await outcome;
+      if (pairing.isPossible && isOutdated(state, decodeProposalHead(payload))) return { type: 'policyMoved' };
+      const written = writtenKeys(command);
+      if (level > 0 || entry.length > MAX_CARRIER_BYTES)
+        return await this.#append(level <= state.scalars.level ? entry : this.#encodeAt(level, payload), written);
+      return await (this.#hold({ payload, command }) ?? this.#appendWith(entry, written, this.#held.take()));
     } finally {
       for (const key of keys) reading.turnDone(key);
     }
@@ -82,6 +101,13 @@ export class Proposer {
   /** What was proposed here may still commit, through other replicas. */
   giveUp(): void {
     this.#proposals.giveUp();
+    for (const { settle } of this.#held.take()) settle(Promise.reject(new Refusal('notLeader')));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.giveUp();
+    this.awaited.expire();
   }
 
   /** Throws a refusal unless every member reads the level. */
@@ -92,7 +118,56 @@ export class Proposer {
     throw new Refusal('unavailable');
   }
 
-  #append(entry: Uint8Array): Promise<Outcome> {
+  /** Undefined unless the proposal waits for another entry. */
+  #hold(proposal: Proposal): Promise<Outcome> | undefined {
+    const outcome = this.#parts.allKnowRiders()
+      ? this.#held.hold(proposal, this.#core.state(), this.#core.now())
+      : undefined;
+    if (outcome !== undefined) this.#core.arm();
+    return outcome;
+  }
+
+  #appendHeld({ payload, command }: Proposal, others: Renewal[] = []): Promise<Outcome> {
+    const entry = encodeEntry(KIND.batch, this.#parts.logTime(), payload, this.#core.state().scalars.level);
+    return this.#appendWith(entry, writtenKeys(command), others);
+  }
+
+  /** A renewal gets an entry of its own if it cannot ride, or if the batch that it rode with is not carried out. */
+  #appendWith(entry: Uint8Array, keys: string[], renewals: Renewal[]): Promise<Outcome> {
+    if (renewals.length === 0) return this.#append(entry, keys);
+    const { node, log } = this.#core;
+    // Only then are all unapplied entries this leader's own.
+    const isCurrent = log.term(node.applied) === node.term;
+    const pending = [...this.#proposals.keys, ...keys];
+    const riders = isCurrent ? certainOf(renewals, this.#core.state(), pending, this.#parts.logTime()) : [];
+    const shared =
+      riders.length === 0
+        ? entry
+        : withRiders(
+            entry,
+            riders.map(({ payload }) => payload),
+          );
+    const outcome = this.#append(shared, [...keys, ...riders.map(({ key }) => key)]);
+    for (const renewal of renewals) {
+      const own = (of: Outcome): Outcome | Promise<Outcome> =>
+        (of.type === 'done' && of.riders?.get(renewal.command.proposal)) || this.#appendHeld(renewal);
+      renewal.settle(riders.includes(renewal) ? outcome.then(own) : this.#appendHeld(renewal));
+    }
+    return outcome;
+  }
+
+  #append(entry: Uint8Array, keys: readonly string[]): Promise<Outcome> {
+    try {
+      if (this.#isStopped) throw new Refusal('unavailable');
+      const outcome = this.#enter(entry, keys);
+      if (this.#parts.pairing.isPossible) this.#parts.reading.pendingWrites.add(keys, outcome);
+      return outcome;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  #enter(entry: Uint8Array, keys: readonly string[]): Promise<Outcome> {
     const { node } = this.#core;
     const now = this.#core.now();
     this.#core.touch(now);
@@ -101,7 +176,7 @@ export class Proposer {
     if (!result.ok) reserved?.release();
     if (!result.ok) throw new Refusal(result.reason === 'overloaded' ? 'overloaded' : 'notLeader');
     this.#core.turnSoon();
-    const outcome = this.#proposals.add(result.index, result.term);
+    const outcome = this.#proposals.add(result.index, result.term, keys);
     return reserved === undefined ? outcome : outcome.finally(reserved.release);
   }
 }

@@ -2,8 +2,8 @@
  * Repairs corrupt rows from peers. Versions are the same on every replica, since all apply the same entries; a log entry
  * is taken only if it is, to the bit, what this replica once wrote, so that nothing that it acknowledged changes.
  */
+
 import { Reader, Writer } from '../../src/protocol/bytes.ts';
-import { checksum } from '../keyspace/checksum.ts';
 import type { Version } from '../keyspace/storage.ts';
 import { decodeEntry, encodeEntry } from '../raft/codec.ts';
 import type { Entry } from '../raft/types.ts';
@@ -11,7 +11,9 @@ import { damage, forgetDamage, type Place } from './damage.ts';
 import { entryChecksum, writeEntries } from './raft-log.ts';
 import { firstRow, type Sql } from './sql.ts';
 import { rebuildLive } from './sql-live.ts';
+import { deletePacks, linkedToRow } from './sql-packs.ts';
 import { writeVersions } from './sql-storage.ts';
+import { decodeVersion } from './version-codec.ts';
 
 /** What a peer is asked for: the version of a revision, or the entry at an index. */
 export interface RowRequest {
@@ -31,32 +33,6 @@ export function decodeRowRequest(bytes: Uint8Array): RowRequest {
   const place = PLACES[reader.u8()];
   if (place === undefined) throw new RangeError('unknown place');
   return { place, id: reader.varint() };
-}
-
-/** A version as peers send it; nothing when it is not there. */
-export function encodeVersion(version: Version | undefined): Uint8Array {
-  if (version === undefined) return new Uint8Array(0);
-  const { revision, key, previous, deleted, expires, proposal, made, record } = version;
-  const writer = new Writer(record.length + key.length + 64).varint(revision).string(key).varint(previous);
-  writer
-    .u8(deleted ? 1 : 0)
-    .varint(expires)
-    .string(proposal)
-    .varint(made);
-  return writer.raw(record).finish();
-}
-
-function decodeVersion(bytes: Uint8Array): Version | undefined {
-  if (bytes.length === 0) return undefined;
-  const reader = new Reader(bytes);
-  const head = {
-    revision: reader.varint(),
-    key: reader.string(),
-    previous: reader.varint(),
-    deleted: reader.u8() === 1,
-  };
-  const tail = { expires: reader.varint(), proposal: reader.string(), made: reader.varint(), record: reader.rest() };
-  return { ...head, ...tail, checksum: checksum(tail.record) };
 }
 
 /** An entry as peers send it; nothing when it is not there. */
@@ -85,6 +61,7 @@ export async function repair(
       return true;
     };
     if (place === 'live') await repairLive(sql, id, transaction);
+    else if (place === 'packs') mended(() => deletePacks(sql, id));
     else if (place === 'versions') {
       await ask({ place, id }, (row) => {
         const version = decodeVersion(row);
@@ -114,7 +91,7 @@ async function repairLive(sql: Sql, id: number, transaction: (write: () => void)
 function replaceVersion(sql: Sql, version: Version): void {
   sql.exec('DELETE FROM versions WHERE revision = ?', version.revision);
   sql.exec('DELETE FROM version_parts WHERE revision = ?', version.revision);
-  writeVersions(sql, [version]);
+  writeVersions(sql, [linkedToRow(sql, version)]);
 }
 
 /** Whether an entry has the checksum that was stored with the corrupt row. */

@@ -19,6 +19,8 @@ export interface Report {
   pairs?: number | undefined;
   /** From a follower whose leader is slow: its own round trip to a quorum. */
   quorumMs?: number | undefined;
+  /** Whether it remembers the outcomes of a batch's riders. */
+  riders?: true | undefined;
 }
 
 /** Whether a replica knows the pair rules of the Raft core, and whether it applies them as leader. */
@@ -31,7 +33,7 @@ const KEPT = 64;
 
 /** Encodes a report. Later versions may only add to its end. */
 export function encodeReport(report: Report): Uint8Array {
-  const { level, checkpoint, confirmed, roundTripMs, paged, pinned, pairs, quorumMs } = report;
+  const { level, checkpoint, confirmed, roundTripMs, paged, pinned, pairs, quorumMs, riders } = report;
   const writer = new Writer(48).varint(level);
   for (const { index, digest } of [checkpoint ?? NONE, confirmed ?? NONE]) writer.varint(index).varint(digest);
   return writer
@@ -40,6 +42,7 @@ export function encodeReport(report: Report): Uint8Array {
     .varint(pinned ?? 0)
     .varint(pairs ?? PAIRS.unsupported)
     .varint(quorumMs ?? 0)
+    .varint(riders ? 1 : 0)
     .finish();
 }
 
@@ -54,11 +57,23 @@ export function decodeReport(bytes: Uint8Array): Report {
   const [checkpoint, confirmed] = [read(), read()];
   const optional = (): number | undefined => (reader.done ? undefined : reader.varint() || undefined);
   const [roundTrip, paged, pinned, pairs, quorumMs] = [optional(), optional(), optional(), optional(), optional()];
-  return { level, checkpoint, confirmed, paged, pinned, pairs, quorumMs, roundTripMs: roundTrip && roundTrip - 1 };
+  const riders = optional() === 1 || undefined;
+  return {
+    level,
+    checkpoint,
+    confirmed,
+    paged,
+    pinned,
+    pairs,
+    quorumMs,
+    riders,
+    roundTripMs: roundTrip && roundTrip - 1,
+  };
 }
 
 interface Peer {
   level: number;
+  riders?: true | undefined;
   /** Its digests by index, oldest first. */
   digests: Map<number, number>;
   /** Those that this replica has not compared, since it had not come as far. */
@@ -88,6 +103,7 @@ export class Reports {
   heard(id: number, report: Report, own: Checkpoints, members: readonly number[]): Verdict | undefined {
     const peer = this.#peer(id);
     peer.level = report.level;
+    peer.riders = report.riders;
     const { checkpoint, confirmed } = report;
     if (confirmed !== undefined && isOther(own.at(confirmed.index), confirmed.digest))
       return { type: 'outvoted', index: confirmed.index };
@@ -130,6 +146,10 @@ export class Reports {
   /** The highest level that all members support, as far as they have reported; 0 when one has not. */
   level(members: readonly number[], self: number, own: number): number {
     return members.reduce((least, id) => Math.min(least, id === self ? own : (this.#peers.get(id)?.level ?? 0)), own);
+  }
+
+  knowsRiders(id: number): boolean {
+    return this.#peers.get(id)?.riders === true;
   }
 
   #peer(id: number): Peer {

@@ -17,6 +17,7 @@ import { DamagedError, verify } from './damage.ts';
 import { liveChecksum, rowChecksum } from './row-checksums.ts';
 import { blob, firstRow, joinParts, PART_BYTES, type Sql } from './sql.ts';
 import { readProposal } from './sql-answers.ts';
+import { isRenewal, PackReader } from './sql-packs.ts';
 import { postingsReader } from './sql-postings.ts';
 
 const COLUMNS = 'v.revision, v.key, v.previous, v.deleted, v.expires, v.proposal, v.record, v.checksum';
@@ -46,9 +47,11 @@ const CHANGES = `SELECT revision, key, previous, deleted FROM versions
 /** Reads records and history from a replica's SQLite. Throws DamagedError for a row with a wrong checksum. */
 export class SqlReads {
   readonly #sql: Sql;
+  readonly #packs: PackReader;
 
   constructor(sql: Sql) {
     this.#sql = sql;
+    this.#packs = new PackReader(sql);
   }
 
   /** Two lookups: SQLite compiles the join anew on every run. */
@@ -57,10 +60,15 @@ export class SqlReads {
     if (row === undefined) return undefined;
     const [revision, stored] = row as [number, unknown];
     verify('live', 0, stored, liveChecksum(key, revision));
-    return liveVersion(this.version(revision), key, revision);
+    return liveVersion(this.#row(revision), key, revision);
   }
 
   version(revision: Revision): Version | undefined {
+    const row = this.#row(revision);
+    return row === undefined || isRenewal(row) ? (this.#packs.version(revision) ?? row) : row;
+  }
+
+  #row(revision: Revision): Version | undefined {
     const row = firstRow(this.#sql, VERSION, revision);
     return row && this.#version(row);
   }
@@ -100,7 +108,11 @@ export class SqlReads {
   /** No checksum covers this part of a row alone: only malformed metadata, or loading the record, reveals damage. */
   describe(revision: Revision, withMeta: boolean): Pick<RecordRef, 'size' | 'meta'> {
     const [row] = this.#sql.exec(withMeta ? SIZE_AND_START : SIZE, revision).raw();
-    if (row === undefined) throw missing(revision);
+    if (row === undefined) {
+      const record = this.#packs.version(revision)?.record;
+      if (record === undefined) throw missing(revision);
+      return { size: record.length, ...(withMeta && { meta: metaBytesOf(record) }) };
+    }
     let size = row[0] as number;
     if (size >= PART_BYTES) size += Number(firstRow(this.#sql, PARTS_SIZE, revision)?.[0]);
     if (!withMeta) return { size };
@@ -152,11 +164,20 @@ export class SqlReads {
     for (const [key] of this.#sql.exec('SELECT key FROM terms WHERE term = ?', term).raw()) yield key as string;
   }
 
-  *history(after: Revision, { from, end }: Range, through = Number.MAX_SAFE_INTEGER): Iterable<Version> {
+  history(after: Revision, range: Range, through = Number.MAX_SAFE_INTEGER): Iterable<Version> {
+    return this.#packs.over(this.#rows(after, through, range), after, through, range);
+  }
+
+  *#rows(after: Revision, through: Revision, { from, end }: Range): Iterable<Version> {
     for (const row of this.#sql.exec(HISTORY, after, through, from, end).raw()) yield this.#version(row);
   }
 
-  changes(after: Revision, through: Revision, { from, end }: Range): KeyChange[] {
+  changes(after: Revision, through: Revision, range: Range): KeyChange[] {
+    const all = this.#packs.over(this.#changedRows(after, through, range), after, through, range);
+    return Array.from(all, ({ revision, key, previous, deleted }) => ({ revision, key, previous, deleted }));
+  }
+
+  #changedRows(after: Revision, through: Revision, { from, end }: Range): KeyChange[] {
     return Array.from(this.#sql.exec(CHANGES, after, through, from, end).raw(), (row) => {
       const [revision, key, previous, deleted] = row as [number, string, number, number];
       return { revision, key, previous, deleted: deleted === 1 };

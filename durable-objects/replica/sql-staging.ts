@@ -7,6 +7,7 @@ import type { Staging } from './state-sink.ts';
 export const STATE_TABLES = [
   'versions',
   'version_parts',
+  'packs',
   'live',
   'terms',
   'postings',

@@ -12,12 +12,14 @@ import {
   type Version,
   type WorkRow,
 } from '../keyspace/storage.ts';
+import { answerOf } from '../keyspace/unwritten.ts';
 import { verify } from './damage.ts';
 import { rowChecksum } from './row-checksums.ts';
 import { keepsSpares, planDeletion, SPARE_LIMIT, STEP_ROWS } from './spare-rows.ts';
 import { blob, bulkInsert, exchangingRows, firstPart, firstRow, furtherParts, reusingInsert, type Sql } from './sql.ts';
 import { answersBytes, proposalBytes, readAnswers, readProposal } from './sql-answers.ts';
 import { buildIndex, writeLive } from './sql-live.ts';
+import { deletePacks, planPacks, writePacks } from './sql-packs.ts';
 import { indexedTo, SqlReads } from './sql-reads.ts';
 import { allSpareVersions, deleteDead, deleteParts, spareVersions, sweptRevision, unswept } from './sql-sweep.ts';
 
@@ -95,13 +97,17 @@ export class SqlStorage extends SqlReads implements Storage {
     const swept = sweptRevision(this.#sql);
     const reusable = reuse ? changes.scalars.compacted : 0;
     const isPruned = changes.obsolete.length > 0;
+    if (reuse || isPruned) deletePacks(this.#sql, changes.scalars.compacted);
+    const { rows, packed, skipped } = planPacks(changes, reuse);
     const { spares, to } = isPruned
       ? allSpareVersions(this.#sql, swept, changes.obsolete)
-      : spareVersions(this.#sql, swept, reusable, changes.versions.length);
-    this.#writeAnswers([...this.#carried(swept, to), ...changes.answers], changes.scalars.time);
+      : spareVersions(this.#sql, swept, reusable, rows.length);
+    const uncarried = skipped.filter(({ made }) => made > 0).map(answerOf);
+    this.#writeAnswers([...this.#carried(swept, to), ...changes.answers, ...uncarried], changes.scalars.time);
     writeLive(this.#sql, this, changes.live);
     if (isPruned) deleteParts(this.#sql, spares);
-    writeVersions(this.#sql, changes.versions, spares);
+    writeVersions(this.#sql, rows, spares);
+    writePacks(this.#sql, packed, changes.scalars.revision);
     this.#writeTerms(changes.terms);
     this.#writeExpiries(changes.expiries);
     const work = changes.work.map(({ id, loop, item }) => [id, loop, item]);
@@ -113,6 +119,7 @@ export class SqlStorage extends SqlReads implements Storage {
   sweep(scalars: Scalars, dropSpares = false): boolean {
     const { compacted, time } = scalars;
     if (this.#sweptFor === compacted && !dropSpares) return false;
+    deletePacks(this.#sql, compacted);
     const swept = sweptRevision(this.#sql);
     const rows = unswept(this.#sql, swept, compacted, STEP_ROWS);
     const sizes = rows.map(({ bytes }) => bytes);

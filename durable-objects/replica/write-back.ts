@@ -1,8 +1,10 @@
 import type { MemoryBudget, Reservation } from '../../src/util/memory-budget.ts';
+import type { Change } from '../keyspace/state.ts';
 import type { Core } from './core.ts';
 import { Deferral } from './deferral.ts';
 import type { Host } from './host.ts';
 import { keepsSpares } from './spare-rows.ts';
+import { isRenewal } from './sql-packs.ts';
 
 /** Longer than the time between two compactions, whose flush then is the only one. A deferral writes the commit index. */
 const LATEST_MS = 80_000;
@@ -55,6 +57,10 @@ export class WriteBack {
       this.#dueAt = undefined;
       this.#core.log.writeCommit(this.#core.state().scalars.applied);
     }
+  }
+
+  changed(changes: readonly Change[]): void {
+    for (const { version } of changes) if (isRenewal(version)) this.#deferral.renewed();
   }
 
   /** Call after each batch of entries: a replay or a large value must not pile up until the next append. */

@@ -45,6 +45,8 @@ export interface BatchCommand {
   policyRevision: Revision | undefined;
   conditions: Condition[];
   operations: AppliedOperation[];
+  /** The ids of other proposals, each of which is one of the last operations. See {@link withRiders}. */
+  riders: string[] | undefined;
 }
 
 /** Records to delete because their time has come; those that changed since are left alone. */
@@ -160,6 +162,9 @@ export function levelOf({ operations }: BatchCommand): number {
   return operations.some(({ type }) => type === 'compact') ? COMPACTION_LEVEL : 0;
 }
 
+export const writtenKeys = ({ operations }: BatchCommand): string[] =>
+  operations.flatMap((operation) => ('work' in operation ? operation.key : []));
+
 /** The proposal id in a batch's log entry. */
 export function proposalOf(entry: Uint8Array): string {
   return latin1(entry.subarray(ENTRY_HEADER, ENTRY_HEADER + PROPOSAL_ID_LENGTH));
@@ -168,6 +173,32 @@ export function proposalOf(entry: Uint8Array): string {
 /** The operations of a proposal's payload. Bodies of puts are views of it. */
 export function proposalOperations(payload: Uint8Array): AppliedOperation[] {
   return readBatch(new Reader(payload), COMMAND_LEVEL, 0).operations;
+}
+
+/**
+ * Adds proposals of one operation to a batch's entry, without their conditions. Their ids follow the operations, where
+ * earlier releases do not look: those apply the same writes, so it needs no new level and allows a rollback.
+ */
+export function withRiders(entry: Uint8Array, riders: readonly Uint8Array[]): Uint8Array {
+  const own = splitProposal(entry, ENTRY_HEADER);
+  const writer = new Writer(entry.length + 1024 * riders.length);
+  writer
+    .raw(own.head)
+    .varint(own.count + riders.length)
+    .raw(own.operations);
+  for (const rider of riders) writer.raw(splitProposal(rider, 0).operations);
+  writer.varint(riders.length);
+  for (const rider of riders) writer.raw(rider.subarray(0, PROPOSAL_ID_LENGTH));
+  return writer.finish();
+}
+
+function splitProposal(bytes: Uint8Array, start: number): { head: Uint8Array; count: number; operations: Uint8Array } {
+  const reader = new Reader(bytes, start + PROPOSAL_ID_LENGTH);
+  reader.f64();
+  list(reader, () => readCondition(reader));
+  const head = bytes.subarray(0, bytes.length - reader.rest().length);
+  const tail = new Reader(bytes, head.length);
+  return { head, count: tail.varint(), operations: tail.rest() };
 }
 
 function readBatch(reader: Reader, level: number, time: number): BatchCommand {
@@ -181,8 +212,12 @@ function readBatch(reader: Reader, level: number, time: number): BatchCommand {
     policyRevision: policyRevision < 0 ? undefined : policyRevision,
     conditions: list(reader, () => readCondition(reader)),
     operations: list(reader, () => readOperation(reader)),
+    riders: readRiders(reader),
   };
 }
+
+const readRiders = (reader: Reader): string[] | undefined =>
+  reader.done ? undefined : list(reader, () => latin1(reader.raw(PROPOSAL_ID_LENGTH)));
 
 function writeCondition(writer: Writer, condition: Condition): void {
   if (condition.type === 'unchanged') throw new TypeError('a precondition cannot be logged');

@@ -285,6 +285,8 @@ export interface Store extends Keyspace, PolicyReader, Outbox {}
 
 /** All API objects. */
 export const REGISTRY_PREFIX = '/registry/';
+export const EVENTS_PREFIX = '/registry/events/';
+export const LEASES_PREFIX = '/registry/leases/';
 /** An uploaded snapshot. It is encrypted like Secrets, and counts against the storage quota. */
 export const STAGING_PREFIX = '/gunwale/encrypted/restore/';
 

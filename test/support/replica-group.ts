@@ -9,7 +9,7 @@ import type { Sql } from '../../durable-objects/replica/sql.ts';
 import { SqlStaging } from '../../durable-objects/replica/sql-staging.ts';
 import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
 import { encodeProposal, proposalId } from '../../src/protocol/commands.ts';
-import type { Operation } from '../../src/protocol/keyspace.ts';
+import type { Condition, Operation } from '../../src/protocol/keyspace.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { emptySql, memorySql, transactionSync } from './sqlite.ts';
 import { liveKeys } from './whole-page.ts';
@@ -132,13 +132,13 @@ export class Group {
   }
 
   /** The proposal of a put, as a Worker encodes it. */
-  proposal(key: string, size = 10, ttlSeconds = 0): Uint8Array {
+  proposal(key: string, size = 10, ttlSeconds = 0, conditions: Condition[] = []): Uint8Array {
     const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
     const meta = { labels: {}, fields: {}, terms: [], tag };
     const operation: Operation = { type: 'put', key, value: new Uint8Array(size), meta, ttlSeconds };
     const random = new Uint8Array(8);
     new DataView(random.buffer).setUint32(0, ++this.#proposals);
-    const batch = { conditions: [], operations: [operation] };
+    const batch = { conditions, operations: [operation] };
     return encodeProposal(proposalId(this.now, random), batch, undefined).slice();
   }
 

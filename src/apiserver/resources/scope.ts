@@ -6,6 +6,7 @@ import { estimateValues, gainsTooManyValues, MAX_VALUES, tooManyValues } from '.
 import { encodeStored } from '../../machinery/codec/stored.ts';
 import { badRequest, type StatusError, type Subject } from '../../machinery/status/status.ts';
 import type { Condition, Operation, StoredRecord } from '../../protocol/keyspace.ts';
+import { alignedLifetime } from '../../protocol/lifetime.ts';
 import { runsWorkloads } from '../config/fields/workloads.ts';
 import type { Attributes, RequestContext } from '../context/context.ts';
 import type { WriteOptions } from '../request/options.ts';
@@ -123,9 +124,10 @@ function isExemptFromSize(scope: Scope, key: string, object: KubeObject, old: Ku
 
 /** The operation that stores an object in place of `old`, with the work that this makes. */
 export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeObject | undefined) {
-  const ttlSeconds = ttlOf(scope.resource, scope.ctx.config?.eventTTLSeconds);
   const { config, user } = scope.ctx;
   const now = scope.ctx.now();
+  const ttl = ttlOf(scope.resource, config?.eventTTLSeconds);
+  const ttlSeconds = ttl && alignedLifetime(ttl, now.getTime());
   const own = workOfPut(key, object, old, now, config);
   const shared = runsWorkloads(config) ? withSharedOwnerCheck(own, object, user.name) : own;
   const change = { object, old, now, writer: user.name, scale: scope.resource.custom?.scale };
