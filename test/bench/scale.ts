@@ -45,18 +45,24 @@ const given = new Command('npm run bench:scale --')
   .opts<Partial<Options>>();
 const options = { ...(given.apiOnly ? API_ONLY : WHOLE), ...given } as Options;
 
+const logged = new Set<string>();
+
+function printOnce({ message }: { message: string }): void {
+  const line = message.split('\n')[0]!;
+  if (logged.size < logged.add(line.replace(/[\da-f-]{8,}|\d+/g, '')).size) console.error(`server log: ${line}`);
+}
+
 async function main(): Promise<void> {
   console.log(`${options.pods} pods, ${options.nodes} nodes, ${options.namespaces} namespaces`);
   const rig = await startRig({
     isolates: options.isolates,
     waitUntilMs: WAIT_UNTIL_MS,
+    onLog: printOnce,
     ...(options.data && { data: resolve(options.data) }),
   });
   try {
     await (options.apiOnly ? measureApi(rig, options) : measureCluster(rig, options));
   } finally {
-    const logged = new Set(rig.logs.map(({ message }) => message.split('\n')[0]));
-    for (const line of [...logged].slice(0, SHOWN_FAILURES)) console.error(`server log: ${line}`);
     await rig.stop();
   }
 }

@@ -33,6 +33,7 @@ const GRACE_SECONDS = 50;
 const POD_STARTS = 'pod starts';
 const POD_TARGET_MS = 5_000;
 const PROBE_MS = 3_000;
+const PROGRESS_MS = 60_000;
 const ROLLED_APPS = 5;
 const LOST_SHARE = 0.1;
 /** For the requests that a memory sample has held up. */
@@ -142,10 +143,15 @@ class Run {
     const meter = await RoleMeter.start(this.#rig, this.#cluster.uid);
     latencies.clear();
     counts.clear();
-    await this[phase]();
+    const progress = (): void =>
+      console.log(
+        [`${watches.open} open watches`, ...[...counts].map(([name, count]) => `${count} ${name}`)].join(', '),
+      );
+    const timer = setInterval(progress, PROGRESS_MS);
+    await this[phase]().finally(() => clearInterval(timer));
     for (const [kind, times] of latencies)
       printP99(kind, times, kind === POD_STARTS ? POD_TARGET_MS : REQUEST_TARGET_MS);
-    console.log([`${watches.open} open watches`, ...[...counts].map(([name, count]) => `${count} ${name}`)].join(', '));
+    progress();
     await meter.print();
     for (const { name, wasTainted } of this.#kubelets) if (wasTainted) failures.push(`the healthy ${name} was tainted`);
     for (const [name, bytes] of Object.entries(await this.#rig.liveMemory()))
