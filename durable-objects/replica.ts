@@ -405,10 +405,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     return new Peers(this.env, identity, this.#depth, keep, (successor) => this.#fenced(identity, successor));
   }
 
-  #host({ tenant, id, group }: Identity, life: Life, peers: Peers, settings: Settings): Host {
+  #host({ tenant, shard, id, group }: Identity, life: Life, peers: Peers, settings: Settings): Host {
     const { storage } = this.ctx;
     const placement = deployedPlacement(this.env, tenant);
-    const quota = new StorageQuota(this.#bytes);
+    const quota = new StorageQuota(this.#bytes, shard.startsWith('events'));
     return {
       id,
       group,

@@ -155,7 +155,13 @@ export class ControlLoopsObject {
       return new Response(null, { status: 204 });
     }
     const size = Number(searchParams.get('size'));
-    if (this.#size !== undefined && size > 0) this.#ctx.waitUntil(this.#size.note(size));
+    const shard = searchParams.get('shard') ?? undefined;
+    if (this.#size !== undefined && size > 0) this.#ctx.waitUntil(this.#size.note(size, shard));
+    // The leader of `main` then notifies of the rows.
+    if (shard !== undefined) {
+      await this.#connection.collectWork?.(shard);
+      return new Response(null, { status: 204 });
+    }
     this.#alarm.poll(Number(searchParams.get('poll')) || 0);
     this.#ctx.waitUntil(this.#run());
     const headers = { [GENERATION_HEADER]: String(this.#connection.succession?.generation ?? 0) };

@@ -37,7 +37,13 @@ interface Item extends Pick<Row, 'loop' | 'item'> {
   released?: true;
 }
 
-export const keyOfRow = ({ loop, at = 0, item }: Omit<Row, 'id'>): string => attemptKey(loop, at, item);
+/** Every pass asks for the key of every due entry. */
+const keys = new WeakMap<object, string>();
+
+export function keyOfRow(row: Omit<Row, 'id'>): string {
+  if (!keys.has(row)) keys.set(row, attemptKey(row.loop, row.at ?? 0, row.item));
+  return keys.get(row)!;
+}
 
 const digestOf = ({ loop, item }: Row): string => keyOfRow({ loop, item });
 

@@ -9,8 +9,9 @@ const MIN_CHANGE = 0.1;
 export class SizeReporter {
   readonly #storage: DurableObjectStorage;
   readonly #reports: SizeReports;
-  #reported: number | 'disabled' | undefined;
-  #latest: number | undefined;
+  /** By storage key. */
+  readonly #reported = new Map<string, number | undefined>();
+  readonly #latest = new Map<string | undefined, number>();
   #queue: Promise<void> = Promise.resolve();
   #stopped = false;
 
@@ -19,16 +20,16 @@ export class SizeReporter {
     this.#reports = reports;
   }
 
-  note(bytes: number): Promise<void> {
-    this.#latest = bytes;
+  note(bytes: number, shard?: string): Promise<void> {
+    this.#latest.set(shard, bytes);
     this.#queue = this.#queue
-      .then(() => this.#report())
+      .then(() => this.#report(shard))
       .catch((error: unknown) => logPlatformError('size report', error));
     return this.#queue;
   }
 
   async enable(): Promise<void> {
-    this.#reported = 0;
+    this.#reported.set(KEY, 0);
     await this.#storage.put(KEY, 0);
   }
 
@@ -37,15 +38,20 @@ export class SizeReporter {
     this.#stopped = true;
   }
 
-  async #report(): Promise<void> {
-    const bytes = this.#latest;
-    if (bytes === undefined) return;
-    this.#latest = undefined;
-    this.#reported ??= (await this.#storage.get<number>(KEY)) ?? (this.#reports.onRequest ? 'disabled' : 0);
-    if (this.#reported === 'disabled') return;
-    if (Math.abs(bytes - this.#reported) <= this.#reported * MIN_CHANGE) return;
-    if (!(await this.#reports.send(bytes)) || this.#stopped) return;
-    this.#reported = bytes;
-    await this.#storage.put(KEY, bytes);
+  async #report(shard: string | undefined): Promise<void> {
+    const bytes = this.#latest.get(shard);
+    this.#latest.delete(shard);
+    if (bytes === undefined || (this.#reports.onRequest && (await this.#reportedAt(KEY)) === undefined)) return;
+    const key = shard === undefined ? KEY : `${KEY} ${shard}`;
+    const reported = (await this.#reportedAt(key)) ?? 0;
+    if (Math.abs(bytes - reported) <= reported * MIN_CHANGE) return;
+    if (!(await this.#reports.send(bytes, shard)) || this.#stopped) return;
+    this.#reported.set(key, bytes);
+    await this.#storage.put(key, bytes);
+  }
+
+  async #reportedAt(key: string): Promise<number | undefined> {
+    if (!this.#reported.has(key)) this.#reported.set(key, await this.#storage.get<number>(key));
+    return this.#reported.get(key);
   }
 }

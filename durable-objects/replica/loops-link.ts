@@ -41,6 +41,8 @@ interface Places {
 
 export interface Member {
   tenant: string;
+  /** Absent: `main`, the only one that replaces the controllers. The others have a copy of its record. */
+  shard?: string;
   id: number;
   driver: Pick<Driver, 'state' | 'layout' | 'isLeader' | 'propose' | 'roundTrips'>;
   /** The replica's clock. */
@@ -68,6 +70,10 @@ export class LoopsLink {
     this.#checksTelemetry = this.#env.TELEMETRY !== undefined;
   }
 
+  get #side(): string | undefined {
+    return this.#member.shard === 'main' ? undefined : this.#member.shard;
+  }
+
   #checkRegion(generation: Generation): void {
     const { own, controllers, reached } = this.#places(generation);
     this.isRegionLost = controllers !== own && reached.length > 0 && !reached.includes(controllers);
@@ -78,7 +84,7 @@ export class LoopsLink {
     const generation = generationIn(this.#member.driver);
     this.#checkRegion(generation);
     const calls = Promise.all([
-      this.#post(generation.number, `poke${query}`),
+      this.#post(generation.number, `poke${query}${this.#side ? `${query ? '&' : '?'}shard=${this.#side}` : ''}`),
       this.#checksTelemetry && this.#callTelemetry(generation.number),
     ]);
     const timeoutMs = this.isRegionLost ? LOST_REGION_MS : Infinity;
@@ -93,7 +99,7 @@ export class LoopsLink {
     const { driver, tenant } = this.#member;
     const current = generationIn(driver);
     const { own: location } = this.#places(current);
-    if (!driver.isLeader || (location === current.location && isYoung(current))) return false;
+    if (this.#side || !driver.isLeader || (location === current.location && isYoung(current))) return false;
     const next = { number: current.number + (this.#skips ? 2 : 1), location, startedAt: Date.now() };
     this.#skips = !this.#skips;
     // An earlier release takes this for a notification, and responds with 202.

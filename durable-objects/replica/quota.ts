@@ -5,7 +5,7 @@
 
 import { type AppliedOperation, proposalOperations } from '../../src/protocol/commands.ts';
 import { isEncrypted, isTerminating } from '../../src/protocol/encrypted-value.ts';
-import { REGISTRY_PREFIX, STAGING_PREFIX } from '../../src/protocol/keyspace.ts';
+import { EVENTS_PREFIX, REGISTRY_PREFIX, STAGING_PREFIX } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { decodeRecord, HEADER, stampRecord } from '../../src/protocol/records.ts';
 import type { StateMachine } from '../keyspace/state.ts';
@@ -20,17 +20,22 @@ const TERMINATION_BYTES = 4 << 10;
 const OVERSHOOT_BYTES = 32 << 20;
 const PUBLISHED_CAS = '/registry/configmaps/kube-system/extension-apiserver-authentication';
 
+/** Events may take a database to this share of its quota. The rest is kept for the other resources. */
+const EVENT_SHARE = 0.8;
+
 /** Far below the quota the size is read only once per this many proposals or bytes, because reading it runs a query. */
 const UNMEASURED = { proposals: 64, bytes: 1 << 20, below: 64 << 20 };
 
 export class StorageQuota {
   readonly #databaseSize: () => number;
+  readonly #eventShare: number;
   #size = Infinity;
   #since = { proposals: 0, bytes: 0 };
   /** While the database is full. `admittedBytes`: of all proposals since, which history may still hold. */
   #full: { reserve: FailoverReserve; admittedBytes: number } | undefined;
 
-  constructor(databaseSize: () => number) {
+  constructor(databaseSize: () => number, hasOnlyEvents = false) {
+    this.#eventShare = hasOnlyEvents ? 1 : EVENT_SHARE;
     this.#databaseSize = databaseSize;
   }
 
@@ -39,10 +44,18 @@ export class StorageQuota {
     const since = this.#since;
     since.bytes += proposal.length;
     const recent = ++since.proposals < UNMEASURED.proposals && since.bytes < UNMEASURED.bytes;
-    if (recent && quota - this.#size > UNMEASURED.below) return;
+    const forEvents = quota * this.#eventShare;
+    if (recent && forEvents - this.#size > UNMEASURED.below) return;
     this.#size = this.#databaseSize();
     this.#since = { proposals: 0, bytes: 0 };
     const excess = this.#size - quota;
+    if (this.#size >= forEvents && writesEvent(proposalOperations(proposal))) {
+      logPlatformError(
+        'storage quota',
+        new Error(`events are refused: the database has ${this.#size} bytes and its quota is ${quota}`),
+      );
+      throw new Refusal('noSpace');
+    }
     if (excess < 0) this.#full = undefined;
     else if (!this.#admitsWhenFull(state, proposal, excess, quota)) {
       const cause = `the database has ${this.#size} bytes and its quota is ${quota}: delete objects or raise the quota`;
@@ -69,6 +82,16 @@ export class StorageQuota {
 
 /** A restore or clone counts its objects against the quota itself. */
 const isCopy = (operation: AppliedOperation): boolean => operation.type === 'compact' && Boolean(operation.advanceTo);
+
+/** Even an update that does not grow adds to the history. Only an event's finalizers can still be removed. */
+const writesEvent = (operations: AppliedOperation[]): boolean =>
+  !operations.some(isCopy) &&
+  operations.some(
+    (one) =>
+      one.type === 'put' &&
+      one.key.startsWith(EVENTS_PREFIX) &&
+      !isTerminating(decodeRecord(stampRecord(one.body, 0, 0)).value),
+  );
 
 /**
  * Graceful deletion and finalizers need updates, and the controllers that carry them out need to renew their leases.

@@ -43,10 +43,11 @@ export interface Instruments extends Pick<AppDeps, 'metrics'>, Reporters {
   telemetry: TelemetryClient | undefined;
 }
 
-export function instrumentsOf(env: Bindings, tenant: ShardedTenant, keep: Keep): Instruments {
+export function instrumentsOf(env: Bindings, shards: () => ShardedTenant, keep: Keep): Instruments {
+  const tenant = shards();
   const metrics = new Metrics(new Date());
   const telemetry = currentTelemetry(env, tenant, () => cachedGeneration(tenant.uid as TenantUid), keep);
-  return { metrics, telemetry, ...reportersOf(env, tenant, metrics, { ...clock, keep }, telemetry) };
+  return { metrics, telemetry, ...reportersOf(env, shards, metrics, { ...clock, keep }, telemetry) };
 }
 
 export interface ServerOptions

@@ -1,7 +1,7 @@
 /** `gunwale replicas abandon`: declares a replica lost, so that moves and deletions stop waiting for it. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ClusterObject, LOST_REPLICAS_ANNOTATION, lostReplicas } from '../apiserver/tenants/cluster-resource.ts';
+import { type ClusterObject, withLostReplicas } from '../apiserver/tenants/cluster-resource.ts';
 import { readRecord } from '../local/data-folder.ts';
 import { planProcesses } from '../local/layout.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../local/object-files.ts';
@@ -34,7 +34,7 @@ export async function abandon(system: Client, wanted: Abandonment): Promise<stri
     throw new UsageError(
       `Replica ${id} is a voter of cluster ${name}. First run "gunwale replicas replace ${id} --cluster ${name}".`,
     );
-  const cluster = await annotate(system, name, id);
+  const cluster = await annotate(system, wanted);
   const file = localData && fileOf(localData, cluster, wanted);
   const remains = file
     ? `Its data may remain in ${file}, which you can delete.`
@@ -42,10 +42,10 @@ export async function abandon(system: Client, wanted: Abandonment): Promise<stri
   return `Moves and the deletion of cluster ${name} no longer wait for replica ${id}. ${remains}\n`;
 }
 
-async function annotate(system: Client, name: string, id: number): Promise<ClusterObject> {
+async function annotate(system: Client, { name, shard, id }: Abandonment): Promise<ClusterObject> {
   for (let attempt = 1; ; attempt++) {
     const cluster = await system.json<ClusterObject>('GET', clusterPath(name));
-    const annotations = { [LOST_REPLICAS_ANNOTATION]: [...new Set([...lostReplicas(cluster), id])].join() };
+    const annotations = withLostReplicas(cluster, shard, [id]);
     const metadata = { resourceVersion: cluster.metadata.resourceVersion, annotations };
     try {
       return await system.json<ClusterObject>('PATCH', clusterPath(name), { metadata });

@@ -5,6 +5,7 @@ import type { Outbound } from '../apiserver/outbound/index.ts';
 import { DELETE_CURSOR } from '../apiserver/registry/delete-cursor.ts';
 import type { LoopHealth } from '../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../apiserver/tenants/tenant.ts';
+import type { LatestRevision } from '../keyspace/view.ts';
 import type { AggregatedVersion } from '../machinery/api/api-service.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { PATCH_VERSIONS, releaseOf } from '../machinery/api/releases.ts';
@@ -17,7 +18,7 @@ import { type StepMeter, stepsOfBytes } from './step-meter.ts';
 
 export interface SizeReports {
   /** Sets the size in the tenant's Cluster object. False if there is none. */
-  send(bytes: number): Promise<boolean>;
+  send(bytes: number, shard?: string): Promise<boolean>;
   /** Nothing is sent before `SizeReporter.enable`. */
   onRequest: boolean;
 }
@@ -45,7 +46,9 @@ export interface LoopConnection {
   /** See `codeVersionOf`. */
   codeVersion?: string | undefined;
   /** The highest revision that `keyspace` or `api` has read or written, if that is known. */
-  latestRevision?: () => Revision | undefined;
+  latestRevision?: LatestRevision;
+  /** Moves some of another shard's work to `outbox`. */
+  collectWork?(shard: string): Promise<void>;
   /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */
   api: (request: Request) => Promise<Response>;
   /** The rows of custom resources in force, besides the built-in ones. */

@@ -1,5 +1,6 @@
 import { SharedRound } from '../keyspace/shared-round.ts';
-import type { Keyspace, Revision } from '../protocol/keyspace.ts';
+import type { LatestRevision } from '../keyspace/view.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
 
 class UnconfirmedError extends Error {}
 
@@ -9,7 +10,7 @@ export class RunReads {
   #isOptimistic = false;
   #wasStopped = false;
 
-  constructor(latestRevision: () => Revision | undefined) {
+  constructor(latestRevision: LatestRevision) {
     this.#round = new SharedRound(latestRevision);
   }
 

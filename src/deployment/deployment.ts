@@ -2,7 +2,9 @@ import type { Config } from '../apiserver/config/index.ts';
 import { TenantCache } from '../apiserver/policy/tenant-cache.ts';
 import { Directory } from '../apiserver/tenants/directory.ts';
 import type { Deployment, Tenant, TenantRef } from '../apiserver/tenants/tenant.ts';
-import { MAIN } from '../keyspace/shards.ts';
+import { MAIN, shardNames } from '../keyspace/shards.ts';
+import { type SideGroups, sideGroups } from '../keyspace/side-groups.ts';
+import { ifShardGone } from '../keyspace/tombstone.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
@@ -33,6 +35,7 @@ export class IsolateDeployment implements Deployment {
   readonly defaultRuntime: TenantRuntime;
   readonly systemRuntime: TenantRuntime;
   readonly creations: CreationRecord;
+  readonly sideGroups: SideGroups;
   readonly repairs: Repairs;
   readonly #platform: Platform;
   /** Only with isolates, and with the root key that `system` needs. */
@@ -47,6 +50,7 @@ export class IsolateDeployment implements Deployment {
     this.environment = environment;
     this.placement = environment.systemRef.placement;
     this.creations = platform.creations ?? creationRecord(platform.env);
+    this.sideGroups = platform.sideGroups ?? sideGroups(platform.env);
     this.repairs = new Repairs(this, this.creations);
     this.defaultRuntime = this.#newRuntime(environment.defaultRef);
     this.systemRuntime = this.#newRuntime(environment.systemRef, this);
@@ -73,8 +77,7 @@ export class IsolateDeployment implements Deployment {
 
   /** Founds the shards of `default` or `system` that never existed, and records all. It must precede their first write. */
   async recordCreation(runtime: TenantRuntime): Promise<void> {
-    const { uid, shards } = runtime.shards();
-    const names = [MAIN, ...shards.map(({ name }) => name)];
+    const [{ uid }, names] = [runtime.ref, shardNames(runtime.source.shards)];
     if ((await Promise.all(names.map((name) => this.creations.has(uid, name)))).every(Boolean)) return;
     // This read goes to every shard.
     await runtime.creatingKeyspace().work(1);
@@ -82,9 +85,18 @@ export class IsolateDeployment implements Deployment {
   }
 
   async foundAgain(ref: TenantRef): Promise<void> {
-    const { existed: _existed, memory: _memory, ...tenant } = this.runtimeOf(ref).shards();
-    const keyspace = this.#platform.connect({ ...tenant, replicas: ref.members, create: true, rebuilt: true })();
-    await keyspace.work(1);
+    const runtime = this.runtimeOf(ref);
+    const { existed: _existed, memory: _memory, onRetired: _onRetired, ...tenant } = runtime.shards();
+    const { shards } = runtime.source;
+    const keyspace = this.#platform.connect({
+      ...tenant,
+      shards,
+      replicas: ref.members,
+      create: true,
+      rebuilt: true,
+    })();
+    await (keyspace.outboxOf?.(MAIN) ?? keyspace).work(1);
+    await Promise.all(shards.map(({ name }) => keyspace.outboxOf?.(name)?.work(1).catch(ifShardGone)));
     if (this.reserved(ref.uid) !== undefined) await this.creations.add(ref.uid, MAIN, ref.members);
   }
 

@@ -6,6 +6,7 @@ import { SYSTEM_TENANT } from '../apiserver/tenants/settings.ts';
 import type { SettingsSource } from '../apiserver/tenants/settings-source.ts';
 import { storedSource } from '../apiserver/tenants/stored-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
+import type { SideGroups } from '../keyspace/side-groups.ts';
 import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
 import type { KeyspaceView } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
@@ -46,7 +47,8 @@ export interface Platform {
   connect(tenant: ShardedTenant): () => KeyspaceView;
   /** Erases a tenant's Durable Objects. */
   purge(ref: TenantRef, lost?: readonly number[]): Promise<void>;
-  /** Absent: that of the bindings. */
+  /** Absent: those of the bindings. */
+  sideGroups?: SideGroups;
   creations?: CreationRecord;
   /** Absent: all clusters share this isolate. */
   isolates?: Isolates | undefined;

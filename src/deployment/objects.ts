@@ -9,6 +9,8 @@ import { currentPolicy, type PolicyBundle, passivePolicy, policyAsOf, policyFor 
 import type { LoopHealth } from '../apiserver/tenants/conditions.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../controllers/connection.ts';
+import { collectWork } from '../keyspace/collect-work.ts';
+import { MAIN } from '../keyspace/shards.ts';
 import { readFrom } from '../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
@@ -71,8 +73,9 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
     if (found === undefined) return [];
     [ref, refIsCurrent] = [found, true];
     try {
+      const keyspace = runtime().keyspace();
       const [rows] = await Promise.all([
-        runtime().keyspace().work(limit, notOlderThan),
+        (keyspace.outboxOf?.(MAIN) ?? keyspace).work(limit, notOlderThan),
         // The Cluster controller's work starts without `refresh`.
         isSystem && policyOfOutbox(uid, runtime().keyspace()).then(requireCurrent),
       ]);
@@ -85,12 +88,12 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
     }
   }
 
-  async function reportSize(bytes: number): Promise<boolean> {
+  async function reportSize(bytes: number, shard?: string): Promise<boolean> {
     const found = ref ?? (await findRef(deployment, uid));
     if (found === undefined) return false;
     const status = await import('../apiserver/management/lifecycle/status.ts');
     // A successor reports unasked, and must not look for a missing Cluster object at every notification.
-    return (await status.reportSize(deployment, found, bytes)) || generation > 0;
+    return (await status.reportSize(deployment, found, bytes, shard)) || generation > 0;
   }
 
   async function reportHealth(health: LoopHealth): Promise<boolean> {
@@ -126,9 +129,16 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
       watch: (request, signal) => runtime().keyspace().watch(request, signal),
     },
     outbox: { work },
+    async collectWork(shard) {
+      ref ??= await findRef(deployment, uid);
+      if (ref === undefined || (await deployment.isIsolateStopped(ref))) return;
+      const server = await runtime().server(currentPolicy);
+      if (server !== undefined && server.stored?.state === undefined) await collectWork(runtime().keyspace(), shard);
+    },
     codeVersion: codeVersionOf(deployment.env),
     // An isolate of the cluster's own makes writes that this one does not see.
-    latestRevision: () => (ref && deployment.servesHere(uid) ? runtime().keyspace().latestRevision?.() : undefined),
+    latestRevision: (paths) =>
+      ref && deployment.servesHere(uid) ? runtime().keyspace().latestRevision?.(paths) : undefined,
     api(request) {
       request.headers.set(GENERATION_HEADER, String(generation));
       return deployment.serve(runtime(), { access: 'controller', request });

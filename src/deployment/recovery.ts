@@ -1,12 +1,17 @@
 /** The operator's route for a Raft group without a quorum. Authentication and routing must not need one either. */
+
 import * as v from 'valibot';
+import { announceRecovery } from '../apiserver/management/shards/members.ts';
+import { passivePolicy } from '../apiserver/policy/bundle.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { receiveBody } from '../apiserver/request/upload.ts';
 import { MembershipError } from '../keyspace/members.ts';
 import { ShardRecovery } from '../keyspace/recovery.ts';
+import { MAIN } from '../keyspace/shards.ts';
 import { WORKER } from '../keyspace/surroundings.ts';
 import { routeOf } from '../keyspace/tenant-routes.ts';
 import { badRequest, notFound } from '../machinery/status/status.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -27,6 +32,9 @@ export async function serveRecovery(
   runtime: TenantRuntime,
   shard: string,
 ): Promise<Response> {
+  // The settings have the shard map. Without them, only the shards of their source can be found.
+  if (shard !== MAIN)
+    await runtime.server(passivePolicy).catch((error) => logPlatformError('reading the shard map', error));
   const route = routeOf(deployment.env, { ...runtime.shards(), create: false }, shard);
   if (route === undefined) throw notFound({ group: '', name: 'shard' }, shard);
   const recovery = new ShardRecovery(route, WORKER);
@@ -36,6 +44,8 @@ export async function serveRecovery(
     if (!wanted.success) throw badRequest('expected {"survivor": ID} or {}');
     if (wanted.output.survivor !== undefined) await recovery.force(wanted.output.survivor);
     const progress = await recovery.advance(WORKER.now() + WORK_MS);
+    if (wanted.output.survivor !== undefined || progress.pending === undefined)
+      await announceRecovery(deployment.open(runtime.ref), shard);
     await deployment.repairs.noteMembers(runtime, shard, progress.members);
     deployment.repairs.resumeRestore(runtime);
     return Response.json(progress);

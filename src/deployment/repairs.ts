@@ -1,5 +1,6 @@
 /** Passes on what the router learns of a cluster's replicas: that their storage is lost, or that they have changed. */
 
+import { storeMembers } from '../apiserver/management/shards/members.ts';
 import { ifAbsent } from '../apiserver/tenants/settings.ts';
 import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
@@ -40,6 +41,8 @@ export class Repairs {
       await this.#creations
         .add(ref.uid, shard, voters)
         .catch((error: unknown) => logPlatformError('recording the members', error));
+    if (shard !== MAIN)
+      this.#inBackground("recording a shard's members", storeMembers(this.#deployment.open(ref), shard, voters));
     this.#report(ref, shard === MAIN ? voters : undefined);
     if (ref.name !== 'system') return;
     for (const waiting of [...this.#unreported.values()])

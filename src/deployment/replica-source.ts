@@ -4,12 +4,13 @@ import type { ObjectSource } from '../apiserver/management/snapshots/reader.ts';
 import { Directory } from '../apiserver/tenants/directory.ts';
 import { DataKeys } from '../apiserver/tenants/encryption/data-keys.ts';
 import { encryptingKeyspace } from '../apiserver/tenants/encryption/keyspace.ts';
+import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MembershipError } from '../keyspace/members.ts';
 import { type RecoveryPlan, ShardRecovery } from '../keyspace/recovery.ts';
 import { ReplicaReader } from '../keyspace/replica-reader.ts';
 import type { Route } from '../keyspace/route.ts';
-import { MAIN, Placement } from '../keyspace/shards.ts';
+import { MAIN, Placement, type ShardSpec } from '../keyspace/shards.ts';
 import { WORKER } from '../keyspace/surroundings.ts';
 import { routeOf } from '../keyspace/tenant-routes.ts';
 import { badRequest } from '../machinery/status/status.ts';
@@ -44,8 +45,8 @@ interface Survey extends RecoveryPlan {
   route: Route;
 }
 
-async function survey({ env }: IsolateDeployment, runtime: TenantRuntime, shard: string): Promise<Survey> {
-  const route = routeOf(env, { ...runtime.shards(), create: false }, shard)!;
+async function survey({ env }: IsolateDeployment, runtime: TenantRuntime, side?: ShardSpec): Promise<Survey> {
+  const route = routeOf(env, { ...runtime.shards(), shards: side ? [side] : [], create: false }, side?.name ?? MAIN)!;
   const plan = await new ShardRecovery(route, WORKER).plan().catch((error: unknown) => {
     throw error instanceof MembershipError ? badRequest(error.message) : error;
   });
@@ -71,34 +72,38 @@ export async function openReplicaSource(
   runtime: TenantRuntime,
   id?: number,
 ): Promise<ReplicaSource> {
-  const { shards } = runtime.shards();
-  const names = [MAIN, ...shards.map(({ name }) => name)];
-  const surveys = await Promise.all(names.map((shard) => survey(deployment, runtime, shard)));
-  requireData(runtime.ref, surveys[0]!, id);
-  const readers = await Promise.all(
-    surveys.map((found) => {
-      const chosen = withData(found).find((each) => each === id) ?? found.survivor;
-      return chosen === undefined ? undefined : ReplicaReader.open(found.route, chosen);
-    }),
-  );
+  const open = (found: Survey): Promise<ReplicaReader> | undefined => {
+    const chosen = withData(found).find((each) => each === id) ?? found.survivor;
+    return chosen === undefined ? undefined : ReplicaReader.open(found.route, chosen);
+  };
+  const home = await survey(deployment, runtime);
+  requireData(runtime.ref, home, id);
+  const main = (await open(home))!;
+  const [record] = (await main.get([SETTINGS_KEY])).records;
+  if (record === undefined && runtime.source.needsRecord)
+    throw badRequest(`replica ${main.id} of cluster ${runtime.ref.name} has no data`);
+  const settings = record && (await runtime.decrypt(record));
+  const shards = shardsOf(runtime.source, settings);
+  const sides = await Promise.all(shards.map((side) => survey(deployment, runtime, side)));
+  const [surveys, readers] = [
+    [home, ...sides],
+    [main, ...(await Promise.all(sides.map(open)))],
+  ];
   const placement = new Placement(shards);
   const nothing = { records: [], revision: 0, policyRevision: 0, more: false };
   const stored = readOnly(
     async (keys) => readers[placement.of(keys[0] ?? '')]?.get(keys) ?? nothing,
     async (request) => readers[placement.of(request.prefix)]?.list(request) ?? nothing,
   );
-  const [record] = (await readers[0]!.get([SETTINGS_KEY])).records;
-  if (record === undefined && runtime.source.needsRecord)
-    throw badRequest(`replica ${readers[0]!.id} of cluster ${runtime.ref.name} has no data`);
-  const settings = record && (await runtime.decrypt(record));
   // The isolate's cached keys may be newer than this replica, and lack those that it needs.
   const dataKeys = new DataKeys(async () => settings?.encryption);
   dataKeys.note(record);
   const keyspace = encryptingKeyspace(stored, dataKeys);
   return {
     ref: runtime.ref,
+    source: runtime.source,
     origins: readers.map((reader, i) => ({
-      shard: names[i]!,
+      shard: surveys[i]!.route.shard,
       replica: reader && { ...reader.view, id: reader.id, mostAdvanced: surveys[i]!.survivor! },
     })),
     config: () => runtime.configOf(settings),
@@ -109,7 +114,7 @@ export async function openReplicaSource(
 
 /** A cluster's directory entry, as the most advanced replica of `system` has it. */
 export async function findInSurvivor(deployment: IsolateDeployment, name: string): Promise<TenantRef | undefined> {
-  const found = await survey(deployment, deployment.systemRuntime, MAIN);
+  const found = await survey(deployment, deployment.systemRuntime);
   requireData(deployment.system.ref, found, undefined);
   const reader = await ReplicaReader.open(found.route, found.survivor!);
   return new Directory(() => readOnly((keys) => reader.get(keys), unsupported)).find(name);

@@ -120,7 +120,7 @@ export class Router {
 
   async #manageDefault(request: ClientRequest): Promise<Response> {
     const { ref } = this.deployment.defaultRuntime;
-    return serveCluster(request, this.deployment.open(ref), async (changesStatus) => {
+    return serveCluster(request, this.deployment, this.deployment.open(ref), async (changesStatus) => {
       await this.#recordExisting(this.deployment.defaultRuntime);
       if (changesStatus) reportVersion(this.deployment);
     });

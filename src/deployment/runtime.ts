@@ -18,8 +18,10 @@ import {
   type StoredSettings,
 } from '../apiserver/tenants/settings.ts';
 import type { SettingsSource, TenantSource } from '../apiserver/tenants/settings-source.ts';
+import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
 import { configOf, type DeploymentConfig } from '../apiserver/tenants/tenant-config.ts';
+import { type ShardSpec, shardNames } from '../keyspace/shards.ts';
 import { TenantMemory } from '../keyspace/tenant-memory.ts';
 import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
 import { ShardDeletedError } from '../keyspace/tombstone.ts';
@@ -72,6 +74,8 @@ export class TenantRuntime {
   readonly #whileSuspended = whileSuspended();
   #ref: TenantRef;
   #connection: (() => KeyspaceView) | undefined;
+  /** From the settings of the latest server. */
+  #storedShards: readonly ShardSpec[] | undefined;
   #instruments: Instruments | undefined;
   #latest: { revision: Revision; source: SettingsSource; server: Server } | undefined;
   /** The source that the stored objects were last compared with. */
@@ -127,9 +131,18 @@ export class TenantRuntime {
     return this.#connection();
   };
 
-  /** Creates the shard on first use. */
+  /** For a caller that has read the settings itself. */
+  keyspaceWith(shards: readonly ShardSpec[]): KeyspaceView {
+    return this.#isMappedBy(shards) ? this.keyspace() : this.#deps.platform.connect({ ...this.shards(), shards })();
+  }
+
+  #isMappedBy(shards: readonly ShardSpec[]): boolean {
+    return JSON.stringify(shards) === JSON.stringify(this.#storedShards ?? this.source.shards);
+  }
+
+  /** Creates the shards on first use. */
   creatingKeyspace(options: Pick<ShardedTenant, 'isNew'> = {}): KeyspaceView {
-    return this.#deps.platform.connect({ ...this.shards(), ...options, create: true })();
+    return this.#deps.platform.connect({ ...this.shards(), shards: this.source.shards, ...options, create: true })();
   }
 
   readonly shards = (): ShardedTenant => ({
@@ -137,9 +150,12 @@ export class TenantRuntime {
     name: this.#ref.name,
     replicas: this.#ref.members,
     together: this.#deps.environment.source.defaultTenant.together,
-    shards: this.source.shards,
+    shards: this.#storedShards ?? this.source.shards,
+    onRetired: () => this.server(currentPolicy),
     create: !this.source.needsRecord,
-    existed: this.#deps.existed,
+    // Only a change of the map founds the shards that it adds.
+    existed: async (shard) =>
+      !shardNames(this.source.shards).includes(shard) || (await this.#deps.existed?.(shard)) === true,
     placement: this.#placement,
     memory: this.#memory,
     decorate: (client) => {
@@ -210,9 +226,11 @@ export class TenantRuntime {
     const config = await this.configOf(stored);
     // A concurrent request may have built the server meanwhile.
     if (this.#latest === undefined || this.#latest.revision < revision) {
+      if (!this.#isMappedBy(shardsOf(this.source, stored))) this.#connection = undefined;
+      this.#storedShards = stored?.shards;
       if (source.changesWithoutWrite && stored?.state === undefined) this.#checkSynced(config, source);
       this.#latest = { revision, source, server: this.#build(config, stored, revision) };
-      this.#memory.moved(stored?.moved);
+      this.#memory.moved(stored?.moved, config.tenant.shards);
       this.deleted ||= stored?.state === 'deleted';
       this.#settingsBytes = SETTINGS_EXPANSION * (record?.value.length ?? 0);
     }
@@ -233,7 +251,7 @@ export class TenantRuntime {
   #build(config: Config, stored: StoredSettings | undefined, revision: Revision): Server {
     const { platform, deployment } = this.#deps;
     const { env, keep, fanOut } = platform;
-    this.#instruments ??= instrumentsOf(env, this.shards(), keep);
+    this.#instruments ??= instrumentsOf(env, this.shards, keep);
     return createServer(env, {
       ...this.#instruments,
       config,

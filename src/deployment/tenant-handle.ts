@@ -15,7 +15,9 @@ import {
   tenantSettingsError,
 } from '../apiserver/tenants/settings.ts';
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
+import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { FirstBatch, SettingsChange, Tenant, TenantRef, UpdateOptions } from '../apiserver/tenants/tenant.ts';
+import type { ShardSpec } from '../keyspace/shards.ts';
 import { SharedRound } from '../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
@@ -33,6 +35,7 @@ import {
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { allSteps, type Steps } from '../util/steps.ts';
+import { withLazyMap } from './lazy-map.ts';
 import { noSuchCluster } from './not-serving.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -77,25 +80,29 @@ export interface Creation {
   record(): Promise<void>;
 }
 
+interface HandleOptions {
+  /** From the settings that the handle has last read or written. The isolate's may be older. */
+  map: { shards: readonly ShardSpec[] | undefined; isFixed?: true };
+  round?: SharedRound | undefined;
+  layer?: (store: Store) => Store;
+}
+
 /** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
 export class TenantHandle implements Tenant {
   readonly ref: TenantRef;
   readonly api: Tenant['api'];
   readonly #runtime: () => TenantRuntime;
   readonly #creation: Creation;
-  readonly #round: SharedRound | undefined;
-  readonly #layer: ((store: Store) => Store) | undefined;
+  readonly #options: HandleOptions;
 
   constructor(
     ref: TenantRef,
     runtime: () => TenantRuntime,
     api: Tenant['api'],
     creation: Creation,
-    round?: SharedRound,
-    layer?: (store: Store) => Store,
+    options?: HandleOptions,
   ) {
-    this.#layer = layer;
-    this.#round = round;
+    this.#options = options ?? { map: { shards: ref.name === 'system' ? [] : undefined } };
     this.ref = ref;
     this.api = api;
     this.#runtime = runtime;
@@ -107,21 +114,42 @@ export class TenantHandle implements Tenant {
   }
 
   keyspace(): KeyspaceView {
-    const keyspace = this.#inRound(this.#runtime().keyspace());
-    return this.#layer?.(keyspace) ?? keyspace;
+    const { map, layer } = this.#options;
+    const open = (): KeyspaceView => this.#inRound(this.#mapped());
+    const keyspace = map.shards ? open() : withLazyMap(open, async (read) => map.shards ?? this.settings(read));
+    return layer ? Object.assign(layer(keyspace), { outboxOf: keyspace.outboxOf?.bind(keyspace) }) : keyspace;
+  }
+
+  #mapped(): KeyspaceView {
+    const { shards } = this.#options.map;
+    return shards ? this.#runtime().keyspaceWith(shards) : this.#runtime().keyspace();
+  }
+
+  #noteMap(stored: StoredSettings | undefined): void {
+    const { map } = this.#options;
+    if (!map.isFixed) map.shards = shardsOf(this.source, stored);
   }
 
   #inRound(keyspace: KeyspaceView): KeyspaceView {
-    return this.#round?.overStore(keyspace) ?? keyspace;
+    return this.#options.round?.overStore(keyspace) ?? keyspace;
+  }
+
+  #with(options: Partial<HandleOptions>): Tenant {
+    return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, { ...this.#options, ...options });
   }
 
   sharingRound(): Tenant {
-    const round = this.#round ?? new SharedRound(() => this.#runtime().keyspace().latestRevision?.());
-    return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, round, this.#layer);
+    return this.#with({
+      round: this.#options.round ?? new SharedRound((paths) => this.#mapped().latestRevision?.(paths)),
+    });
   }
 
   withLayer(layer: (store: Store) => Store): Tenant {
-    return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, this.#round, layer);
+    return this.#with({ layer });
+  }
+
+  withShards(shards: readonly ShardSpec[]): Tenant {
+    return this.#with({ map: { shards, isFixed: true }, round: undefined });
   }
 
   async create(batchOf: FirstBatch): Promise<boolean> {
@@ -137,6 +165,7 @@ export class TenantHandle implements Tenant {
       operations,
     });
     notePolicyRevision(this.ref.uid, result.policyRevision);
+    if (result.ok) this.#noteMap(undefined);
     return result.ok;
   }
 
@@ -181,6 +210,7 @@ export class TenantHandle implements Tenant {
       if (versionChange !== undefined) operations.push((await versions()).leftoversMarker(versionChange));
       if (existing === undefined) await this.#creation.record();
       if (!(await this.#replace(existing, [...operations, ...alongside]))) continue;
+      this.#noteMap(stored);
       if (versionChange !== undefined) yield* this.#removeLeftovers(versionChange);
       return stored;
     }
@@ -253,7 +283,9 @@ export class TenantHandle implements Tenant {
 
   async #read(keyspace: Keyspace = this.keyspace()): Promise<Existing | undefined> {
     const record = (await keyspace.get([SETTINGS_KEY], { type: 'linearizable' }).catch(ifAbsent))?.records[0];
-    return record && { stored: await this.#runtime().decrypt(record), revision: record.modRevision };
+    const existing = record && { stored: await this.#runtime().decrypt(record), revision: record.modRevision };
+    this.#noteMap(existing?.stored);
+    return existing;
   }
 
   async #operations(stored: StoredSettings, resumes: boolean): Promise<Operation[]> {

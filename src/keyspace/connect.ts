@@ -4,6 +4,7 @@ import type { Bindings } from '../protocol/bindings.ts';
 import type { Keyspace, Store } from '../protocol/keyspace.ts';
 import type { ClaimSeats } from '../protocol/seats.ts';
 import { Client } from './client.ts';
+import { combineShards, latestInMain, type OpenShard } from './combine.ts';
 import { InTurn, type Platform } from './in-turn.ts';
 import { LayoutStore } from './layout-store.ts';
 import { realTime } from './line.ts';
@@ -13,8 +14,7 @@ import { Remembering } from './recent-records.ts';
 import { awaitShard } from './replicated.ts';
 import type { Route } from './route.ts';
 import { claimSeats } from './seats.ts';
-import { ShardedKeyspace } from './sharded.ts';
-import { MAIN } from './shards.ts';
+import { MAIN, shardNames } from './shards.ts';
 import { SharedLists } from './shared-lists.ts';
 import { SharedWatches } from './shared-watches.ts';
 import { WORKER } from './surroundings.ts';
@@ -43,10 +43,9 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
     };
     return () => ({ keyspace: layered(new InTurn(client, shared, lines, platform), store), floor });
   };
-  const shards = new Map([MAIN, ...tenant.shards.map((spec) => spec.name)].map((name) => [name, connect(name)]));
+  const shards = new Map(shardNames(tenant.shards).map((name) => [name, connect(name)]));
   const open = (name: string) => shards.get(name)!();
-  const combine = (shard: ConstructorParameters<typeof ShardedKeyspace>[1]): KeyspaceView =>
-    tenant.shards.length === 0 ? shard(MAIN).keyspace : new ShardedKeyspace(tenant.shards, shard);
+  const combine = (shard: OpenShard): KeyspaceView => combineShards(tenant, shard);
   const passive = combine((name) => {
     const route = routeOf(env, tenant, name, keep)!;
     return { keyspace: clientOf(route, 'passive'), floor: route.memory.floor };
@@ -56,7 +55,7 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
     return (await Promise.all(waits)).reduce((sum, count) => sum + count);
   };
   const main = routeOf(env, tenant, MAIN, keep)!;
-  const latestRevision = tenant.shards.length === 0 && tenant.memory ? () => main.memory.seen : undefined;
+  const latestRevision = tenant.memory && latestInMain(tenant.shards, () => main.memory.seen);
   return () => Object.assign(combine(open), { passive, awaitReplicas, latestRevision, found: main.join });
 }
 

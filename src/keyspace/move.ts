@@ -46,6 +46,10 @@ export class ShardMove {
     this.#members = new ShardMembers(route, surroundings, this.#layouts);
   }
 
+  get name(): string {
+    return this.#route.shard;
+  }
+
   /** The current members and layout. */
   async show(): Promise<Members> {
     const layout = await this.#layouts.read();

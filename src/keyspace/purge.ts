@@ -6,7 +6,8 @@ import type { Members } from '../protocol/members.ts';
 import { decodeAnswer } from '../protocol/messages.ts';
 import { peekIdentity } from './join.ts';
 import type { Route } from './route.ts';
-import { mainRoute, type ShardRef } from './tenant-routes.ts';
+import { MAIN } from './shards.ts';
+import { type ShardRef, shardRoute } from './tenant-routes.ts';
 
 const PURGE_MS = 10_000;
 /** More ids than one move passes over. */
@@ -14,10 +15,13 @@ const LOOKAHEAD = 10;
 
 export class PurgeError extends UnavailableError {
   readonly id: number;
+  readonly shard: string;
 
-  constructor(id: number, cause: unknown) {
-    super(`replica ${id} could not be purged: ${String(cause)}`, { cause });
-    this.id = id;
+  constructor(id: number, cause: unknown, shard: string = MAIN) {
+    super(`replica ${id}${shard === MAIN ? '' : ` of shard ${shard}`} could not be purged: ${String(cause)}`, {
+      cause,
+    });
+    [this.id, this.shard] = [id, shard];
   }
 }
 
@@ -30,7 +34,7 @@ async function purgeReplica(route: Route, id: number, tombstone: Tombstone): Pro
     if (status !== 'ok') throw new Error(status);
     return JSON.parse(new TextDecoder().decode(payload)) as Tombstone;
   } catch (cause) {
-    throw new PurgeError(id, cause);
+    throw new PurgeError(id, cause, route.shard);
   }
 }
 
@@ -63,12 +67,12 @@ export async function purgeFormerMembers(
 }
 
 /**
- * Purges every replica that a tenant's `main` shard ever had. Ids only grow, and each replica names the highest that it knew,
+ * Purges every replica that a shard ever had. Ids only grow, and each replica names the highest that it knew,
  * so `ref` may be outdated. Idempotent; throws UnavailableError until all but the `lost` ones are purged.
  * Returns the last generation of the tenant's controllers.
  */
 export async function purgeShard(env: Bindings, ref: ShardRef, lost: readonly number[] = []): Promise<number> {
-  const route = mainRoute(env, ref);
+  const route = shardRoute(env, ref);
   let generation = 0;
   for (let purged = 0, highestId = Math.max(...ref.members); purged < highestId; ) {
     const ids = Array.from({ length: highestId - purged }, (_, index) => purged + index + 1);

@@ -4,29 +4,39 @@ import {
   type Consistency,
   type GetResult,
   isPolicyKey,
+  keysOf,
   type ListPage,
   type ListRequest,
   type Operation,
+  type Outbox,
   OutcomeUnknownError,
   OverloadedError,
   type PolicyChanges,
   type ProposeResult,
   type Revision,
+  SETTINGS_KEY,
   type Store,
   type StoredRecord,
   type WatchRequest,
   type WatchStream,
   type WorkItem,
 } from '../protocol/keyspace.ts';
-import { MAIN, Placement, prefixesOf, type ShardSpec } from './shards.ts';
-import { type Floor, openNamespace, SideShard } from './side-shard.ts';
+import { logPlatformError } from '../protocol/platform-errors.ts';
+import { within } from '../protocol/within.ts';
+import { MAIN, Placement, type ShardSpec } from './shards.ts';
+import { atLeader, type Floor, openNamespace, SideShard } from './side-shard.ts';
 import { isEmpty } from './single-page.ts';
+import { ifShardGone } from './tombstone.ts';
 import type { KeyspaceView } from './view.ts';
 
 const NAMESPACES = '/registry/namespaces/';
 /** Index of `main` among a tenant's shards. */
 const HOME = 0;
 const ATTEMPTS = 10;
+/** Outbox rows of shard N have the ids from N times this. */
+const ROW_IDS = 2 ** 48;
+/** How long a change of settings waits to tell an expendable shard. Its next write tells it too. */
+const EXPENDABLE_MS = 2_000;
 
 type Refused = Extract<ProposeResult, { ok: false }>;
 type Committed = Extract<ProposeResult, { ok: true }>;
@@ -43,7 +53,7 @@ interface Part {
  * are as with one; revisions of different shards have nothing to do with each other, as in kube-apiserver with an etcd
  * per resource. What crosses shards:
  *
- * - policy: a change of it in `main` raises the floor of every other shard before it is answered;
+ * - policy: a change of it in `main` raises the floor of the shard of leases before it is answered;
  * - a namespace: a write into another shard is conditioned on the namespace in `main` by reading it, and fenced by its uid
  *   once the namespace is removed. A restore brings uids back, so a fence of a namespace that is alive is removed;
  * - the outbox: the rows of all shards are one list, and a row that depends on records elsewhere is always written;
@@ -54,21 +64,18 @@ export class ShardedKeyspace implements Store {
   readonly #main: KeyspaceView;
   readonly #sides: readonly SideShard[];
   readonly #placement: Placement;
-  readonly #count: number;
 
   /** `open` gives the client of a shard with the isolate's memory of its floor. */
   constructor(shards: readonly ShardSpec[], open: (name: string) => { keyspace: Store; floor: Floor }) {
     this.#main = open(MAIN).keyspace;
     this.#sides = shards.map((spec) => {
       const { keyspace, floor } = open(spec.name);
-      return new SideShard(keyspace, floor, prefixesOf(spec));
+      return new SideShard(spec, this.#main, keyspace, floor);
     });
     this.#placement = new Placement(shards);
-    this.#count = shards.length + 1;
   }
 
-  async get(keys: string[], wanted: Consistency): Promise<GetResult> {
-    const consistency = atLeader(wanted);
+  async get(keys: string[], consistency: Consistency): Promise<GetResult> {
     const homes = keys.map((key) => this.#placement.of(key));
     const shards = [...new Set(homes)];
     if (shards.length < 2) return this.#getFrom(shards[0] ?? HOME, keys, consistency);
@@ -77,7 +84,7 @@ export class ShardedKeyspace implements Store {
         this.#getFrom(
           shard,
           keys.filter((_, i) => homes[i] === shard),
-          consistency,
+          atLeader(consistency),
         ),
       ),
     );
@@ -88,24 +95,30 @@ export class ShardedKeyspace implements Store {
   }
 
   #getFrom(shard: number, keys: string[], consistency: Consistency): Promise<GetResult> {
-    if (shard === HOME) return this.#main.get(keys, consistency);
-    const side = this.#side(shard);
-    return side.translated(side.bare.get(keys, consistency));
+    return (shard === HOME ? this.#main : this.#side(shard)).get(keys, consistency);
   }
 
   /** A prefix that spans shards is read shard by shard: its pages are no snapshot, and there is none of an exact revision. */
-  async list(wanted: ListRequest): Promise<ListPage> {
-    const request = { ...wanted, consistency: atLeader(wanted.consistency) };
-    const shards = request.mainOnly ? [HOME] : this.#placement.below(request.prefix);
+  async list(request: ListRequest): Promise<ListPage> {
+    const shards = this.#shardsOf(request);
     if (shards.length === 1) return this.#listIn(shards[0]!, request);
     if (request.consistency.type === 'exact' || request.since) throw new TypeError(`${request.prefix} spans shards`);
-    const pages = await Promise.all(shards.map((shard) => this.#listIn(shard, request)));
+    const pages = await Promise.all(
+      shards.map((shard) => this.#listIn(shard, { ...request, consistency: atLeader(request.consistency) })),
+    );
     const unfinished = pages.filter((page) => page.more).map((page) => page.records.at(-1)?.key ?? '');
     const end = unfinished.sort()[0];
     const records = pages.flatMap((page) => page.records).sort((a, b) => (a.key < b.key ? -1 : 1));
     const kept = end === undefined ? records : records.filter(({ key }) => key <= end);
     const policyRevision = Math.max(...pages.map((page) => page.policyRevision));
     return { records: kept, revision: pages[0]!.revision, policyRevision, more: end !== undefined };
+  }
+
+  /** As upstream, the garbage collector does not look for dependents among events. */
+  #shardsOf({ prefix, mainOnly, term }: ListRequest): number[] {
+    const shards = mainOnly ? [HOME] : this.#placement.below(prefix);
+    if (shards.length === 1 || !term?.startsWith('owner:')) return shards;
+    return shards.filter((shard) => shard === HOME || !this.#side(shard).isExpendable);
   }
 
   #listIn(shard: number, request: ListRequest): Promise<ListPage> {
@@ -130,15 +143,23 @@ export class ShardedKeyspace implements Store {
     return this.#main.policyChanges(after);
   }
 
-  /** Ids are made unique among the shards. */
-  async work(limit: number) {
-    const lists = await Promise.all([this.#main, ...this.#sides.map(({ bare }) => bare)].map((k) => k.work(limit)));
-    return lists.flatMap((rows, shard) => rows.map((row) => ({ ...row, id: row.id * this.#count + shard })));
+  async work(limit: number, notOlderThan?: Revision): ReturnType<Outbox['work']> {
+    const others = this.#sides.map(({ name }) => this.outboxOf(name)!.work(limit));
+    return (await Promise.all([this.#main.work(limit, notOlderThan), ...others])).flat();
+  }
+
+  outboxOf(name: string): Outbox | undefined {
+    if (name === MAIN) return this.#main;
+    const shard = 1 + this.#sides.findIndex((side) => side.name === name);
+    if (shard === HOME) return undefined;
+    const { bare } = this.#side(shard);
+    return { work: async (limit) => (await bare.work(limit)).map((row) => ({ ...row, id: shard * ROW_IDS + row.id })) };
   }
 
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
-    const parts = await this.#split(batch);
-    const writesPolicy = batch.operations.some((operation) => 'key' in operation && isPolicyKey(operation.key));
+    const parts = await this.#split(batch, policyRevision !== undefined);
+    const written = keysOf(batch);
+    const writesPolicy = written.some(isPolicyKey);
     // A condition on policy, such as the epoch, holds in another shard only by that shard's floor.
     const spansPolicy = !writesPolicy && parts.length > 1 && batch.conditions.some(({ key }) => isPolicyKey(key));
     const needsFloor = spansPolicy && policyRevision === undefined;
@@ -146,9 +167,11 @@ export class ShardedKeyspace implements Store {
       ? this.#proposeAtFloor(batch, parts)
       : this.#proposeParts(batch, parts, policyRevision));
     if (!result.ok || !writesPolicy) return result;
-    await Promise.all(this.#sides.map((side) => side.raise(result.policyRevision))).catch((cause: unknown) => {
-      throw new OutcomeUnknownError('the write is committed, but not yet in force in every shard', { cause });
-    });
+    await Promise.all(this.#sides.map((side) => announce(side, result.policyRevision, written))).catch(
+      (cause: unknown) => {
+        throw new OutcomeUnknownError('the write is committed, but not yet in force in every shard', { cause });
+      },
+    );
     return result;
   }
 
@@ -169,13 +192,13 @@ export class ShardedKeyspace implements Store {
     for (const part of parts) {
       const isBase = part.shard === HOME && parts.length > 1;
       const onlyChecked = isBase && part.operationsAt.length === 0;
-      const base = isBase ? await this.#base(part, policyRevision) : undefined;
+      const base = isBase && !isBulkCopy(batch) ? await this.#base(part, policyRevision) : undefined;
       if (base !== undefined) ({ fences } = base);
       // A restore's write must not arrive after the restore has ended, which raises the floor.
-      const floor = policyRevision ?? (committed && isRestore(batch) ? committed.result.policyRevision : undefined);
+      const floor = policyRevision ?? (committed && isBulkCopy(batch) ? committed.result.policyRevision : undefined);
       const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, floor);
       if (!result.ok) {
-        if (committed !== undefined && !isRestore(batch)) await this.#takeBack(committed.part, committed.result);
+        if (committed !== undefined && !isBulkCopy(batch)) await this.#takeBack(committed.part, committed.result);
         return 'policyMoved' in result ? result : this.#refusal(batch, parts, part, result, policyRevision);
       }
       if (part.shard === HOME && !onlyChecked) committed = { part, result };
@@ -189,7 +212,7 @@ export class ShardedKeyspace implements Store {
   }
 
   /** The batch by shards, `main` first: a condition there is the base of what the others do. */
-  async #split({ conditions, operations }: Batch): Promise<Part[]> {
+  async #split({ conditions, operations }: Batch, isUnderPolicy: boolean): Promise<Part[]> {
     const parts = new Map<number, Part>();
     const partOf = (shard: number): Part => {
       const known = parts.get(shard);
@@ -205,17 +228,25 @@ export class ShardedKeyspace implements Store {
       partOf(this.#placement.of(condition.key)).batch.conditions.push(condition);
     }
     for (const [i, operation] of operations.entries()) {
-      const part = partOf(operation.type === 'done' ? operation.id % this.#count : this.#placement.of(operation.key));
-      part.batch.operations.push(await this.#placed(operation, part.shard));
-      part.operationsAt.push(i);
+      for (const part of this.#homesOf(operation).map(partOf)) {
+        part.batch.operations.push(await this.#placed(operation, part.shard));
+        part.operationsAt.push(i);
+      }
     }
-    if (parts.size === 0) partOf(HOME);
+    const confirmsPolicy = isUnderPolicy && this.#sides.some((side, i) => side.isExpendable && parts.has(i + 1));
+    if (parts.size === 0 || confirmsPolicy) partOf(HOME);
     return [...parts.values()].sort((a, b) => a.shard - b.shard);
+  }
+
+  #homesOf(operation: Operation): number[] {
+    if (operation.type === 'done') return [Math.floor(operation.id / ROW_IDS)];
+    if (operation.type === 'compact' && operation.everyShard) return this.#placement.below('');
+    return [this.#placement.of(operation.key)];
   }
 
   /** The operation as its shard is to carry it out. */
   async #placed(operation: Operation, shard: number): Promise<Operation> {
-    if (operation.type === 'done') return { type: 'done', id: Math.floor(operation.id / this.#count) };
+    if (operation.type === 'done') return { type: 'done', id: operation.id % ROW_IDS };
     if (operation.type === 'compact' || operation.work === undefined) return operation;
     return { ...operation, work: await Promise.all(operation.work.map((item) => this.#workIn(item, shard))) };
   }
@@ -227,7 +258,8 @@ export class ShardedKeyspace implements Store {
   async #workIn(item: WorkItem, shard: number): Promise<WorkItem> {
     const { ifTerm: term, ...always } = item;
     if (term === undefined) return item;
-    if (shard === HOME) return term.startsWith('owner:') ? always : item;
+    if (shard === HOME)
+      return term.startsWith('owner:') && this.#sides.some((side) => !side.isExpendable) ? always : item;
     return (await isEmpty(this.#main, { prefix: '/registry/', term })) ? item : always;
   }
 
@@ -251,13 +283,21 @@ export class ShardedKeyspace implements Store {
     { batch }: Part,
     policyRevision: Revision | undefined,
   ): Promise<{ result: ProposeResult; fences: Condition[] }> {
-    const { conditions } = batch;
-    const keys = conditions.map(({ key }) => key);
-    const { records, policyRevision: policy } = await this.#main.get(keys, { type: 'linearizable' });
+    const conditions = batch.conditions.filter(({ key }) => !key.endsWith('/'));
+    // Only the leader can tell whether a list from its follower is current.
+    const lists = batch.conditions.filter(({ key }) => key.endsWith('/'));
+    const [{ records, policyRevision: policy }, listed] = await Promise.all([
+      this.#main.get(
+        conditions.map(({ key }) => key),
+        { type: 'linearizable' },
+      ),
+      lists.length > 0 ? this.#main.propose({ conditions: lists, operations: [] }) : undefined,
+    ]);
     const namespaces = records.filter((record) => record?.key.startsWith(NAMESPACES));
     const fences = namespaces.flatMap(openNamespace);
     if (policyRevision !== undefined && policy > policyRevision)
       return { result: { ok: false, policyMoved: true, policyRevision: policy }, fences };
+    if (listed?.ok === false) return { result: listed, fences };
     const failed = conditions.findIndex((condition, i) => !holds(condition, records[i]));
     if (failed < 0) return { result: { ok: true, revisions: [], previous: [], policyRevision: policy }, fences };
     return {
@@ -310,17 +350,19 @@ export class ShardedKeyspace implements Store {
   }
 }
 
-/** One shard's leader cannot check what was read from another shard's follower. */
-const atLeader = (consistency: Consistency): Consistency =>
-  consistency.type === 'leader' && consistency.nearby ? { type: 'leader' } : consistency;
+/** Tells a shard of a change of policy. */
+async function announce(side: SideShard, policy: Revision, written: readonly string[]): Promise<void> {
+  if (!side.isExpendable) await side.raise(policy).catch(ifShardGone);
+  else if (written.includes(SETTINGS_KEY))
+    await within(EXPENDABLE_MS, side.raise(policy)).catch((error) => logPlatformError(`shard ${side.name}`, error));
+}
 
-/** No other conditional batch across shards compacts. A restore repeats a batch that fails halfway. */
-const isRestore = ({ conditions, operations }: Batch): boolean =>
-  conditions.length > 0 && operations.some(({ type }) => type === 'compact');
+const isBulkCopy = ({ operations }: Batch): boolean =>
+  operations.some((each) => each.type === 'compact' && each.everyShard);
 
 /** None for a restore: the epoch stops earlier writes, and it clears every shard. */
 function removedNamespaces(batch: Batch): string[] {
-  if (isRestore(batch)) return [];
+  if (isBulkCopy(batch)) return [];
   return batch.operations.flatMap((each) =>
     each.type === 'delete' && each.key.startsWith(NAMESPACES) ? [each.key] : [],
   );

@@ -1,4 +1,5 @@
 /** Which shard of a tenant holds what. */
+import { EVENTS_PREFIX, LEASES_PREFIX } from '../protocol/keyspace.ts';
 
 /** The shard that every tenant has, and that holds all that has no other. */
 export const MAIN = 'main';
@@ -8,17 +9,39 @@ export const MAIN = 'main';
  * together with them.
  */
 export const SHARDABLE: Readonly<Record<string, string>> = {
-  events: '/registry/events/',
-  leases: '/registry/leases/',
+  events: EVENTS_PREFIX,
+  leases: LEASES_PREFIX,
 };
 
 /** A shard beside `main`: its name, which is part of storage names, and the resources that live in it. */
 export interface ShardSpec {
   name: string;
-  resources: readonly string[];
-  /** Ids of its first replicas. */
-  replicas: readonly number[];
+  resources: string[];
+  /** Replicas to ask first. */
+  replicas: number[];
 }
+
+/** Why a resource cannot have its own shard; undefined if it can. */
+export const unshardable = (resource: string): string | undefined =>
+  Object.hasOwn(SHARDABLE, resource)
+    ? undefined
+    : 'only events and leases can have their own shard, because the writes of other resources span several keys';
+
+/** Whether a key or prefix depends on the shard map. */
+export const mayLeaveMain = (path: string): boolean =>
+  Object.values(SHARDABLE).some((prefix) => path.startsWith(prefix) || prefix.startsWith(path));
+
+export const shardNames = (shards: readonly Pick<ShardSpec, 'name'>[]): string[] => [
+  MAIN,
+  ...shards.map(({ name }) => name),
+];
+
+/** Whether exactly these resources each have a shard to themselves. */
+export const isShardedBy = (shards: readonly Pick<ShardSpec, 'resources'>[], wanted: readonly string[]): boolean =>
+  shards
+    .map(({ resources }) => resources.join('+'))
+    .sort()
+    .join() === wanted.toSorted().join();
 
 /** What is wrong with a tenant's shards, if anything is. */
 export function shardsFault(shards: readonly Pick<ShardSpec, 'name' | 'resources'>[]): string | undefined {
@@ -29,7 +52,7 @@ export function shardsFault(shards: readonly Pick<ShardSpec, 'name' | 'resources
     if (names.has(name)) return `shard name "${name}" is taken`;
     names.add(name);
     for (const resource of resources) {
-      if (!Object.hasOwn(SHARDABLE, resource)) return `resource "${resource}" cannot leave the shard ${MAIN}`;
+      if (unshardable(resource)) return `resource "${resource}": ${unshardable(resource)}`;
       if (taken.has(resource)) return `resource "${resource}" is in two shards`;
       taken.add(resource);
     }

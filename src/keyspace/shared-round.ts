@@ -2,11 +2,13 @@ import {
   type Consistency,
   FutureRevisionError,
   type Keyspace,
+  keysOf,
+  LEASES_PREFIX,
   type Revision,
   type Store,
 } from '../protocol/keyspace.ts';
-import { SHARDABLE } from './shards.ts';
-import { layered } from './view.ts';
+import { mayLeaveMain } from './shards.ts';
+import { type LatestRevision, layered } from './view.ts';
 
 const LINEARIZABLE: Consistency = { type: 'linearizable' };
 
@@ -18,13 +20,13 @@ const LINEARIZABLE: Consistency = { type: 'linearizable' };
  * A lease is always read with a quorum, because the time of that read decides whether its holder is alive.
  */
 export class SharedRound {
-  readonly #latest: () => Revision | undefined;
+  readonly #latest: LatestRevision;
   /** Undefined while the next read needs a quorum. */
   #floor: Revision | undefined;
   #expiries = 0;
 
-  /** `latest`: see `KeyspaceView.latestRevision`. Without one, each write and each read of another shard ends the round. */
-  constructor(latest: () => Revision | undefined) {
+  /** A read of another shard ends the round, and so does each write if `latest` knows no revision. */
+  constructor(latest: LatestRevision) {
     this.#latest = latest;
   }
 
@@ -55,7 +57,7 @@ export class SharedRound {
       propose: async (batch, policyRevision) => {
         const expiries = this.#expiries;
         const result = await keyspace.propose(batch, policyRevision).finally(() => this.wrote());
-        if (result.ok && expiries === this.#expiries) this.#floor ??= this.#latest() || undefined;
+        if (result.ok && expiries === this.#expiries) this.#floor ??= this.#latest(keysOf(batch)) || undefined;
         return result;
       },
       watch: (request, signal) => keyspace.watch(request, signal),
@@ -80,17 +82,15 @@ export class SharedRound {
     read: (consistency: Consistency) => Promise<T>,
   ): Promise<T> {
     if (consistency.type !== 'linearizable') return read(consistency);
-    if (this.#latest() === undefined && paths.some(mayLeaveMain)) return read(consistency).finally(() => this.expire());
+    if (paths.some(mayLeaveMain) && this.#latest(paths) === undefined)
+      return read(consistency).finally(() => this.expire());
     const expiries = this.#expiries;
-    const isLease = paths.some((path) => path.startsWith(SHARDABLE.leases!));
+    const isLease = paths.some((path) => path.startsWith(LEASES_PREFIX));
     const result = await readFrom(isLease ? undefined : this.#required, read);
     if (expiries === this.#expiries) this.#floor = Math.max(this.#floor ?? 0, result.revision) || undefined;
     return result;
   }
 }
-
-const mayLeaveMain = (path: string): boolean =>
-  Object.values(SHARDABLE).some((prefix) => path.startsWith(prefix) || prefix.startsWith(path));
 
 /** Reads a state at or after `revision`. A quorum confirms the read if there is no revision, or the replica stays behind it. */
 export async function readFrom<T>(

@@ -8,7 +8,20 @@ import type {
   Store,
   StoredRecord,
 } from '../protocol/keyspace.ts';
-import { OverloadedError, PLAIN_META, POLICY_FLOOR_KEY } from '../protocol/keyspace.ts';
+import {
+  type Consistency,
+  type GetResult,
+  isUnconfirmed,
+  type ListPage,
+  OverloadedError,
+  PLAIN_META,
+  POLICY_FLOOR_KEY,
+} from '../protocol/keyspace.ts';
+import { GENERATION_KEY } from '../protocol/loops-generation.ts';
+import { STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
+import { SUSPENDED_KEY } from '../protocol/suspension.ts';
+import { prefixesOf, type ShardSpec } from './shards.ts';
+import { readFrom } from './shared-round.ts';
 
 /** Below it lie the uids of namespaces that take nothing more. */
 const CLOSED = '/shard/closed-namespaces/';
@@ -18,6 +31,9 @@ const ATTEMPTS = 10;
 /** Keys deleted by one proposal, whose response carries the deleted records. */
 const SWEEP_BYTES = 1 << 10;
 
+/** What replicas need to know of the cluster. Each changes only together with the policy. */
+const COPIED = [STORAGE_LIMITS_KEY, SUSPENDED_KEY, GENERATION_KEY];
+
 /**
  * The newest policy floor of a shard that an isolate knows: `policy` is a policy revision of `main`, `revision` the
  * shard's own revision of the record that says so; -1 before it was looked up.
@@ -25,6 +41,8 @@ const SWEEP_BYTES = 1 << 10;
 export interface Floor {
   revision: Revision;
   policy: Revision;
+  /** The revisions in `main` of the records that were copied with it. */
+  copied?: string | undefined;
 }
 
 export const unknownFloor = (): Floor => ({ revision: -1, policy: 0 });
@@ -36,6 +54,15 @@ const put = (key: string, fields: Record<string, string>, ttlSeconds?: number) =
   meta: { ...PLAIN_META, fields },
   ...(ttlSeconds === undefined ? {} : { ttlSeconds }),
 });
+
+function copyOf(record: StoredRecord | undefined, index: number): Operation {
+  const key = COPIED[index]!;
+  return record === undefined ? { type: 'delete', key } : { ...put(key, record.meta.fields), value: record.value };
+}
+
+/** The leader of `main` cannot check what was read from this shard's follower. */
+export const atLeader = (consistency: Consistency): Consistency =>
+  consistency.type === 'leader' && consistency.nearby ? { type: 'leader' } : consistency;
 
 /** The condition that a new record's namespace, as read from `main`, has not been closed in this shard. */
 export function openNamespace(namespace: StoredRecord | undefined): Condition[] {
@@ -51,15 +78,25 @@ const uidOf = ({ meta }: StoredRecord) => meta.terms.find((term) => term.startsW
  * policy revision, which its replicas compare with, is the revision of the record with the floor.
  */
 export class SideShard {
+  readonly name: string;
+  /**
+   * Events can be lost without harm, so a change of policy does not wait for their shard. Each call confirms the policy in
+   * `main` instead, and the floor only fences calls that are under way.
+   */
+  readonly isExpendable: boolean;
+  readonly #main: Store;
   readonly #inner: Store;
   readonly #floor: Floor;
   readonly #prefixes: readonly string[];
 
-  /** `floor` is the isolate's memory; `prefixes` are those of the shard's keys. */
-  constructor(inner: Store, floor: Floor, prefixes: readonly string[]) {
+  /** `floor` is the isolate's memory. */
+  constructor(spec: ShardSpec, main: Store, inner: Store, floor: Floor) {
+    this.name = spec.name;
+    this.isExpendable = !spec.resources.includes('leases');
+    this.#main = main;
     this.#inner = inner;
     this.#floor = floor;
-    this.#prefixes = prefixes;
+    this.#prefixes = prefixesOf(spec);
   }
 
   /** The shard itself, whose answers carry its own policy revision. */
@@ -68,25 +105,37 @@ export class SideShard {
   }
 
   /** An answer of the shard with the policy revision of `main` in place of its own. */
-  async translated<T extends { policyRevision: Revision }>(answer: Promise<T>): Promise<T> {
+  async #translated<T extends { policyRevision: Revision }>(answer: Promise<T>): Promise<T> {
     const result = await answer;
     if (result.policyRevision > this.#floor.revision) await this.#look();
     return { ...result, policyRevision: this.#floor.policy };
   }
 
-  list(request: ListRequest) {
-    return this.translated(this.#inner.list(request));
+  get(keys: string[], consistency: Consistency): Promise<GetResult> {
+    return this.#confirmed(this.#inner.get(keys, atLeader(consistency)), consistency);
+  }
+
+  list(request: ListRequest): Promise<ListPage> {
+    const { consistency } = request;
+    return this.#confirmed(this.#inner.list({ ...request, consistency: atLeader(consistency) }), consistency);
+  }
+
+  async #confirmed<T extends { policyRevision: Revision }>(read: Promise<T>, consistency: Consistency): Promise<T> {
+    if (!this.isExpendable || isUnconfirmed(consistency)) return this.#translated(read);
+    const type = consistency.type === 'linearizable' ? consistency.type : 'any';
+    const [result, { policyRevision }] = await Promise.all([read, this.#main.get([], { type })]);
+    return { ...result, policyRevision };
   }
 
   /** Like a Keyspace's; `policyRevision` is one of `main`. The floor is raised to it first, where it lies below. */
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
-    if (policyRevision === undefined) return this.translated(this.#inner.propose(batch));
+    if (policyRevision === undefined) return this.#translated(this.#inner.propose(batch));
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       await this.raise(policyRevision);
       const { policy, revision } = this.#floor;
       if (policy > policyRevision) return { ok: false, policyMoved: true, policyRevision: policy };
       const result = await this.#inner.propose(batch, revision);
-      if (result.ok || !('policyMoved' in result)) return this.translated(Promise.resolve(result));
+      if (result.ok || !('policyMoved' in result)) return this.#translated(Promise.resolve(result));
       await this.#look();
     }
     throw new OverloadedError('the policy keeps changing');
@@ -97,14 +146,19 @@ export class SideShard {
     if (this.#floor.revision < 0) await this.#look();
     for (let attempt = 0; this.#floor.policy < policy; attempt++) {
       if (attempt === ATTEMPTS) throw new OverloadedError('the policy keeps changing');
-      const { revision } = this.#floor;
+      const { revision, copied: before } = this.#floor;
+      const { records } = await readFrom(policy, (consistency) => this.#main.get(COPIED, consistency));
+      const copied = records.map((record) => record?.modRevision).join();
       const condition: Condition =
         revision === 0
           ? { type: 'absent', key: POLICY_FLOOR_KEY }
           : { type: 'revision', key: POLICY_FLOOR_KEY, revision };
-      const operations = [put(POLICY_FLOOR_KEY, { policy: String(policy) })];
+      const operations = [
+        ...(copied === before ? [] : records.map(copyOf)),
+        put(POLICY_FLOOR_KEY, { policy: String(policy), copied }),
+      ];
       const result = await this.#inner.propose({ conditions: [condition], operations });
-      if (result.ok) this.#know(result.revisions[0]!, policy);
+      if (result.ok) this.#know({ revision: result.revisions.at(-1)!, policy, copied });
       else await this.#look();
     }
   }
@@ -154,12 +208,11 @@ export class SideShard {
 
   async #look(): Promise<void> {
     const [record] = (await this.#inner.get([POLICY_FLOOR_KEY], { type: 'linearizable' })).records;
-    this.#know(record?.modRevision ?? 0, Number(record?.meta.fields.policy ?? 0));
+    const { policy = 0, copied } = record?.meta.fields ?? {};
+    this.#know({ revision: record?.modRevision ?? 0, policy: Number(policy), copied });
   }
 
-  #know(revision: Revision, policy: Revision): void {
-    if (revision <= this.#floor.revision) return;
-    this.#floor.revision = revision;
-    this.#floor.policy = policy;
+  #know(floor: Floor): void {
+    if (floor.revision > this.#floor.revision) Object.assign(this.#floor, floor);
   }
 }

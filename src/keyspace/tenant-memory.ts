@@ -1,6 +1,6 @@
 import type { Placement } from '../protocol/placement.ts';
 import { newMemory, type ShardMemory } from './route.ts';
-import { MAIN } from './shards.ts';
+import { MAIN, type ShardSpec } from './shards.ts';
 
 /**
  * What an isolate caches of one tenant's shards. It is a hint about where to ask first and a floor for relaxed reads, so
@@ -17,7 +17,10 @@ export class TenantMemory {
   }
 
   /** Notes the outcome of the last move of `main`. Whatever a replica reports afterwards takes precedence. */
-  moved(move: { placement: Placement; members: number[] } | undefined): void {
+  moved(move: { placement: Placement; members: number[] } | undefined, others: readonly ShardSpec[] = []): void {
+    if (move !== undefined)
+      for (const { name } of others)
+        this.shard(name).layout = { locations: {}, ...this.shard(name).layout, placement: move.placement };
     if (move === undefined || JSON.stringify(move) === this.#lastMove) return;
     this.#lastMove = JSON.stringify(move);
     const memory = this.shard(MAIN);

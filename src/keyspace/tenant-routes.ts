@@ -22,6 +22,8 @@ export interface ShardedTenant {
   shards: readonly ShardSpec[];
   /** Shared by all of the tenant's clients in an isolate. Absent: each has its own. */
   memory?: TenantMemory;
+  /** Loads the current settings, after a call has met a shard that is purged. */
+  onRetired?: () => Promise<unknown>;
   /** Wraps the client of `main`, below the isolate's caches. */
   decorate?: (client: Store) => Store;
 }
@@ -47,15 +49,16 @@ export function routeOf(env: Bindings, tenant: ShardedTenant, name: string, keep
   );
 }
 
-/** What a directory entry says about a tenant's `main` shard. */
+/** What a directory entry says about a tenant's `main` shard, or the same of another. */
 export interface ShardRef {
   uid: string;
   name?: string;
+  shard?: string;
   placement: Placement;
   members: readonly number[];
 }
 
 /** A route for one management task. It shares no memory and never creates the shard. */
-export function mainRoute(env: Bindings, { uid, name, members, placement }: ShardRef): Route {
-  return routeTo(env, uid, MAIN, members, { cluster: name, placement, create: false });
+export function shardRoute(env: Bindings, { uid, name, shard = MAIN, members, placement }: ShardRef): Route {
+  return routeTo(env, uid, shard, members, { cluster: name, placement, create: false });
 }

@@ -1,6 +1,6 @@
 /** What a client does with the response of a purged replica. */
 import { forwardingIn } from '../protocol/join.ts';
-import { ShardAbsentError } from '../protocol/keyspace.ts';
+import { isTotalLoss, OverloadedError, ShardAbsentError, StorageLostError } from '../protocol/keyspace.ts';
 import type { Answer } from '../protocol/messages.ts';
 import type { Route } from './route.ts';
 
@@ -9,6 +9,22 @@ export class ShardDeletedError extends ShardAbsentError {
   constructor() {
     super('the cluster has been deleted');
   }
+}
+
+/** The shard has no data any more, and nobody can write to it. */
+const isShardGone = (error: unknown): boolean =>
+  error instanceof ShardRetiredError || (error instanceof StorageLostError && isTotalLoss(error.loss));
+
+/** A shard beside `main` was purged, so the caller's shard map is outdated. */
+export class ShardRetiredError extends OverloadedError {
+  constructor() {
+    super("the cluster's shards have changed");
+  }
+}
+
+/** For `catch`. */
+export function ifShardGone(error: unknown): undefined {
+  if (!isShardGone(error)) throw error;
 }
 
 /** Returns true if a removed replica named its successors, which the route now uses. Throws {@link ShardDeletedError}. */

@@ -1,12 +1,16 @@
-import type { Keyspace, Revision, Store } from '../protocol/keyspace.ts';
+import type { Keyspace, Outbox, Revision, Store } from '../protocol/keyspace.ts';
 import { TokenBucket } from '../util/token-bucket.ts';
+
+/** The highest revision of `main` that this isolate has read or written. Undefined if a key or prefix leaves that shard. */
+export type LatestRevision = (paths?: readonly string[]) => Revision | undefined;
 
 /** One request's access to a replicated keyspace. */
 export interface KeyspaceView extends Store {
   /** Reads that do not wake the replicas and that no quorum confirms; see `passive.ts`. */
   readonly passive?: Store;
-  /** The highest revision that this isolate has read or written. Absent if there are several shards. */
-  readonly latestRevision?: (() => Revision) | undefined;
+  readonly latestRevision?: LatestRevision | undefined;
+  /** The outbox of one shard. Absent if there is only `main`. */
+  outboxOf?(shard: string): Outbox | undefined;
   /** Founds the main shard, as the first call would. */
   found?(): Promise<boolean>;
   /** Releases the key that a `turn` read locked, when the write goes through another request's view. */
@@ -22,6 +26,17 @@ export const layered = <T extends Keyspace>(layer: T, store: Store): T & Store =
     policyChanges: (after: Revision) => store.policyChanges(after),
     work: (limit: number, notOlderThan?: Revision) => store.work(limit, notOlderThan),
   });
+
+/** Passes every call to the store through `around`. */
+export const intercepted = (around: <T>(call: (store: Store) => Promise<T>) => Promise<T>): Store => ({
+  get: (keys, consistency) => around((store) => store.get(keys, consistency)),
+  list: (request) => around((store) => store.list(request)),
+  propose: (batch, policyRevision) => around((store) => store.propose(batch, policyRevision)),
+  watch: (request, signal) => around((store) => store.watch(request, signal)),
+  policyRevision: () => around((store) => store.policyRevision()),
+  policyChanges: (after) => around((store) => store.policyChanges(after)),
+  work: (limit, notOlderThan) => around((store) => store.work(limit, notOlderThan)),
+});
 
 export const passiveOf = (keyspace: KeyspaceView): Store => ('passive' in keyspace && keyspace.passive) || keyspace;
 

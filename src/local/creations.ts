@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import type { RequestListener } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { MAIN } from '../keyspace/shards.ts';
+import { MAIN, shardNames } from '../keyspace/shards.ts';
 import { replicaName } from '../protocol/address.ts';
 import type { CreationRequest } from '../protocol/creation.ts';
 import { type ClusterRecord, noteMembers, readRecord, updateRecord } from './data-folder.ts';
@@ -28,7 +28,7 @@ export function createdShards(data: string, plans: ProcessPlan[]): string[] {
   const { uid } = record.tenant;
   const created: string[] = [];
   const hasServed = isStored(LOOPS_NAMESPACE_KEY, uid) || existsSync(join(data, KUBECONFIG));
-  if (hasServed) created.push(...[MAIN, ...record.shards.map(({ name }) => name)].map((name) => `default/${name}`));
+  if (hasServed) created.push(...shardNames(record.shards).map((name) => `default/${name}`));
   // `system` is created on first use. If the other files are gone too, nothing tells that it never was.
   const isWiped = plans.every(({ owns }) =>
     owns.every((id) => !isStored(REPLICA_NAMESPACE_KEY, replicaName(uid, MAIN, id))),

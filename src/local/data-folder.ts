@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { MAIN, shardsFault } from '../keyspace/shards.ts';
+import { isShardedBy, MAIN, shardsFault } from '../keyspace/shards.ts';
 import { DEFAULT_RELEASE, isRelease, RELEASES, type Release } from '../machinery/api/releases.ts';
 import { IGNORE_FILE, markDataFolder, writePrivately } from './files.ts';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from './kubeconfig.ts';
@@ -82,7 +82,8 @@ function readOrMake(options: Options, defaultProcesses: number): ClusterRecord {
   }
   assertDataFolder(data);
   const replicas = options.replicas ?? DEFAULT_REPLICAS;
-  const shards = options.shards === 2 ? [SECOND_SHARD] : [];
+  const shards =
+    options.shards === 2 ? [SECOND_SHARD] : (options.shard ?? []).map((name) => ({ name, resources: [name] }));
   const record: ClusterRecord = {
     format: FORMAT,
     tenant: { uid: randomUUID(), name: 'default' },
@@ -146,6 +147,11 @@ export function lastRelease(data: string): Release | undefined {
 }
 
 function matching(options: Options, record: ClusterRecord): ClusterRecord {
+  const isSplit = record.shards.some(({ name }) => name !== SECOND_SHARD.name);
+  if (options.shard ? !isShardedBy(record.shards, options.shard) : isSplit && options.shards !== undefined)
+    throw new UsageError(
+      `${options.data} was made with other shards: start without the flag, suspend cluster default, and use "gunwale cluster update default --shard".`,
+    );
   const made = { replicas: record.replicas, processes: record.processes, shards: record.shards.length + 1 };
   for (const name of ['replicas', 'processes', 'shards'] as const) {
     const asked = options[name];

@@ -22,6 +22,7 @@ export interface Options extends ParsedFlags {
   replicas: number | undefined;
   processes: number | undefined;
   shards: number | undefined;
+  shard?: string[] | undefined;
   /** Port of the API process's debugger. */
   inspect: number | undefined;
   admissionPlugins: PluginChoice;
@@ -43,7 +44,8 @@ export interface Options extends ParsedFlags {
 export function parseOptions(args: string[]): Options {
   const parsed = parseFlags(args);
   const { port, 'bind-address': bindAddress, data, inspect } = processFlags.values(parsed);
-  const { replicas, processes, shards } = givenValues(processFlags.flags, parsed);
+  const { replicas, processes, shards, shard } = givenValues(processFlags.flags, parsed);
+  if (shards !== undefined && shard !== undefined) throw new UsageError('Give either --shard or --shards.');
   const [plugins, auditFile] = [pluginFlags.values(parsed), auditFileFlags.values(parsed)];
   return {
     ...parsed,
@@ -56,6 +58,7 @@ export function parseOptions(args: string[]): Options {
     replicas,
     processes,
     shards,
+    shard: shard && [...new Set(shard)].sort(),
     inspect,
     admissionPlugins: pluginChoiceOf(plugins),
     admissionConfigFile: plugins['admission-control-config-file'],

@@ -68,7 +68,19 @@ export interface Compaction {
   type: 'compact';
   key: string;
   advanceTo?: Revision;
+  /** For a bulk copy, which repeats a batch that fails halfway and is fenced by its condition in `main`. */
+  everyShard?: true;
 }
+
+export const keysOf = ({ operations }: Batch): string[] =>
+  operations.flatMap((each) => ('key' in each ? each.key : []));
+
+export const compactEveryShard = (advanceTo?: Revision): Compaction => ({
+  type: 'compact',
+  key: REGISTRY_PREFIX,
+  advanceTo,
+  everyShard: true,
+});
 
 /** An outbox row for the control loops, written in the same apply as its cause. */
 export interface WorkItem {
@@ -384,7 +396,9 @@ export class StorageLostError extends UnavailableError {
     const flags = `${cluster && cluster !== 'default' ? ` --cluster ${cluster}` : ''}${shard === 'main' ? '' : ` --shard ${shard}`}`;
     const remedy = !isTotalLoss(loss)
       ? `rebuild it from a surviving replica with "gunwale replicas recover${flags}"`
-      : 'no replica has its data, so restore a snapshot or a backup';
+      : shard === 'main'
+        ? 'no replica has its data, so restore a snapshot or a backup'
+        : `no replica has its data, so suspend the cluster and run "gunwale cluster update ${cluster ?? 'NAME'} --no-shard"`;
     const replicas = `replica${missing.length > 1 ? 's' : ''} ${missing.join(', ')}`;
     const subject = `shard ${shard}${cluster ? ` of cluster ${cluster}` : ''}`;
     const doubt = unreachable.length > 0 ? `, and there is no response from ${unreachable.join(', ')}` : '';

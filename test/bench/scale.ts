@@ -11,7 +11,8 @@ import { type ClusterOptions, measureCluster, PHASES } from './scale/whole-clust
 
 type Options = ApiOptions & ClusterOptions & { isolates: number; data?: string; apiOnly?: boolean };
 
-const WHOLE = { pods: 30_000, nodes: 1_000, namespaces: 6, isolates: 9, seconds: 60 };
+/** About 8,600 watches. workerd needs two open files for each, so many more exceed a limit of 20,000. */
+const WHOLE = { pods: 30_000, nodes: 1_000, namespaces: 2, isolates: 6, seconds: 60 };
 const API_ONLY = { pods: 150_000, nodes: 5_000, namespaces: 10_000, isolates: 3, seconds: 30 };
 /** The rig polls every open request once in this time. At 30 s, 5,000 watches would add 167 calls a second. */
 const WAIT_UNTIL_MS = 3_600_000;
@@ -31,7 +32,7 @@ const given = new Command('npm run bench:scale --')
   .option('--data <DIR>', 'keep the filled cluster here, or reuse it (default: a temporary folder)')
   .option('--fill-only', 'stop after filling')
   .option('--speed <FRACTION>', "of the kubelets' real rates", positive, 0.2)
-  .option('--mounting <PERCENT>', 'Deployments that mount a Secret and a ConfigMap', integer(0, 100), 10)
+  .option('--mounting <PERCENT>', 'Deployments that mount a Secret and a ConfigMap', integer(0, 100), 6)
   .option('--opening <N>', 'watches that may be connecting at once', integer(1, 100_000), 32)
   .option('--rtt <MS>', 'round trip between regions', integer(0, 1_000), 100)
   .option('--shard <RESOURCES>', 'as for `gunwale cluster create`')
@@ -49,7 +50,8 @@ const logged = new Set<string>();
 
 function printOnce({ message }: { message: string }): void {
   const line = message.split('\n')[0]!;
-  if (logged.size < logged.add(line.replace(/[\da-f-]{8,}|\d+/g, '')).size) console.error(`server log: ${line}`);
+  if (!line.startsWith(' ') && logged.size < logged.add(line.replace(/[\da-f-]{8,}|\d+/g, '')).size)
+    console.error(`server log: ${line}`);
 }
 
 async function main(): Promise<void> {

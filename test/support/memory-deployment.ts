@@ -5,7 +5,9 @@ import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { IsolateDeployment } from '../../src/deployment/deployment.ts';
 import type { Isolates } from '../../src/deployment/environment.ts';
 import { errorResponse, Router } from '../../src/deployment/router.ts';
+import { combineShards, latestInMain, type OpenShard } from '../../src/keyspace/combine.ts';
 import { PurgeError } from '../../src/keyspace/purge.ts';
+import { TenantMemory } from '../../src/keyspace/tenant-memory.ts';
 import { ShardDeletedError } from '../../src/keyspace/tombstone.ts';
 import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
@@ -17,7 +19,7 @@ const METHODS = ['get', 'list', 'propose', 'watch', 'policyRevision', 'policyCha
 
 /** What the isolates of one deployment share. */
 export class MemoryStorage {
-  /** By tenant uid, with values as replicas would store them. */
+  /** By tenant uid, or `UID/SHARD` beside `main`. With values as replicas would store them. */
   readonly shards = new Map<string, MemoryKeyspace>();
   readonly purged = new Set<string>();
   /** By tenant uid, the replicas that cannot be purged. */
@@ -28,11 +30,12 @@ export class MemoryStorage {
   intercept: ((uid: string, method: keyof Store, args: unknown[]) => unknown) | undefined;
 
   keyspace(uid: string, create = false, existed?: (shard: string) => Promise<boolean>): Store {
+    const name = uid.split('/')[1] ?? 'main';
     const call = async (method: keyof Store, args: unknown[]): Promise<unknown> => {
       await this.intercept?.(uid, method, args);
       if (this.purged.has(uid)) throw new ShardDeletedError();
-      if (!this.shards.has(uid) && (await existed?.('main')) && !this.shards.has(uid))
-        throw new StorageLostError({ shard: 'main', missing: [1, 2, 3], survivors: [], unreachable: [] });
+      if (!this.shards.has(uid) && (await existed?.(name)) && !this.shards.has(uid))
+        throw new StorageLostError({ shard: name, missing: [1, 2, 3], survivors: [], unreachable: [] });
       if (create && !this.shards.has(uid)) this.shards.set(uid, memoryKeyspace());
       const shard = this.shards.get(uid);
       if (shard === undefined) throw new ShardAbsentError('the shard has not been created');
@@ -63,10 +66,39 @@ export class MemoryDeployment extends IsolateDeployment {
         has: async (uid, shard) => storage.created.has(`${uid}/${shard}`),
         add: async (uid, shard) => void storage.created.add(`${uid}/${shard}`),
       },
-      connect({ uid, create, isNew, existed, decorate }) {
-        const keyspace = storage.keyspace(uid, create, isNew ? undefined : existed);
-        const latestRevision = () => storage.shards.get(uid)?.latestRevision() ?? 0;
-        return () => Object.assign(decorate?.(keyspace) ?? keyspace, { latestRevision });
+      connect(tenant) {
+        const { uid, create, isNew, existed, decorate, memory = new TenantMemory() } = tenant;
+        const open: OpenShard = (name) => {
+          const keyspace = storage.keyspace(
+            name === 'main' ? uid : `${uid}/${name}`,
+            create,
+            isNew ? undefined : existed,
+          );
+          return {
+            keyspace: name === 'main' && decorate ? decorate(keyspace) : keyspace,
+            floor: memory.shard(name).floor,
+          };
+        };
+        const latestRevision = latestInMain(tenant.shards, () => storage.shards.get(uid)?.latestRevision() ?? 0);
+        return () => Object.assign(combineShards(tenant, open), { latestRevision });
+      },
+      sideGroups: {
+        async look({ uid, shard }) {
+          const name = `${uid}/${shard}`;
+          return {
+            state: storage.purged.has(name) ? 'purged' : storage.shards.has(name) ? 'used' : 'unused',
+            unreachable: [],
+          };
+        },
+        found: ({ uid, shard, members }) =>
+          storage
+            .keyspace(`${uid}/${shard}`, true)
+            .work(1)
+            .then(() => members),
+        async purge({ uid, shard }) {
+          storage.shards.delete(`${uid}/${shard}`);
+          storage.purged.add(`${uid}/${shard}`);
+        },
       },
       async purge({ uid }, lost = []) {
         const damaged = storage.damaged.get(uid)?.find((id) => !lost.includes(id));

@@ -31,7 +31,7 @@ const nonZero = (samples: Sample[]): Sample[] => samples.filter(([, , values]) =
 /** Sends an isolate's metrics to the Telemetry object, where those of all isolates are summed. */
 export class MetricsReporter {
   readonly #metrics: Source;
-  readonly #map: ShardMap | undefined;
+  readonly #map: (() => ShardMap) | undefined;
   readonly #client: Client;
   readonly #runtime: ReporterRuntime;
   readonly #isolate = crypto.randomUUID();
@@ -43,7 +43,7 @@ export class MetricsReporter {
   #dueAt: number;
 
   /** Usage is reported only with `map`. */
-  constructor(metrics: Source, client: Client, runtime: ReporterRuntime, map?: ShardMap) {
+  constructor(metrics: Source, client: Client, runtime: ReporterRuntime, map?: () => ShardMap) {
     this.#map = map;
     this.#metrics = metrics;
     this.#client = client;
@@ -111,7 +111,7 @@ export class MetricsReporter {
     this.#reported = counters;
     const [gauges, activity] = [this.#metrics.samples('gauge'), this.#metrics.activity.take()];
     const served = this.#metrics.usage.take();
-    const usage = served && this.#map && { ...served, ...this.#map };
+    const usage = served && this.#map && { ...served, ...this.#map() };
     return { isolate: this.#isolate, sequence: ++this.#sequence, increments, gauges, activity, usage };
   }
 }

@@ -15,19 +15,17 @@ export interface Reporters {
 
 export function reportersOf(
   env: Bindings,
-  tenant: ShardedTenant,
+  tenant: () => ShardedTenant,
   metrics: Metrics,
   runtime: ReporterRuntime,
   telemetry: TelemetryClient | undefined,
 ): Reporters {
-  const { uid, replicas, placement } = tenant;
-  const map: ShardMap = {
-    replicas,
-    placement,
-    shards: tenant.shards.map(({ name, replicas }) => ({ name, replicas })),
+  const map = (): ShardMap => {
+    const { replicas, placement, shards } = tenant();
+    return { replicas, placement, shards };
   };
   if (telemetry !== undefined) return { reporter: new MetricsReporter(metrics, telemetry, runtime, map) };
-  const meter = telemetryClient(env, uid, undefined, env.USAGE);
+  const meter = telemetryClient(env, tenant().uid, undefined, env.USAGE);
   const usageOnly = { samples: () => [], activity: { take: () => [] }, usage: metrics.usage };
   return { usageReporter: meter && new MetricsReporter(usageOnly, meter, runtime, map) };
 }

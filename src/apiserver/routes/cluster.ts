@@ -4,13 +4,16 @@
  */
 
 import * as v from 'valibot';
+import { isShardedBy } from '../../keyspace/shards.ts';
 import { releaseOf } from '../../machinery/api/releases.ts';
 import { badRequest, conflict, notFound } from '../../machinery/status/status.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
+import { allSteps } from '../../util/steps.ts';
 import { bootstrap } from '../bootstrap/index.ts';
 import { expressionLimitError } from '../config/expression-limits.ts';
 import { SETTING_NAMES } from '../config/index.ts';
 import { readBody } from '../context/body.ts';
+import type { Resharding } from '../management/shards/reshard.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { answerError } from '../request/error-response.ts';
 import { releaseMemory } from '../request/memory.ts';
@@ -23,8 +26,14 @@ import {
   clusterUpdateSchema,
   versionUpdateSchema,
 } from '../tenants/management.ts';
-import { frontProxyChangeError, generateAdminToken, normalized, type StoredSettings } from '../tenants/settings.ts';
-import type { Tenant } from '../tenants/tenant.ts';
+import {
+  frontProxyChangeError,
+  generateAdminToken,
+  normalized,
+  type StoredSettings,
+  withState,
+} from '../tenants/settings.ts';
+import type { Deployment, Tenant } from '../tenants/tenant.ts';
 
 const NAME = 'default';
 
@@ -32,11 +41,16 @@ const NAME = 'default';
 type Updated = (changesStatus: boolean) => unknown;
 
 /** The caller has checked the operator token. */
-export function serveCluster(request: ClientRequest, tenant: Tenant, updated: Updated): Promise<Response> {
+export function serveCluster(
+  request: ClientRequest,
+  deployment: Deployment,
+  tenant: Tenant,
+  updated: Updated,
+): Promise<Response> {
   return respond(request, async (warnings): Promise<ClusterInfo> => {
     const stored =
       request.method === 'PUT'
-        ? await apply(await readUpdate(request), tenant, warnings, updated)
+        ? await apply(await readUpdate(request), { deployment, tenant }, warnings, updated)
         : await tenant.settings();
     if (stored === undefined) throw notFound(CLUSTERS, NAME);
     const { placement, adminToken, settings } = stored;
@@ -97,11 +111,13 @@ async function readUpdate(request: ClientRequest): Promise<ClusterUpdate> {
 /** Idempotent, so that repeating it completes an interrupted creation. */
 async function apply(
   update: ClusterUpdate,
-  tenant: Tenant,
+  { deployment, tenant }: Resharding,
   warnings: string[],
   updated: Updated,
 ): Promise<StoredSettings> {
   const { dryRun } = update;
+  const shards = update.shards && [...new Set(update.shards)];
+  const existing = await tenant.settings();
   const change = (before: StoredSettings): StoredSettings => {
     const created = JSON.stringify(before.placement);
     if (created !== JSON.stringify(tenant.ref.placement))
@@ -117,17 +133,30 @@ async function apply(
     if (error !== undefined) throw badRequest(error);
     return normalized({
       ...before,
+      ...(existing === undefined && shards?.length && { state: 'provisioning' }),
       settings,
       adminToken: update.rotateAdminToken && !dryRun ? generateAdminToken() : before.adminToken,
     });
   };
-  const existing = await tenant.settings();
+  if (shards && existing && existing.state !== 'provisioning' && !isShardedBy(existing.shards ?? [], shards))
+    throw conflict(
+      CLUSTERS,
+      NAME,
+      'a deploy cannot change its shards; suspend it and use "gunwale cluster update default --shard"',
+    );
   const unchanged = existing !== undefined && JSON.stringify(existing) === JSON.stringify(change(existing));
   const stored = unchanged ? existing : await tenant.updateSettings(change, [], { dryRun, warnings });
   if (dryRun) return stored;
+  if (stored.state === 'provisioning') {
+    const { reshard } = await import('../management/shards/reshard.ts');
+    await allSteps(reshard({ deployment, tenant }, shards ?? []));
+    await tenant.updateSettings((current) => withState(current, undefined));
+  }
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), new Date());
   // A deploy restarts the server. Changed settings have requested the resync already.
   if (unchanged) await tenant.keyspace().propose({ conditions: [], operations: [resyncOperation()] });
-  await updated(existing === undefined ? releaseOf(existing) !== releaseOf(stored) : !unchanged);
+  await updated(
+    existing === undefined ? releaseOf(existing) !== releaseOf(stored) || stored.state !== undefined : !unchanged,
+  );
   return stored;
 }

@@ -4,7 +4,7 @@
  */
 import { membersClient } from '../../keyspace/connect.ts';
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
-import { MAIN } from '../../keyspace/shards.ts';
+import { MAIN, shardNames } from '../../keyspace/shards.ts';
 import type { ShardedTenant } from '../../keyspace/tenant-routes.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
@@ -24,9 +24,7 @@ export async function serveCodeVersion(env: Bindings, tenants: ShardedTenant[]):
     const created = await Promise.all(tenants.map(isCreated));
     const shards = tenants
       .filter((_, index) => created[index])
-      .flatMap((tenant) =>
-        [MAIN, ...tenant.shards.map(({ name }) => name)].map((shard) => membersClient(env, tenant, shard)!.reports()),
-      );
+      .flatMap((tenant) => shardNames(tenant.shards).map((shard) => membersClient(env, tenant, shard)!.reports()));
     entry.report = summarize(codeVersionOf(env), await Promise.all(shards));
   }
   if (entry.report === undefined) throw tooManyRequests('the replicas are being asked, please try again', 1);

@@ -3,7 +3,7 @@
 import type { ShardMembers } from '../../keyspace/members.ts';
 import { recordsOf } from '../../keyspace/pages.ts';
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
-import { MAIN, Placement } from '../../keyspace/shards.ts';
+import { Placement, shardNames } from '../../keyspace/shards.ts';
 import { passiveOf } from '../../keyspace/view.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
@@ -32,7 +32,7 @@ export function inspectShards({ tenant, bare, bundle }: RequestPolicy, deps: App
     const counts = rows.map(({ group, resource }, i) => ({ group, resource, count: found?.[i] ?? -1 }));
     return { shard, replicas, counts };
   };
-  return Promise.all([MAIN, ...shards.map(({ name }) => name)].map(inspect));
+  return Promise.all(shardNames(shards).map(inspect));
 }
 
 async function countKeys(

@@ -1,7 +1,7 @@
 /** `/gunwale/overview`: Raft groups, recent requests and cost. It needs no quorum, and leaves an idle cluster idle. */
 
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
-import { MAIN } from '../../keyspace/shards.ts';
+import { shardNames } from '../../keyspace/shards.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import type { Location } from '../../protocol/placement.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -15,7 +15,7 @@ export async function serveOverview({ tenant, now }: RequestContext, deps: AppDe
     const members = deps.members?.(tenant, shard);
     return groupOf(shard, (await members?.reports()) ?? [], (id) => members?.locationOf(id));
   };
-  const shards = [MAIN, ...deps.config.tenant.shards.map(({ name }) => name)];
+  const shards = shardNames(deps.config.tenant.shards);
   const [groups, activity] = await Promise.all([Promise.all(shards.map(inspect)), activityOf(deps)]);
   const time = now().getTime();
   const replicas = groups[0]!.replicas.length || 1;

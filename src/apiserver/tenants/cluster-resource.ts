@@ -1,5 +1,6 @@
 /** The `Cluster` resource of the management API, as the Worker and the CLI see it. */
 
+import type { ShardSpec } from '../../keyspace/shards.ts';
 import type { ObjectMeta } from '../../machinery/api/object.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Subject } from '../../machinery/status/status.ts';
@@ -45,11 +46,30 @@ export const isBuiltIn = (name: string): boolean => BUILT_IN_CLUSTERS.includes(n
 export const isReady = ({ status }: ClusterObject): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
 
-export const isReplicaId = (text: string): boolean => /^[1-9]\d{0,8}$/.test(text);
+/** `ID`, or `SHARD/ID`. */
+export const isReplicaId = (text: string): boolean => /^([a-z0-9-]{1,63}\/)?[1-9]\d{0,8}$/.test(text);
 
-export const lostReplicas = ({ metadata }: ClusterObject): number[] => [
-  ...new Set(metadata.annotations?.[LOST_REPLICAS_ANNOTATION]?.split(',').filter(isReplicaId).map(Number)),
-];
+const lostEntries = ({ metadata }: ClusterObject): string[] =>
+  metadata.annotations?.[LOST_REPLICAS_ANNOTATION]?.split(',').filter(isReplicaId) ?? [];
+
+/** A bare id also stands for the replica of `--shards 2`. */
+const entryOf = (shard: string, id: number): string =>
+  shard === 'main' || shard === 'volatile' ? `${id}` : `${shard}/${id}`;
+
+export function lostReplicas(cluster: ClusterObject, shard = 'main'): number[] {
+  const entries = lostEntries(cluster);
+  const ids = new Set(entries.map((entry) => Number(entry.split('/').at(-1))));
+  return [...ids].filter((id) => entries.includes(entryOf(shard, id)));
+}
+
+/** The annotation with further replicas. */
+export const withLostReplicas = (
+  cluster: ClusterObject,
+  shard: string,
+  ids: readonly number[],
+): Record<string, string> => ({
+  [LOST_REPLICAS_ANNOTATION]: [...new Set([...lostEntries(cluster), ...ids.map((id) => entryOf(shard, id))])].join(),
+});
 
 export interface ClusterLimits {
   /** A quantity such as `1Gi`. */
@@ -76,6 +96,8 @@ export interface ClusterSpec extends Partial<Placement> {
   from?: string;
   /** Stops the cluster's requests and controllers, and keeps its data. */
   suspended?: boolean;
+  /** Resources that each have their own Raft group. Absent: those that the cluster has. */
+  shards?: string[];
   /** Top-level fields of the configuration. */
   settings?: Record<string, unknown>;
   limits?: ClusterLimits;
@@ -118,6 +140,10 @@ export interface ClusterStatus {
   /** Version 0: not encrypted. */
   encryption?: { keyVersion: number; migrating: boolean };
   members?: number[];
+  /** Besides `main`. */
+  shards?: ShardSpec[];
+  /** By name, as `sizeBytes`. */
+  shardSizes?: Record<string, number>;
   lastSnapshot?: { name: string; time: string; revision: number };
   /** The default of `spec.limits.snapshotStorage` does not count scheduled snapshots from before this time. */
   snapshotsCountedSince?: string;

@@ -1,6 +1,7 @@
 /** The operator's route, as both the Worker and the CLI see it. */
 
 import * as v from 'valibot';
+import { unshardable } from '../../keyspace/shards.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
 import type { Placement } from '../../protocol/placement.ts';
 
@@ -17,6 +18,18 @@ export const clusterUpdateSchema = v.strictObject({
   /** Resets the fields that are not given, except `kubernetesVersion`. */
   replace: v.optional(v.boolean(), false),
   rotateAdminToken: v.optional(v.boolean(), false),
+  /** Resources that get their own shard, if this creates the cluster. */
+  shards: v.optional(
+    v.array(
+      v.pipe(
+        v.string(),
+        v.check(
+          (name) => !unshardable(name),
+          ({ input }) => unshardable(input)!,
+        ),
+      ),
+    ),
+  ),
   /** Only checks the update. */
   dryRun: v.optional(v.boolean(), false),
 });

@@ -1,4 +1,5 @@
 /** Where clusters get their settings. `src/deployment/environment.ts` chooses the implementation. */
+import type { ShardSpec } from '../../keyspace/shards.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Config } from '../config/index.ts';
 import type { KeyKind } from './credentials.ts';
@@ -26,7 +27,7 @@ export interface TenantSource {
   readonly needsRecord: boolean;
   /** Whether the start of an isolate is a restart of the server. */
   readonly restartsWithIsolate: boolean;
-  /** Besides `main`. */
+  /** Besides `main`, until the stored settings name others. */
   readonly shards: Config['tenant']['shards'];
   /** The Kubernetes release that the source asks for. The cluster has the one that is stored. */
   readonly requestedVersion?: Release | undefined;
@@ -43,3 +44,6 @@ export interface TenantSource {
   /** Where to find the supplied keys, as a sentence. */
   readonly keysHint?: string;
 }
+
+export const shardsOf = (source: TenantSource, stored: StoredSettings | undefined): readonly ShardSpec[] =>
+  stored?.shards ?? source.shards;

@@ -1,6 +1,7 @@
 /** The record that holds a cluster's settings and keys: a JWE under a key derived from the root key. */
 
 import { CompactEncrypt, compactDecrypt, decodeProtectedHeader } from 'jose';
+import type { ShardSpec } from '../../keyspace/shards.ts';
 import { at, text, texts } from '../../machinery/api/fields.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
@@ -32,8 +33,8 @@ export const DEFAULT_TENANT = 'default' as TenantUid;
 export const SYSTEM_TENANT = 'system' as TenantUid;
 
 const HEADER = { alg: 'A256KW', enc: 'A256GCM' };
-/** Older code ignores what it does not know, so another release and `offline` each have a format that it refuses. */
-const FORMATS = { defaultRelease: 1, otherRelease: 2, offline: 3 };
+/** Older code ignores what it does not know, so another release, `offline` and shards each have a format that it refuses. */
+const FORMATS = { defaultRelease: 1, otherRelease: 2, offline: 3, shards: 4 };
 
 /** From the check of a change of version until it is applied: writes that would prevent it are refused. See `management/versions/fence.ts`. */
 export interface VersionFence {
@@ -64,6 +65,12 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   placement: Placement;
   /** Where the replicas are after a move. */
   moved?: { placement: Placement; members: number[] };
+  /** Besides `main`. Absent: those of the settings' source. */
+  shards?: ShardSpec[] | undefined;
+  /** While resources move between shards, the cluster must not serve. `to` is the next map, until that is in force. */
+  resharding?: { to?: ShardSpec[] | undefined; attempt?: string } | undefined;
+  /** Groups that are still to be purged. */
+  retiredShards?: ShardSpec[] | undefined;
   /** What the operator set: top-level fields of {@link Config}, before defaults. */
   settings: Record<string, unknown>;
   /** A clone's settings from its source; a top-level field of `settings` replaces the one here. */
@@ -208,6 +215,7 @@ export async function generateSettings(placement: Placement, algorithm?: 'RS256'
 }
 
 function formatOf(stored: StoredSettings): number {
+  if (stored.shards ?? stored.resharding ?? stored.retiredShards) return FORMATS.shards;
   if ({ ...stored.inherited, ...stored.settings }.offline === true) return FORMATS.offline;
   return releaseOf(stored) === DEFAULT_RELEASE ? FORMATS.defaultRelease : FORMATS.otherRelease;
 }

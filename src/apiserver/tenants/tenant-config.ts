@@ -52,5 +52,6 @@ export async function configOf(
   const config = protectedByRecord(ref, deployment.source.of(ref.uid).load(ref, stored), stored);
   const staticTokens = [config.staticTokens, await operatorLines(ref, deployment)].filter(Boolean).join('\n');
   const agents = stored?.nodeAgents && { agents: agentsOf(ref, config, stored) };
-  return restrict({ ...config, staticTokens, ...agents }, stored ?? {}, traitsOfName(ref.name));
+  const tenant = stored?.shards ? { ...config.tenant, shards: stored.shards } : config.tenant;
+  return restrict({ ...config, tenant, staticTokens, ...agents }, stored ?? {}, traitsOfName(ref.name));
 }

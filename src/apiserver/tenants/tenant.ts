@@ -1,5 +1,8 @@
 /** What cluster management needs of a deployment and its tenants. `src/deployment` implements it. */
 
+import type { ShardSpec } from '../../keyspace/shards.ts';
+import type { SideGroups } from '../../keyspace/side-groups.ts';
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { Batch, Store } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
@@ -35,7 +38,7 @@ export interface Tenant {
   readonly ref: TenantRef;
   readonly source: TenantSource;
   /** Encrypts and decrypts values with the current keys. */
-  keyspace(): Store;
+  keyspace(): KeyspaceView;
   /** Read with a quorum. */
   config(): Promise<Config>;
   /** Read with a quorum, or `passive`: without waking the replicas. Undefined if none are stored. */
@@ -61,6 +64,8 @@ export interface Tenant {
   sharingRound(): Tenant;
   /** A handle whose storage calls pass through `layer`, instead of any earlier one. */
   withLayer(layer: (store: Store) => Store): Tenant;
+  /** A handle that places keys by this map, whatever the settings say. */
+  withShards(shards: readonly ShardSpec[]): Tenant;
   /** Calls the tenant's Kubernetes API as the server itself. */
   api(request: Request): Promise<Response>;
 }
@@ -70,6 +75,7 @@ export interface Deployment {
   readonly system: Tenant;
   /** The placement of `system`, and the default for new clusters. */
   readonly placement: Placement;
+  readonly sideGroups: SideGroups;
   now(): Date;
   /** The runtime's `waitUntil`. */
   keep(work: Promise<unknown>): void;

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
-import { MAIN } from '../../keyspace/shards.ts';
+import { MAIN, shardNames } from '../../keyspace/shards.ts';
 import { DEPLOYMENT, PKI, readRecord } from '../../local/data-folder.ts';
 import { markDataFolder } from '../../local/files.ts';
 import { ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
@@ -29,7 +29,7 @@ export function readFolderKeys(data: string): NonNullable<Manifest['folder']> {
   const paths = readdirSync(join(data, PKI)).map((name) => join(data, PKI, name));
   const files = paths.filter((path) => statSync(path).isFile());
   // With these on record, the server does not create the two clusters empty, which old credentials would reach.
-  const created = [...[MAIN, ...shards.map(({ name }) => name)].map((shard) => `default/${shard}`), `system/${MAIN}`];
+  const created = [...shardNames(shards).map((shard) => `default/${shard}`), `system/${MAIN}`];
   return {
     record: { ...record, created, shards: shards.map(({ name, resources }) => ({ name, resources })) },
     pki: Object.fromEntries(files.map((path) => [basename(path), readFileSync(path, 'base64')])),

@@ -36,6 +36,7 @@ const COLUMNS: Fields = {
 
 const DETAILS: Fields = {
   Jurisdiction: ({ spec }) => spec.jurisdiction,
+  Shards: ({ status }) => status?.shards?.map(({ name }) => name).join(),
   'Cloned from': ({ spec }) => spec.from,
   Limits: ({ spec }) => pairs(spec.limits),
   Egress: ({ spec }) => spec.egress?.allow?.join(', '),

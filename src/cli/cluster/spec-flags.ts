@@ -6,7 +6,7 @@ import { SECRET_FORMATS, type SecretFormat } from '../../apiserver/tenants/clust
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { names, UsageError } from '../../local/usage.ts';
 import { LOCATIONS, type Placement } from '../../protocol/placement.ts';
-import { locationList, replicaCount } from '../deploy/flags.ts';
+import { locationList, replicaCount, shardList } from '../deploy/flags.ts';
 import { locationWarning } from '../deploy/placement.ts';
 import { deploySettings } from '../deploy/settings.ts';
 import { say } from '../output.ts';
@@ -17,6 +17,7 @@ import { requestedSettings } from './requested-settings.ts';
 interface SpecFlags extends Partial<Placement> {
   ttl?: string | false;
   from?: string;
+  shard?: string[] | false;
   storageLimit?: string;
   rateLimit?: number;
   watchLimit?: number;
@@ -45,6 +46,11 @@ export function declareSpecFlags(command: Command): SpecChange {
     .option('--ttl <duration>', 'delete the cluster this long after its creation, such as 2h')
     .option('--replicas <1|3|5>', "Raft replicas (the deployment's)", replicaCount)
     .option('--locations <list>', `location hints, the leader's first: ${LOCATIONS.join(', ')}`, locationList)
+    .option(
+      '--shard <list>',
+      'give each of these resources its own Raft group: events, leases; a change needs a suspended cluster',
+      shardList,
+    )
     .option('--snapshot-interval <duration>', "save snapshots to the deployment's bucket this often")
     .option('--snapshot-retain <n>', 'scheduled snapshots to keep', count)
     .option(
@@ -92,6 +98,7 @@ export function declareRemovalFlags(command: Command): Command {
   return command
     .optionsGroup('Removing:')
     .option('--no-ttl', 'never expire')
+    .option('--no-shard', 'move all resources of a suspended cluster back into one Raft group')
     .option('--no-snapshot-interval', 'stop scheduled snapshots')
     .option('--no-kubeconfig-secret', 'delete the Secret and revoke its credential')
     .option('--no-allow-egress', 'remove the list of destinations')
@@ -112,6 +119,7 @@ function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): C
     locations: flags.locations ?? current.locations?.slice(0, replicas),
     jurisdiction,
     from,
+    shards: flags.shard === false ? [] : flags.shard,
     egress: allowEgress && { allow: allowEgress },
     snapshots: scheduleOf(current, flags),
     kubeconfigSecret: secretOf(current, flags),

@@ -1,7 +1,9 @@
 /** The flags of `gunwale deploy`. */
+
 import { resolve } from 'node:path';
 import { domainToASCII } from 'node:url';
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { unshardable } from '../../keyspace/shards.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { duration } from '../../local/options.ts';
 import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/placement.ts';
@@ -28,6 +30,7 @@ export interface DeployFlags extends Partial<Placement> {
   egressUrl?: string;
   egressVpcService?: string;
   egressKeyFile?: string;
+  shard?: string[];
   resetSettings?: true;
   rotateAdminToken?: true;
   /** The flags shared with `start`. */
@@ -66,6 +69,7 @@ export function declareDeployFlags(command: Command): () => DeployFlags {
       locationList,
     )
     .addOption(new Option('--jurisdiction <name>', 'keep the stored data in a jurisdiction').choices(JURISDICTIONS))
+    .option('--shard <list>', 'give each of these resources its own Raft group: events, leases', shardList)
     .optionsGroup('Many clusters (kept until given again):')
     .option('--wildcard-zone <zone>', 'serve each cluster on NAME.DOMAIN too, by a route in this zone', hostName)
     .option('--no-wildcard-zone', 'stop publishing that route; delete it in the dashboard')
@@ -121,4 +125,11 @@ export function locationList(text: string): Location[] {
     if (location === undefined) throw new InvalidArgumentError(`"${part}" is not one of ${LOCATIONS.join(', ')}.`);
     return location;
   });
+}
+
+export function shardList(text: string, earlier: string[] | false | undefined): string[] {
+  const resources = [...new Set([...(earlier || []), ...text.split(',').map((name) => name.trim())])].sort();
+  const reason = resources.map(unshardable).find(Boolean);
+  if (reason !== undefined) throw new InvalidArgumentError(`Expected events or leases: ${reason}.`);
+  return resources;
 }

@@ -113,7 +113,14 @@ async function planCluster(inputs: Inputs, { keyId, domain, server }: Metadata):
 }
 
 function rejectClusterFlags(flags: DeployFlags): void {
-  const own = [...PLACEMENT_FLAGS, 'clientCertificates', 'serverCaFile', 'resetSettings', 'rotateAdminToken'] as const;
+  const own = [
+    ...PLACEMENT_FLAGS,
+    'shard',
+    'clientCertificates',
+    'serverCaFile',
+    'resetSettings',
+    'rotateAdminToken',
+  ] as const;
   const [given] = [...Object.keys(flags.cluster.given), ...own.filter((name) => flags[name] !== undefined)];
   if (given === undefined) return;
   const flag = given.replace(/[A-Z]/g, '-$&').toLowerCase();

@@ -16,13 +16,13 @@ import { edgeDefaults } from './settings.ts';
 export type WaitFlags = Pick<DeployFlags, 'data' | 'timeoutMs'>;
 
 export function provision(operator: Client, flags: DeployFlags, settings: Settings): Promise<ClusterInfo> {
-  const { resetSettings: replace, rotateAdminToken } = flags;
+  const { resetSettings: replace, rotateAdminToken, shard: shards } = flags;
   return untilLive(operator, flags, async () => {
     const existing = await getCluster(operator);
     const defaults = existing === undefined || replace ? edgeDefaults() : {};
     // An empty --root-ca-file asks for the default.
     const roots = 'serverCA' in settings && { serverCA: settings.serverCA ?? edgeDefaults().serverCA };
-    const update = { settings: { ...defaults, ...settings, ...roots }, replace, rotateAdminToken };
+    const update = { settings: { ...defaults, ...settings, ...roots }, replace, rotateAdminToken, shards };
     const change = changeBetween(existing?.kubernetesVersion, chosenRelease(flags.cluster));
     const cluster = await putCluster(operator, update, change).catch((error: unknown) => {
       if (error instanceof RequestError || !(error instanceof UsageError)) throw error;

@@ -1,4 +1,5 @@
 import { CLUSTER_NAME } from '../../apiserver/tenants/cluster-resource.ts';
+import { unshardable } from '../../keyspace/shards.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { alias, flagGroup } from './group.ts';
 import { bool, checked, integer, list, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';
@@ -31,7 +32,15 @@ export const processFlags = flagGroup({
     default: '1',
     help: '1: everything in one workerd; 2: API and replicas apart; the number of replicas: each replica apart',
   },
-  shards: { type: oneOf(1, 2), default: '1', help: 'shards of a new data folder; 2 gives events and leases their own' },
+  shard: {
+    type: list(checked(string('RESOURCE'), (name) => unshardable(name) && `is not supported: ${unshardable(name)}`)),
+    help: 'give each of these resources its own Raft group in a new data folder: events, leases',
+  },
+  shards: {
+    type: oneOf(1, 2),
+    default: '1',
+    help: 'shards of a new data folder; 2 gives events and leases one together',
+  },
   'isolate-clusters': { type: bool, default: 'false', help: "run each cluster's API server in an isolate of its own" },
   inspect: { type: integer(1, 65535), help: "port of the API process's debugger on 127.0.0.1, for profiles" },
   suspend: {

@@ -8,11 +8,6 @@ import type { KubeObject } from '../../../src/machinery/api/object.ts';
 import { type Caller, inBackground, type Traffic } from './traffic.ts';
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
-const SHARED_WATCHES = [
-  '/api/v1/services?fieldSelector=spec.clusterIP!%3DNone&',
-  '/apis/node.k8s.io/v1/runtimeclasses?',
-  '/apis/storage.k8s.io/v1/csidrivers?',
-];
 /** Seconds between calls at full speed. Each of 30 pods has its token renewed after 48 minutes. */
 const PERIODS = { lease: 10, nodeStatus: 300, podStatus: 20, token: 96 };
 const POD_CONDITIONS = ['PodReadyToStartContainers', 'Initialized', 'ContainersReady', 'Ready'];
@@ -96,7 +91,7 @@ export class Kubelet {
       traffic.inform(caller, `/api/v1/nodes?fieldSelector=metadata.name%3D${this.name}&`, (_, node) => {
         this.wasTainted ||= objects(at(node, 'spec', 'taints')).some(({ key }) => text(key).endsWith('unreachable'));
       }),
-      ...SHARED_WATCHES.map((path) => traffic.inform(caller, path)),
+      traffic.inform(caller, '/api/v1/services?fieldSelector=spec.clusterIP!%3DNone&'),
       this.#every(PERIODS.lease, () => this.#renewLease()),
       this.#every(PERIODS.nodeStatus, () => this.#reportNode()),
       this.#every(PERIODS.podStatus, () => this.#withAnyPod((pod) => this.#reportProbe(pod))),

@@ -6,6 +6,7 @@ import { badRequest, conflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { PLAIN_META, SETTINGS_KEY, type StoredRecord } from '../../../protocol/keyspace.ts';
 import { firstMembers } from '../../../protocol/placement.ts';
+import { allSteps } from '../../../util/steps.ts';
 import { isBootstrapped } from '../../bootstrap/index.ts';
 import { type Protection, stateOf } from '../../config/protections.ts';
 import { CLUSTER_RESOURCE, isBuiltIn } from '../../tenants/cluster-resource.ts';
@@ -19,9 +20,11 @@ import {
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { requireProtections } from '../settings/guards.ts';
+import { reshard } from '../shards/reshard.ts';
 import { clearObjects, deletesOf } from '../snapshots/writer.ts';
 import { Progress, type Rebuild } from './progress.ts';
 import { type RebuildRequest, type RebuildStatus, unseal } from './protocol.ts';
+import { unlessSystemIsDown } from './rebuild.ts';
 import { BOOTSTRAP_TOKENS, CREDENTIAL_PREFIXES } from './records.ts';
 import { firstUserObject, missingStorage } from './target.ts';
 
@@ -82,6 +85,8 @@ export async function beginRebuild(
     head ? releaseOf(saved) : releaseOf(request),
   );
   await deployment.publish(tenant.ref);
+  const sharded = saved ? saved.shards?.flatMap(({ resources }) => resources) : await specifiedShards(deployment, name);
+  if (sharded !== undefined) await allSteps(reshard({ deployment, tenant: progress.tenant }, sharded));
   await clear(deployment, progress);
   if (head !== undefined) await clearCredentials(progress);
   await progress.update({ phase: 'Writing' });
@@ -94,6 +99,10 @@ async function requireProtectable({ system }: Deployment, name: string, protecti
   const isOff = (each: Protection): boolean =>
     stateOf(spec?.settings, each) === false && !status?.protections?.includes(each);
   requireProtections(name, protections.filter(isOff));
+}
+
+async function specifiedShards({ system }: Deployment, name: string): Promise<string[] | undefined> {
+  return (await readCluster(system.keyspace(), name).catch(unlessSystemIsDown))?.spec.shards;
 }
 
 /** Undefined if it was lost with the storage. */
@@ -164,9 +173,19 @@ async function storeSettings(
   if (saved !== undefined) {
     const { moved: _moved, interrupted: _interrupted, ...kept } = saved;
     // What the target has stored must stay readable until it is cleared. Older keys are of no use: all is written anew.
-    const encryption =
-      (await tenant.settings())?.encryption ?? (kept.encryption && { keys: kept.encryption.keys.slice(0, 1) });
-    const stored: StoredSettings = { ...kept, encryption, placement: tenant.ref.placement, state: 'restoring' };
+    const own = await tenant.settings();
+    const encryption = own?.encryption ?? (kept.encryption && { keys: kept.encryption.keys.slice(0, 1) });
+    // The saved shards are groups of another time or deployment.
+    const { shards = saved.shards && [], resharding, retiredShards } = own ?? {};
+    const stored: StoredSettings = {
+      ...kept,
+      encryption,
+      shards,
+      resharding,
+      retiredShards,
+      placement: tenant.ref.placement,
+      state: 'restoring',
+    };
     const value = await encryptSettings(stored, env.GUNWALE_ROOT_KEY!, tenant.ref.uid);
     await progress.commit([{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }]);
   }
@@ -176,7 +195,7 @@ async function storeSettings(
 
 async function clear(deployment: Deployment, progress: Progress): Promise<void> {
   const keyspace = progress.tenant.keyspace();
-  const advance = progress.advance(deployment.now(), await progress.tenant.config());
+  const advance = progress.advance(deployment.now(), 'everyShard');
   await progress.commit(advance);
   for await (const _ of clearObjects(keyspace, (operations) => progress.commit([...operations, ...advance])));
 }

@@ -3,13 +3,12 @@
 import type { Release } from '../../../machinery/api/releases.ts';
 import { conflict } from '../../../machinery/status/status.ts';
 import type { Operation } from '../../../protocol/keyspace.ts';
+import { compactEveryShard } from '../../../protocol/keyspace.ts';
 import type { Placement } from '../../../protocol/placement.ts';
 import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
-import type { Config } from '../../config/index.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { GuardedRecord, readJson } from '../guarded-record.ts';
-import { shardKeys } from '../snapshots/reader.ts';
 import type { RebuildRequest, RebuildStatus } from './protocol.ts';
 
 const KEY = '/gunwale/rebuild';
@@ -35,9 +34,9 @@ export class Progress extends GuardedRecord<Rebuild> {
   }
 
   /** As in a restore, this lifts the revision above any that was served, frees history and suspends the storage quota. */
-  advance(now: Date, config?: Config): Operation[] {
+  advance(now: Date, scope?: 'everyShard'): Operation[] {
     const advanceTo = Math.max(now.getTime() * REVISIONS_PER_MS, this.value.revision + 1);
-    return (config ? shardKeys(config) : [KEY]).map((key) => ({ type: 'compact', key, advanceTo }));
+    return [scope ? compactEveryShard(advanceTo) : { type: 'compact', key: KEY, advanceTo }];
   }
 
   protected changed(): Error {

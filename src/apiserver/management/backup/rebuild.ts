@@ -51,7 +51,7 @@ export async function writePart(
   if (phase === 'Done' || from < written) return progress.status;
   if (from > written) throw conflict(CLUSTER_RESOURCE, name, `expected line ${written} of the backup`);
   const config = await progress.tenant.config();
-  const advance = progress.advance(deployment.now(), config);
+  const advance = progress.advance(deployment.now(), 'everyShard');
   const memory = await isolateMemory.reserve(PART_MEMORY);
   try {
     const lines = await Array.fromAsync(linesOf([part]));
@@ -129,7 +129,7 @@ export async function finishRebuild(
 }
 
 /** `default` can be restored while `system` is lost too. */
-const unlessSystemIsDown = (error: unknown): undefined =>
+export const unlessSystemIsDown = (error: unknown): undefined =>
   error instanceof StorageLostError ? undefined : ifAbsent(error);
 
 /** The built-in clusters are where the new deployment has put them, unless `default` was moved on purpose. */

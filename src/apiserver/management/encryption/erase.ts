@@ -5,7 +5,7 @@
 import { ShardMembers } from '../../../keyspace/members.ts';
 import { WORKER } from '../../../keyspace/surroundings.ts';
 import { sweepReplicas } from '../../../keyspace/sweep.ts';
-import { mainRoute } from '../../../keyspace/tenant-routes.ts';
+import { shardRoute } from '../../../keyspace/tenant-routes.ts';
 import type { Members } from '../../../protocol/members.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
 import { replaceReplicas } from '../placement/step.ts';
@@ -20,7 +20,7 @@ export interface Eraser {
 }
 
 export function eraserOf(managed: ManagedCluster): Eraser {
-  const route = mainRoute(managed.deployment.env, managed.tenant.ref);
+  const route = shardRoute(managed.deployment.env, managed.tenant.ref);
   const members = (): Promise<Members> => new ShardMembers(route, WORKER).show(WORKER.now() + LEADER_WAIT_MS);
   return {
     members,

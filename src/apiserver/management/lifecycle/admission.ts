@@ -61,6 +61,8 @@ function setSpecDefaults(spec: JsonObject, old: KubeObject | undefined, placemen
   const defaults = (old?.spec ?? placement) as JsonObject;
   for (const field of ['replicas', 'jurisdiction']) if (defaults[field] !== undefined) spec[field] ??= defaults[field];
   spec.locations ??= old === undefined ? defaultLocations(spec, placement) : [...list(defaults.locations)];
+  // The empty list records that the deletion must look for shards.
+  if (defaults.shards !== undefined) spec.shards ??= [];
   const range = at(defaults, 'settings', 'serviceClusterIPRange');
   if (range === undefined) return;
   spec.settings ??= {};

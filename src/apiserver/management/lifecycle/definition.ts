@@ -54,6 +54,10 @@ const spec = object('The desired state. Every field is optional.', {
       'release at a time, after a check that a dry run also makes. An update that leaves it out keeps it.',
   ),
   ...placement,
+  shards: array(
+    'Resources that each get their own Raft group: events, leases or both. Can be changed while the cluster is suspended.',
+    { items: { type: 'string', maxLength: 253 }, maxItems: 16, 'x-kubernetes-list-type': 'set' },
+  ),
   ttl: string('Deletes the cluster this long after its creation, for example 90m or 48h. Can be changed or removed.'),
   from: string(
     'The cluster to clone. The clone has the same objects and new keys, and stays in its jurisdiction. Immutable.',
@@ -144,6 +148,16 @@ const status = object('The observed state. Reading it does not wake the cluster.
   size: string('sizeBytes, rounded for display.'),
   placement: object('Where the replicas are now.', placement),
   members: array('Ids of the replicas.', { items: { type: 'integer' } }),
+  shards: array('The Raft groups besides "main".', {
+    items: object('A shard.', {
+      name: string('For the flag --shard of "gunwale replicas".'),
+      resources: array('What it holds.', { items: { type: 'string' } }),
+      replicas: array('Ids of its replicas.', { items: { type: 'integer' } }),
+    }),
+  }),
+  shardSizes: field('object')('As sizeBytes, for each of those groups.', {
+    additionalProperties: { type: 'integer', format: 'int64' },
+  }),
   encryption: object('Encryption of Secrets at rest.', {
     keyVersion: integer('The latest data key that all Secrets were encrypted with. 0 if the cluster is not encrypted.'),
     migrating: field('boolean')('Whether the change to a new data key is in progress.'),

@@ -1,5 +1,6 @@
 /** Creates a cluster's tenant. */
 
+import { withFounders } from '../../../keyspace/founders.ts';
 import { putLayout } from '../../../keyspace/layout-store.ts';
 import { firstLayout } from '../../../protocol/layout.ts';
 import { bootstrap, firstObjects } from '../../bootstrap/index.ts';
@@ -7,8 +8,8 @@ import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { type StoredSettings, withState } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
-import { withFounders } from '../placement/founders.ts';
 import { settingsStatus } from '../settings/status.ts';
+import { applyShards } from '../shards/step.ts';
 import { cloneInto } from '../snapshots/clone.ts';
 import { sourceOf } from './clone-source.ts';
 import { initialRef, publishedTenant } from './objects.ts';
@@ -23,7 +24,7 @@ async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<
     const stored = withSpec(first, cluster);
     const config = await configOf(stored);
     // Simulated nodes are work for the control loops, which the end of `provisioning` wakes.
-    const isComplete = cluster.spec.from === undefined && config.simulatedNodes === 0;
+    const isComplete = cluster.spec.from === undefined && config.simulatedNodes === 0 && !cluster.spec.shards?.length;
     const objects = cluster.spec.from === undefined ? await firstObjects(config, tenant.ref.uid, deployment.now()) : [];
     record = isComplete ? stored : withState(stored, 'provisioning');
     return {
@@ -67,6 +68,8 @@ export async function provision(deployment: Deployment, cluster: ClusterObject):
   const stored = created !== undefined && created.state === undefined ? created : await tenant.settings();
   await requireCurrent(managed, stored);
   if (stored?.state !== 'provisioning') return { ...result, status: settingsStatus(tenant, stored) };
+  const shards = cluster.spec.shards?.length ? await applyShards(managed) : {};
+  if (shards.pending !== undefined) return { ...result, pending: shards.pending };
   const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));
   if (copy.pending !== undefined) return { ...result, pending: copy.pending };
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), {

@@ -1,4 +1,5 @@
 /** The Cluster controller. A run works only from what is stored, so it can be interrupted and repeated at any point. */
+import { MAIN } from '../../../keyspace/shards.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../../../machinery/api/releases.ts';
 import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
 import { StorageLostError } from '../../../protocol/keyspace.ts';
@@ -20,6 +21,7 @@ import {
   SupersededError,
 } from '../operations.ts';
 import { settingsStatus } from '../settings/status.ts';
+import { shardsStep } from '../shards/step.ts';
 import { steps as featureSteps } from '../steps.ts';
 import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
 import { provision } from './provision.ts';
@@ -154,12 +156,15 @@ async function runSteps(
   let dueAt = Infinity;
   // Changed limits are in force before a cluster resumes, and nothing delays its suspension.
   const first = cluster.spec.suspended
-    ? { suspension: suspensionStep, settings: settingsStep }
-    : { settings: settingsStep, suspension: suspensionStep };
+    ? { suspension: suspensionStep, settings: settingsStep, shards: shardsStep }
+    : { settings: settingsStep, shards: shardsStep, suspension: suspensionStep };
   for (const [name, step] of Object.entries({ storage: storageStep, ...first, ...steps })) {
     signal?.throwIfAborted();
     try {
-      const result = await step(managed);
+      // Later steps see the shards as they are now.
+      const current =
+        'shards' in status ? { ...cluster, status: { ...cluster.status, shards: status.shards } } : cluster;
+      const result = await step({ ...managed, cluster: current });
       const { conditions: own = [], ...fields } = result.status ?? {};
       Object.assign(status, fields);
       conditions.push(...own, ...(result.conditions ?? []));
@@ -172,7 +177,7 @@ async function runSteps(
       errors.push(`${name}: ${messageOf(error)}`);
       conditions.push(...lossConditions(error));
       // Every further step would wait for the same quorum.
-      if (error instanceof StorageLostError) break;
+      if (error instanceof StorageLostError && error.loss.shard === MAIN) break;
     }
   }
   const failed = errors.length > 0;

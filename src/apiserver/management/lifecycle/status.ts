@@ -115,6 +115,11 @@ function replacing(before: JsonValue | undefined, after: JsonValue | undefined):
   return Object.fromEntries(keys.map((key) => [key, replacing(at(before, key), at(after, key))]));
 }
 
+function withoutFormerSizes({ status }: ClusterObject, { shards }: ClusterStatus): JsonValue {
+  const former = Object.keys(status?.shardSizes ?? {}).filter((name) => !shards?.some((spec) => spec.name === name));
+  return shards === undefined ? null : Object.fromEntries(former.map((name) => [name, null]));
+}
+
 async function patchStatus(
   deployment: Deployment,
   cluster: ClusterObject,
@@ -137,6 +142,7 @@ async function patchStatus(
   const { name, uid, resourceVersion } = cluster.metadata;
   const status = Object.fromEntries(changed.map(([key, value]) => [key, value ?? null]));
   if (status.settings) status.settings = replacing(cluster.status?.settings as JsonValue, status.settings);
+  if ('shards' in status) status.shardSizes = withoutFormerSizes(cluster, fields);
   // A patch replaces the whole list of conditions, to which the cluster's control loops write too.
   const patch = { metadata: { uid, ...('conditions' in status && { resourceVersion }) }, status };
   const path = `${CLUSTERS_PATH}/${name}/status`;
@@ -158,10 +164,11 @@ export async function reportSize(
   deployment: Deployment,
   ref: Pick<TenantRef, 'name' | 'uid'>,
   sizeBytes: number,
+  shard?: string,
 ): Promise<boolean> {
   const cluster = await liveCluster(deployment, ref).catch(ifAbsent);
   if (cluster === undefined) return false;
-  await updateStatus(deployment, cluster, { sizeBytes });
+  await updateStatus(deployment, cluster, shard === undefined ? { sizeBytes } : { shardSizes: { [shard]: sizeBytes } });
   // Only a leader reports, so the storage is back.
   if (conditionOf(cluster, STORAGE_LOST)?.status === 'True') await deployment.requestReconcile(ref.name);
   return true;

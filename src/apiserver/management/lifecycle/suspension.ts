@@ -1,4 +1,5 @@
 /** Applies `spec.suspended`. It reads none of the cluster's objects and runs none of its policy. */
+import { ifShardGone } from '../../../keyspace/tombstone.ts';
 import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
 import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
@@ -24,8 +25,12 @@ const suspended = (stored: StoredSettings): StoredSettings =>
     ? stored
     : { ...stored, state: 'suspended', interrupted: stored.state };
 
-const resumed = ({ interrupted, ...stored }: StoredSettings): StoredSettings =>
-  stored.state === 'suspended' ? { ...stored, state: interrupted } : stored;
+function resumed({ interrupted, ...stored }: StoredSettings): StoredSettings {
+  if (stored.resharding !== undefined && interrupted === undefined) throw new ReshardingError();
+  return stored.state === 'suspended' ? { ...stored, state: interrupted } : stored;
+}
+
+class ReshardingError extends Error {}
 
 export function awaitsSuspension(cluster: ClusterObject): boolean {
   const reported = conditionOf(cluster, SUSPENDED.type);
@@ -49,8 +54,10 @@ export async function storeSuspension(tenant: Tenant, wanted: boolean, run?: Man
 
 /** A compaction that advances the revision ends every watch, in isolates of the previous release too. */
 async function endWatches(tenant: Tenant): Promise<void> {
-  const operations = shardKeys(await tenant.config()).map((key): Operation => ({ type: 'compact', key, advanceTo: 1 }));
-  await tenant.keyspace().propose({ conditions: [], operations });
+  const end = (key: string): Promise<unknown> =>
+    tenant.keyspace().propose({ conditions: [], operations: [{ type: 'compact', key, advanceTo: 1 }] });
+  const [main, ...others] = shardKeys((await tenant.config()).tenant.shards);
+  await Promise.all([end(main!), ...others.map((key) => end(key).catch(ifShardGone))]);
 }
 
 /** The `Suspended` condition, which only a cluster that has been suspended has. */
@@ -70,5 +77,12 @@ export async function applySuspension(managed: ManagedCluster): Promise<Conditio
 const isApplied = (cluster: ClusterObject): boolean =>
   isSettled(cluster) && (conditionOf(cluster, SUSPENDED.type)?.status === 'True') === (cluster.spec.suspended === true);
 
-export const suspensionStep: ReconcileStep = async (managed) =>
-  isApplied(managed.cluster) ? {} : { conditions: await applySuspension(managed) };
+export const suspensionStep: ReconcileStep = async (managed) => {
+  try {
+    return isApplied(managed.cluster) ? {} : { conditions: await applySuspension(managed) };
+  } catch (error) {
+    if (!(error instanceof ReshardingError)) throw error;
+    // The step for shards says when to run again.
+    return { pending: 'the cluster resumes once its resources have moved', dueAt: Infinity };
+  }
+};

@@ -5,6 +5,7 @@ import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { removeKubeconfigSecret } from '../kubeconfig-secret/step.ts';
 import type { RunResult } from '../operations.ts';
 import { lostForDeletion, withRemedy } from '../placement/lost-replicas.ts';
+import { purgeAllShards } from '../shards/groups.ts';
 import { forgetRestore } from '../snapshots/marker.ts';
 import { closeAccount } from '../usage/accounts.ts';
 import { releaseFinalizers } from './finalizers.ts';
@@ -29,6 +30,7 @@ export async function tearDown(deployment: Deployment, cluster: ClusterObject): 
   await deployment.purge(ref, await lostForDeletion(deployment, cluster, ref)).catch((error: unknown) => {
     throw withRemedy(error, cluster);
   });
+  if (cluster.spec.shards !== undefined) await purgeAllShards(deployment, cluster, ref);
   await forgetRestore(deployment, ref);
   await deployment.unpublish(ref);
   await (await import('../snapshots/leftovers.ts')).retireSnapshots(deployment, cluster);

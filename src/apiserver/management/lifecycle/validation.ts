@@ -1,5 +1,6 @@
 /** The rules for a Cluster beyond its schema, which has been checked before. */
 
+import { isShardedBy, unshardable } from '../../../keyspace/shards.ts';
 import { at, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { isRelease, RELEASES } from '../../../machinery/api/releases.ts';
@@ -44,7 +45,7 @@ export function lostReplicaErrors({ metadata }: ClusterObject): StatusCause[] {
   const ids = metadata.annotations?.[LOST_REPLICAS_ANNOTATION];
   if (!ids || ids.split(',').every(isReplicaId)) return [];
   const field = `metadata.annotations[${LOST_REPLICAS_ANNOTATION}]`;
-  return [causes.invalid(field, ids, 'must be replica ids separated by commas, such as "3,5"')];
+  return [causes.invalid(field, ids, 'must be replica ids separated by commas, such as "3,5" or "3,events/2"')];
 }
 
 export function specErrors(cluster: ClusterObject, old: ClusterObject | undefined): StatusCause[] {
@@ -60,6 +61,7 @@ export function specErrors(cluster: ClusterObject, old: ClusterObject | undefine
       ? [causes.forbidden('spec.suspended', '"system" serves the request that would resume it')]
       : []),
     ...locationErrors(spec),
+    ...shardErrors(cluster, old),
     ...settingsErrors(cluster, old),
     ...restrictionErrors(spec),
     ...(old === undefined ? [] : changeErrors(spec, old)),
@@ -93,6 +95,28 @@ function durationErrors(field: string, text: string): StatusCause[] {
   const milliseconds = durationMilliseconds(text) ?? 0;
   if (milliseconds >= MIN_TTL_MS && milliseconds <= MAX_TTL_HOURS * 3_600_000) return [];
   return [causes.invalid(field, text, `must be a duration from 1s to ${MAX_TTL_HOURS}h, such as 90m or 48h`)];
+}
+
+function shardErrors(
+  { metadata, spec: { shards, suspended } }: ClusterObject,
+  old: ClusterObject | undefined,
+): StatusCause[] {
+  const field = 'spec.shards';
+  if (shards === undefined) return [];
+  if (metadata.name === 'system') return [causes.forbidden(field, '"system" has only one shard')];
+  const errors = shards.flatMap((resource, i): StatusCause[] => {
+    const reason = unshardable(resource);
+    return reason === undefined ? [] : [causes.invalid(`${field}[${i}]`, resource, reason)];
+  });
+  if (errors.length > 0 || old === undefined) return errors;
+  const before = old.spec.shards?.map((resource) => ({ resources: [resource] })) ?? old.status?.shards ?? [];
+  if (isShardedBy(before, shards)) return [];
+  if (!isReady(old) || old.metadata.deletionTimestamp !== undefined)
+    return [causes.forbidden(field, 'can only be changed while the cluster is ready')];
+  const remedy = `run "gunwale cluster suspend ${metadata.name}" first`;
+  return suspended || old.spec.suspended
+    ? []
+    : [causes.forbidden(field, `can only be changed while the cluster is suspended: ${remedy}`)];
 }
 
 function locationErrors({ jurisdiction, locations = [] }: ClusterSpec): StatusCause[] {

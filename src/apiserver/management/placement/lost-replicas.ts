@@ -1,29 +1,26 @@
 /** Replicas that a move or a deletion does not wait for, because their storage cannot be erased. */
+
 import { peek } from '../../../keyspace/passive.ts';
 import { PurgeError } from '../../../keyspace/purge.ts';
-import { mainRoute } from '../../../keyspace/tenant-routes.ts';
+import { MAIN } from '../../../keyspace/shards.ts';
+import { type ShardRef, shardRoute } from '../../../keyspace/tenant-routes.ts';
 import { isFenced } from '../../../protocol/group.ts';
 import type { Standing } from '../../../protocol/recovery.ts';
-import {
-  CLUSTERS_PATH,
-  type ClusterObject,
-  LOST_REPLICAS_ANNOTATION,
-  lostReplicas,
-} from '../../tenants/cluster-resource.ts';
-import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
+import { CLUSTERS_PATH, type ClusterObject, lostReplicas, withLostReplicas } from '../../tenants/cluster-resource.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
 import { callSystem } from '../lifecycle/objects.ts';
 
 /** Adds the remedy to the error of a replica that cannot be purged. */
 export function withRemedy(error: unknown, { metadata: { name } }: ClusterObject): unknown {
   if (!(error instanceof PurgeError)) return error;
-  const command = `gunwale replicas abandon ${error.id} --cluster ${name}`;
+  const command = `gunwale replicas abandon ${error.id} --cluster ${name}${error.shard === MAIN ? '' : ` --shard ${error.shard}`}`;
   return new Error(`${error.message}; if it is damaged or gone for good, run "${command}"`, { cause: error });
 }
 
-async function fencedReplicas({ env }: Deployment, ref: TenantRef): Promise<number[]> {
+async function fencedReplicas({ env }: Deployment, ref: ShardRef): Promise<number[]> {
   // A group of several that has all its first members was never recovered.
   if (ref.members.length > 1 && Math.max(...ref.members) <= ref.members.length) return [];
-  const route = mainRoute(env, ref);
+  const route = shardRoute(env, ref);
   const responses = await Promise.all(ref.members.map((id) => peek(route, id, 'standing', new Uint8Array())));
   return responses.flatMap((response) => {
     if (response?.status !== 'ok') return [];
@@ -37,13 +34,14 @@ async function fencedReplicas({ env }: Deployment, ref: TenantRef): Promise<numb
 export async function lostForDeletion(
   deployment: Deployment,
   cluster: ClusterObject,
-  ref: TenantRef,
+  ref: ShardRef,
 ): Promise<number[]> {
-  const declared = lostReplicas(cluster);
+  const declared = lostReplicas(cluster, ref.shard);
   const lost = [...new Set([...declared, ...(await fencedReplicas(deployment, ref))])];
   if (lost.length === declared.length) return declared;
   const { name, uid } = cluster.metadata;
-  const metadata = { uid, annotations: { [LOST_REPLICAS_ANNOTATION]: lost.join() } };
+  const metadata = { uid, annotations: withLostReplicas(cluster, ref.shard ?? MAIN, lost) };
   await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${name}`, { metadata });
+  cluster.metadata.annotations = { ...cluster.metadata.annotations, ...metadata.annotations };
   return lost;
 }

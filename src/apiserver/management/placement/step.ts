@@ -1,11 +1,12 @@
 /** Keeps a cluster's replicas where its spec wants them. */
 
+import { areFoundersReachable, lacksFounders } from '../../../keyspace/founders.ts';
 import { LayoutStore } from '../../../keyspace/layout-store.ts';
 import { isSamePlacement, ShardMove } from '../../../keyspace/move.ts';
-import { MAIN } from '../../../keyspace/shards.ts';
+import { MAIN, type ShardSpec } from '../../../keyspace/shards.ts';
 import { WORKER } from '../../../keyspace/surroundings.ts';
 import { TenantMemory } from '../../../keyspace/tenant-memory.ts';
-import { routeOf } from '../../../keyspace/tenant-routes.ts';
+import { routeOf, type ShardRef } from '../../../keyspace/tenant-routes.ts';
 import { traitsOf } from '../../../protocol/cluster-traits.ts';
 import { firstLayout } from '../../../protocol/layout.ts';
 import type { Members } from '../../../protocol/members.ts';
@@ -13,8 +14,10 @@ import type { Placement } from '../../../protocol/placement.ts';
 import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource.ts';
 import { publishUnlessDeleted } from '../lifecycle/supersession.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
+import { shardsStatus } from '../settings/status.ts';
+import { sideRef } from '../shards/groups.ts';
+import { storeMembers } from '../shards/members.ts';
 import { recordCopy } from '../usage/transfers.ts';
-import { areFoundersReachable, lacksFounders } from './founders.ts';
 import { withRemedy } from './lost-replicas.ts';
 import { isSameMembers } from './members.ts';
 
@@ -26,7 +29,7 @@ const EXISTING = { create: false, existed: async () => true };
 
 export async function reconcilePlacement(managed: ManagedCluster): Promise<StepResult> {
   if (managed.isNew) return {};
-  const isComplete = !isRepaired(managed) && !lacksFounders(managed.tenant.ref);
+  const isComplete = !isRepaired(managed) && !groupsOf(managed).some(lacksFounders);
   return isReconciled(managed.cluster) && isComplete ? {} : replaceReplicas(managed, 0);
 }
 
@@ -45,7 +48,7 @@ export async function replaceReplicas(managed: ManagedCluster, upToId: number): 
   const layout = (await new LayoutStore(tenant.keyspace()).update((stored) => stored ?? initial)) ?? first;
   if (layout.moving || !isSamePlacement(layout.placement, placement) || upToId > (layout.replaceThrough ?? 0))
     return move(managed, placement, upToId);
-  if (lacksFounders(ref)) return addFounders(managed, placement);
+  if (groupsOf(managed).some(lacksFounders)) return addFounders(managed, placement);
   const moved = (await tenant.settings())?.moved;
   const { members } = moved ?? ref;
   if (isSameMembers(members, cluster.status?.members ?? members) && !isRepaired(managed))
@@ -56,10 +59,17 @@ export async function replaceReplicas(managed: ManagedCluster, upToId: number): 
   return { status: { placement, members: current.voters } };
 }
 
+function groupsOf({ cluster: { status }, tenant: { ref } }: ManagedCluster): ShardRef[] {
+  const placement = status?.placement ?? ref.placement;
+  return [ref, ...(status?.shards ?? []).map((spec) => sideRef({ ...ref, placement }, spec))];
+}
+
 /** The cluster counts as reconciled meanwhile, so that those who wait for it can use it. */
 async function addFounders(managed: ManagedCluster, placement: Placement): Promise<StepResult> {
   const { deployment, tenant } = managed;
-  if (await areFoundersReachable(deployment.env, tenant.ref)) return move(managed, placement, 0);
+  const lacking = groupsOf(managed).filter(lacksFounders);
+  if ((await Promise.all(lacking.map((ref) => areFoundersReachable(deployment.env, ref)))).every(Boolean))
+    return move(managed, placement, 0);
   return { status: { placement, members: tenant.ref.members }, dueAt: deployment.now().getTime() + FOUNDERS_MS };
 }
 
@@ -83,10 +93,11 @@ async function shardsOf({ deployment, tenant }: ManagedCluster): Promise<{ main:
     memory: new TenantMemory(),
     ...EXISTING,
   };
-  const open = (name: string, onAdded?: () => void) =>
-    new ShardMove(routeOf(deployment.env, sharded, name)!, WORKER, onAdded);
-  const charge = (): void => deployment.keep(recordCopy({ deployment, tenant }));
-  return { main: open(MAIN, charge), others: sharded.shards.map(({ name }) => open(name)) };
+  const open = (side?: ShardSpec): ShardMove =>
+    new ShardMove(routeOf(deployment.env, sharded, side?.name ?? MAIN)!, WORKER, () =>
+      deployment.keep(recordCopy({ deployment, tenant }, side)),
+    );
+  return { main: open(), others: sharded.shards.map((side) => open(side)) };
 }
 
 /** `main` begins first and ends last, so its layout shows whether any shard is still moving. */
@@ -95,7 +106,7 @@ async function move(managed: ManagedCluster, placement: Placement, upToId: numbe
   const first = managed.tenant.ref.placement;
   const { main, others } = await shardsOf(managed);
   const finish = (shard: ShardMove, members: Members): Promise<void> =>
-    shard.finish(members, lostReplicas(managed.cluster)).catch((error: unknown) => {
+    shard.finish(members, lostReplicas(managed.cluster, shard.name)).catch((error: unknown) => {
       throw withRemedy(error, managed.cluster);
     });
   await main.begin(first, placement, upToId);
@@ -103,13 +114,15 @@ async function move(managed: ManagedCluster, placement: Placement, upToId: numbe
     await shard.begin(first, placement);
     const { members, pending } = await shard.advance(deadline);
     if (pending !== undefined) return { pending };
+    await storeMembers(managed.tenant, shard.name, members.voters);
     await finish(shard, members);
   }
   const { members, pending } = await main.advance(deadline);
   if (pending !== undefined) return { pending, status: { members: members.voters } };
   await publish(managed, placement, members);
   await finish(main, members);
-  return { status: { placement, members: members.voters } };
+  const shards = others.length > 0 && shardsStatus(managed.tenant, await managed.tenant.settings());
+  return { status: { placement, members: members.voters, ...shards } };
 }
 
 /** The settings reach running isolates with their next request, and the directory reaches new ones. */

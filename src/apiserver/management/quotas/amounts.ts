@@ -32,10 +32,13 @@ export function limitOf(spec: OwnerQuotaSpec, dimension: Dimension): number | un
 
 /** Lowering the storage limit of a full cluster frees nothing, so a larger size counts instead. */
 export function amountsOf({ spec, status }: ClusterObject): Amounts {
+  // Each shard has the whole limit. One that is being removed still counts.
+  const groups = 1 + Math.max(spec.shards?.length ?? 0, status?.shards?.length ?? 0);
+  const size = Object.values(status?.shardSizes ?? {}).reduce((sum, bytes) => sum + bytes, status?.sizeBytes ?? 0);
   return {
     clusters: 1,
-    replicas: spec.replicas ?? 0,
-    storage: Math.max(limitsOf(spec, false).storage, status?.sizeBytes ?? 0),
+    replicas: groups * (spec.replicas ?? 0),
+    storage: Math.max(groups * limitsOf(spec, false).storage, size),
     creationsPerDay: 0,
     maxTTL: durationMilliseconds(spec.ttl ?? '') ?? Infinity,
   };

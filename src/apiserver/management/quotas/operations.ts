@@ -69,7 +69,8 @@ export async function admitOperation(caller: Caller, kind: keyof typeof KINDS): 
 /** Admission runs again after a conflict. */
 const counted = new WeakSet<object>();
 
-const layoutOf = ({ replicas, locations, encryption }: ClusterSpec): unknown => [
+const layoutOf = ({ replicas, locations, shards = [], encryption }: ClusterSpec): unknown => [
+  shards.toSorted(),
   replicas,
   locations,
   encryption?.keyVersion ?? 1,

@@ -2,11 +2,13 @@
  * The effective settings in a Cluster's status. Its readers may have no right to the settings of the clone's source or of
  * `default`, so only the values that are listed here are shown. Even a webhook's URL can hold a token.
  */
+
 import { at, size } from '../../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { SETTING_NAMES } from '../../config/index.ts';
 import type { ClusterStatus } from '../../tenants/cluster-resource.ts';
 import { protectionsOf, type StoredSettings } from '../../tenants/settings.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { protectedByRecord } from '../../tenants/tenant-config.ts';
 
@@ -45,10 +47,18 @@ function redact(value: JsonValue, shown: JsonValue | undefined): JsonValue {
   return Object.fromEntries(fields.map(([name, field]) => [name, redact(field!, at(shown, name))]));
 }
 
+export function shardsStatus(
+  { source }: Pick<Tenant, 'source'>,
+  stored: StoredSettings | undefined,
+): Pick<ClusterStatus, 'shards'> {
+  const shards = shardsOf(source, stored);
+  return { shards: shards.length > 0 ? [...shards] : undefined };
+}
+
 export function settingsStatus(
   { ref, source }: Tenant,
   stored: StoredSettings | undefined,
-): Pick<ClusterStatus, 'settings' | 'protections'> {
+): Pick<ClusterStatus, 'settings' | 'protections' | 'shards'> {
   const { flags: _flags, kubernetesVersion: _version, ...given } = protectedByRecord(ref, source.given(stored), stored);
   const limit = stored?.limits?.simulatedNodes ?? Infinity;
   if ((given.simulatedNodes ?? 0) > limit) given.simulatedNodes = limit;
@@ -56,5 +66,9 @@ export function settingsStatus(
     .filter(([name]) => SETTING_NAMES.includes(name))
     .map(([name, value]) => [name, JSON.stringify(value).length > MAX_LENGTH ? '(too large to show)' : value]);
   const protections = protectionsOf(ref.name, stored);
-  return { settings: Object.fromEntries(fields), protections: protections.length > 0 ? protections : undefined };
+  return {
+    settings: Object.fromEntries(fields),
+    protections: protections.length > 0 ? protections : undefined,
+    ...shardsStatus({ source }, stored),
+  };
 }

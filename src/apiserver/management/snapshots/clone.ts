@@ -5,7 +5,7 @@ import { mapOf } from '../../../machinery/api/fields.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
 import { controllerWork, enqueue, resyncOperation } from '../../../protocol/controller-work.ts';
-import { type Condition, type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { type Condition, compactEveryShard, type Operation, type StoredRecord } from '../../../protocol/keyspace.ts';
 import { markerOperation, parseMarker, syncedFor } from '../../bootstrap/marker.ts';
 import { MARKER as BOOTSTRAP_MARKER } from '../../config/bootstrap-marker.ts';
 import { requestFields } from '../../config/fields/requests.ts';
@@ -76,7 +76,7 @@ function* entriesOf(records: StoredRecord[]): Generator<Entry> {
 }
 
 /** As in a restore, it frees the space of an earlier attempt and lifts the storage quota. */
-const ADVANCE: Operation = { type: 'compact', key: REGISTRY_PREFIX, advanceTo: 1 };
+const ADVANCE: Operation = compactEveryShard(1);
 
 const ATTEMPT_KEY = '/gunwale/clone';
 

@@ -2,7 +2,7 @@
 
 import type { Buffer } from 'node:buffer';
 import { randomInt } from 'node:crypto';
-import { prefixesOf } from '../../../keyspace/shards.ts';
+import { Placement, prefixesOf, type ShardSpec, shardNames } from '../../../keyspace/shards.ts';
 import { visitPage } from '../../../keyspace/single-page.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { expired, serviceUnavailable } from '../../../machinery/status/status.ts';
@@ -17,13 +17,14 @@ import {
 } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { passedProtections } from '../../config/protections.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { isApiObject, lineOf, type PlainRecord } from './entries.ts';
 import { formatFor, joinLines, jsonLine, nextChecksum, type SnapshotHeader } from './format.ts';
 
 const AFTER_ALL_KEYS = '\u{10ffff}';
 
-export interface ObjectSource extends Pick<Tenant, 'ref' | 'config' | 'settings'> {
+export interface ObjectSource extends Pick<Tenant, 'ref' | 'source' | 'config' | 'settings'> {
   keyspace(): Pick<Keyspace, 'get' | 'list'>;
 }
 
@@ -39,9 +40,9 @@ export const isBootstrapToken = ({ key, meta }: PlainRecord): boolean =>
   key.startsWith('/registry/secrets/kube-system/') && meta.fields.type === 'bootstrap.kubernetes.io/token';
 
 /** One key in each shard. */
-export const shardKeys = ({ tenant }: Config): string[] => [
+export const shardKeys = (shards: readonly ShardSpec[]): string[] => [
   REGISTRY_PREFIX,
-  ...tenant.shards.flatMap((shard) => prefixesOf(shard).slice(0, 1)),
+  ...shards.flatMap((shard) => prefixesOf(shard).slice(0, 1)),
 ];
 
 export async function revisionAt(keyspace: Pick<Keyspace, 'get'>, key: string): Promise<Revision> {
@@ -71,6 +72,8 @@ export class ObjectReader {
     const state = stored?.state === 'suspended' ? stored.interrupted : stored?.state;
     if (state !== undefined)
       throw serviceUnavailable(`cluster ${tenant.ref.name} cannot be copied while it is ${state}`);
+    if (shardNames(shardsOf(tenant.source, stored)).join() !== shardNames(config.tenant.shards).join())
+      throw serviceUnavailable(`the shards of cluster ${tenant.ref.name} have just changed: try again`);
     if (releaseOf(stored) !== config.kubernetesVersion)
       throw serviceUnavailable(`the version of cluster ${tenant.ref.name} has just changed: try again`);
     const ranges = shards.flatMap((prefixes, i) =>
@@ -87,7 +90,10 @@ export class ObjectReader {
   async nextPage(visit: (records: StoredRecord[]) => unknown, signal?: AbortSignal): Promise<void> {
     const range = this.#ranges[0]!;
     const list = (request: ListRequest) => this.#list(range, request).catch(explainCompaction);
-    const isCopied = (record: StoredRecord): boolean => isApiObject(record) && !isBootstrapToken(record);
+    // While resources move, `main` also has keys that belong to another shard.
+    const placement = new Placement(this.config.tenant.shards);
+    const isCopied = (record: StoredRecord): boolean =>
+      isApiObject(record) && !isBootstrapToken(record) && placement.of(record.key) === placement.of(range.prefix);
     const query = { prefix: range.prefix, after: range.after };
     const after = await visitPage({ list }, query, (records) => visit(records.filter(isCopied)), signal);
     this.#ranges.shift();

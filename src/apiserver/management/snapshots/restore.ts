@@ -5,7 +5,13 @@ import { visitPage } from '../../../keyspace/single-page.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { applyConflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
-import { type Operation, STAGING_PREFIX, type StoredRecord, UnavailableError } from '../../../protocol/keyspace.ts';
+import {
+  compactEveryShard,
+  type Operation,
+  STAGING_PREFIX,
+  type StoredRecord,
+  UnavailableError,
+} from '../../../protocol/keyspace.ts';
 import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import type { Config } from '../../config/index.ts';
@@ -19,7 +25,6 @@ import { type Entry, entryOf } from './entries.ts';
 import { linesOf, snapshotProtections } from './format.ts';
 import { type Job, runJob } from './jobs.ts';
 import { restoreMarker } from './marker.ts';
-import { shardKeys } from './reader.ts';
 import { withoutRealNodes } from './real-nodes.ts';
 import { isCommitted, partKey, RESTORE_KEY, RestoreRecord, VERSION_CHANGED } from './restore-record.ts';
 import { clearObjects, deletesOf, putJson, writeEntries } from './writer.ts';
@@ -64,7 +69,7 @@ async function decide(record: RestoreRecord, config: Config): Promise<void> {
   if (releaseOf(record.value) !== config.kubernetesVersion)
     return record.update({ phase: 'Aborted', message: VERSION_CHANGED });
   try {
-    await record.commit(shardKeys(config).map((key) => ({ type: 'compact', key })));
+    await record.commit([compactEveryShard()]);
   } catch (error) {
     if (!(error instanceof UnavailableError)) throw error;
     return record.update({ phase: 'Aborted', message: 'a replica is unreachable or runs an older version' });
@@ -78,7 +83,7 @@ async function* rollForward(managed: ManagedCluster, record: RestoreRecord, conf
   const protections = snapshotProtections(record.value.read.header!);
   const advance = (): Operation[] => {
     const advanceTo = Math.max(deployment.now().getTime() * REVISIONS_PER_MS, record.value.read.header!.revision + 1);
-    return shardKeys(config).map((key) => ({ type: 'compact', key, advanceTo }));
+    return [compactEveryShard(advanceTo)];
   };
   const commit = (operations: Operation[]) => record.commit([...operations, ...advance()]);
   // Only once: the spec may change while the objects are written.
@@ -111,7 +116,7 @@ async function* rollForward(managed: ManagedCluster, record: RestoreRecord, conf
   }
   yield* removeStaged(managed, record);
   // Another shard learns of the end only after `main`, so an earlier run's late writes are fenced there first.
-  if (shardKeys(config).length > 1) await enter('restoring', advance());
+  if (config.tenant.shards.length > 0) await enter('restoring', advance());
   const stored = await enter(undefined, [putJson(RESTORE_KEY, { ...record.value, phase: 'Done' })]);
   return protections.length > 0 ? { status: settingsStatus(tenant, stored) } : {};
 }

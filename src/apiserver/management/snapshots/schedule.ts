@@ -1,23 +1,21 @@
 /** The controller step for `spec.snapshots`. */
 
-import { ShardedKeyspace } from '../../../keyspace/sharded.ts';
-import { SHARDABLE } from '../../../keyspace/shards.ts';
 import { passiveOf } from '../../../keyspace/view.ts';
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
-import { REGISTRY_PREFIX } from '../../../protocol/keyspace.ts';
 import { isFromFuture } from '../../../util/elapsed.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import type { Limits } from '../../config/restrictions.ts';
 import type { ClusterCondition } from '../../tenants/cluster-resource.ts';
 import { conditionOf } from '../../tenants/conditions.ts';
 import { DAY_MS, demandOf, formatBytes, limitsOf } from '../../tenants/limits.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { scheduleRefusal } from '../jurisdiction.ts';
 import type { ManagedCluster, ReconcileStep, StepResult } from '../operations.ts';
 import { type ScheduledSnapshot, SnapshotBucket, snapshotName } from './bucket.ts';
 import { encrypted } from './envelope.ts';
 import { runJob } from './jobs.ts';
-import { ObjectReader, revisionAt, snapshotChunks } from './reader.ts';
+import { ObjectReader, revisionAt, shardKeys, snapshotChunks } from './reader.ts';
 import { faultIn } from './verify.ts';
 
 const DEFAULT_RETAIN = 7;
@@ -142,10 +140,10 @@ async function planPruning(
   return { obsolete, newest: all.at(-1)?.name, limitation: isFull ? ['StorageLimit', message] : undefined };
 }
 
-/** Rises with every write, and is read without waking the Raft group. Only `default` can have several shards. */
+/** Rises with every write, and is read without waking the Raft group. */
 async function passiveRevision(tenant: Tenant): Promise<number> {
+  const keys = shardKeys(shardsOf(tenant.source, await tenant.settings('passive')));
   const keyspace = tenant.keyspace();
-  const keys = [REGISTRY_PREFIX, ...(keyspace instanceof ShardedKeyspace ? Object.values(SHARDABLE) : [])];
   const revisions = await Promise.all(keys.map((key) => revisionAt(passiveOf(keyspace), key)));
   return revisions.reduce((sum, revision) => sum + revision);
 }

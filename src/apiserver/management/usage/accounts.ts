@@ -19,8 +19,12 @@ function readingOf(deployment: Deployment, { metadata }: ClusterObject, { uid }:
   return { uid, identity: { name, owner: annotations?.[OWNER_ANNOTATION] ?? '', createdAt }, isNew };
 }
 
-async function footprintOf(deployment: Deployment, ref: TenantRef): Promise<Footprint | undefined> {
-  const { shards } = deployment.open(ref).source;
+async function footprintOf(
+  deployment: Deployment,
+  { status }: ClusterObject,
+  ref: TenantRef,
+): Promise<Footprint | undefined> {
+  const shards = status?.shards ?? [];
   return readFootprint(deployment.env, ref.uid, { replicas: ref.members, placement: ref.placement, shards });
 }
 
@@ -44,7 +48,7 @@ export const recordUsage: ReconcileStep = async (managed) => {
   if (hasFootprint === false)
     hasFootprint = await tryRecord(deployment, ledger, {
       ...reading,
-      footprint: await footprintOf(deployment, tenant.ref),
+      footprint: await footprintOf(deployment, cluster, tenant.ref),
     });
   if (hasFootprint === undefined) return { dueAt: deployment.now().getTime() + RETRY_MS };
   return tenant.ref.uid === deployment.system.ref.uid ? sendUnsent(deployment, ledger) : {};
@@ -54,7 +58,7 @@ export const recordUsage: ReconcileStep = async (managed) => {
 export async function closeAccount(deployment: Deployment, cluster: ClusterObject, ref: TenantRef): Promise<void> {
   const ledger = ledgerClient(deployment.env);
   if (ledger === undefined) return;
-  const footprint = await footprintOf(deployment, ref);
+  const footprint = await footprintOf(deployment, cluster, ref);
   const reading: Reading = { ...readingOf(deployment, cluster, ref), footprint, deleted: true };
   if ((await tryRecord(deployment, ledger, reading)) === undefined) await keepUnsent(deployment, reading);
 }

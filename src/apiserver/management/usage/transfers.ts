@@ -1,7 +1,8 @@
 /** Counts what management operations read and write, which no request of the cluster accounts for. */
+import { prefixesOf, type ShardSpec } from '../../../keyspace/shards.ts';
 import { shardSize } from '../../../keyspace/size.ts';
 import { layered } from '../../../keyspace/view.ts';
-import { type Keyspace, REGISTRY_PREFIX, type Store } from '../../../protocol/keyspace.ts';
+import { type Keyspace, type ListPage, REGISTRY_PREFIX, type Store } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { ledgerClient, type Transfer } from '../../../protocol/usage.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
@@ -85,16 +86,16 @@ export function recordTransfer(payer: Payer, transfer: Partial<Transfer>): void 
 }
 
 /** Charges a new replica's copy of the database. Never throws. */
-export async function recordCopy(payer: Payer): Promise<void> {
+export async function recordCopy(payer: Payer, side?: ShardSpec): Promise<void> {
   const { deployment, tenant } = payer;
+  const count = (prefix: string): Promise<ListPage> =>
+    tenant.keyspace().list({ prefix, mainOnly: !side, limit: 1, consistency: { type: 'linearizable' } });
   try {
-    const [bytes, page] = await Promise.all([
-      shardSize(deployment.env, tenant.ref),
-      tenant
-        .keyspace()
-        .list({ prefix: REGISTRY_PREFIX, mainOnly: true, limit: 1, consistency: { type: 'linearizable' } }),
+    const [bytes, ...pages] = await Promise.all([
+      shardSize(deployment.env, { ...tenant.ref, ...(side && { shard: side.name, members: side.replicas }) }),
+      ...(side ? prefixesOf(side) : [REGISTRY_PREFIX]).map(count),
     ]);
-    const records = page.records.length + (page.remaining ?? 0);
+    const records = pages.reduce((sum, page) => sum + page.records.length + (page.remaining ?? 0), 0);
     recordTransfer(payer, { bytes, records, copiedRecords: records });
   } catch (error) {
     logPlatformError('measuring a move', error);

@@ -2,6 +2,8 @@
 export const EXPECTED: string[] = [
   'one shard',
   'two shards',
+  'three shards',
+  'shards changed',
   'snapshot saved',
   'snapshot saved from one replica',
   'restore finished',

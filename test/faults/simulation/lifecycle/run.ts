@@ -17,6 +17,7 @@ import { anyPlacement, move } from './moves.ts';
 import { NAMESPACED, NAMESPACES, prefixFor } from './objects.ts';
 import { ifTransient, Process, sleep, type Task } from './process.ts';
 import { deleteBallast, fill } from './quota.ts';
+import { changeShards } from './shards.ts';
 import { hasData, Site } from './site.ts';
 import type { Operation, Stage } from './stage.ts';
 import { newCluster } from './worker.ts';
@@ -27,6 +28,7 @@ const OPERATIONS: Weighted<Operation> = [
   ['restore', 5, restore],
   ['clone', 2, clone],
   ['move', 2, move],
+  ['change of shards', 2, changeShards],
   ['fill', 4, fill],
   ['disaster', 3, disaster],
 ];
@@ -71,18 +73,31 @@ export function play({ seed, operations, story }: Options): Outcome {
   };
 }
 
-/** Only `default` can have two shards. A created cluster keeps its limits in its own shard. */
+const MAPS = [
+  [],
+  [],
+  [],
+  [['events', 'leases']],
+  [['events', 'leases']],
+  [['events'], ['leases']],
+  [['events']],
+  [['leases']],
+];
+
+/** A created cluster keeps its limits in its own shards. */
 function newStage(world: World): Stage {
   const placement = anyPlacement(world, [3, 3, 3, 3, 5, 1]);
   const members = firstMembers(placement);
-  const shards = world.chance(0.6) ? [{ name: 'events', resources: ['events', 'leases'], replicas: members }] : [];
-  const name = shards.length > 0 || world.chance(0.3) ? 'default' : 'created';
+  const shards = world
+    .pick(MAPS)
+    .map((resources) => ({ name: resources.length > 1 ? 'volatile' : resources[0]!, resources, replicas: members }));
+  const name = shards[0]?.name === 'volatile' || world.chance(0.3) ? 'default' : 'created';
   const uid = (name === 'default' ? name : tenantUidOf(name)) as TenantUid;
   const limits = world.chance(0.25)
     ? { storageQuotaBytes: MIN_QUOTA_BYTES, compactionIntervalSeconds: 5 }
     : { compactionIntervalSeconds: world.pick([10, 300]) };
   const site = new Site(world, JSON.stringify({ tenant: { uid: 'default' }, ...limits }));
-  site.count(shards.length > 0 ? 'two shards' : 'one shard');
+  site.count(['one shard', 'two shards', 'three shards'][shards.length]!);
   const alone = anyPlacement(world, [1]);
   return {
     site,

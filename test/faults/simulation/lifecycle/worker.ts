@@ -8,6 +8,7 @@ import { keyspaceClient } from '../../../../src/keyspace/connect.ts';
 import type { Route } from '../../../../src/keyspace/route.ts';
 import type { ShardSpec } from '../../../../src/keyspace/shards.ts';
 import { SharedRound } from '../../../../src/keyspace/shared-round.ts';
+import { sideGroups } from '../../../../src/keyspace/side-groups.ts';
 import { TenantMemory } from '../../../../src/keyspace/tenant-memory.ts';
 import { routeOf, type ShardedTenant } from '../../../../src/keyspace/tenant-routes.ts';
 import type { KeyspaceView } from '../../../../src/keyspace/view.ts';
@@ -77,8 +78,11 @@ export class Worker implements Place {
 
   tenant(cluster: Cluster): Tenant {
     if (!this.#tenants.has(cluster)) {
-      const keyspace = keyspaceClient(this.env, shardsOf(cluster), this.#keep);
-      this.#tenants.set(cluster, new PlainTenant(cluster, keyspace));
+      const sharded = shardsOf(cluster);
+      const first = keyspaceClient(this.env, sharded, this.#keep);
+      const open: Open = (shards) =>
+        (shards === cluster.shards ? first : keyspaceClient(this.env, { ...sharded, shards }, this.#keep))();
+      this.#tenants.set(cluster, new PlainTenant(cluster, open, { shards: cluster.shards }));
     }
     return this.#tenants.get(cluster)!;
   }
@@ -92,6 +96,7 @@ export class Worker implements Place {
     const installation = this.#installation;
     const deployment: Partial<Deployment> = {
       env: this.env,
+      sideGroups: sideGroups(this.env),
       system: this.tenant(installation.system),
       now: () => new Date(Date.now()),
       keep: this.#keep,
@@ -115,22 +120,26 @@ export function shardsOf(cluster: Cluster): ShardedTenant {
   return { uid, replicas, placement, shards, existed, together: false, memory: new TenantMemory() };
 }
 
+type Open = (shards: readonly ShardSpec[]) => KeyspaceView;
+
 /** Stores its settings unencrypted, because WebCrypto completes outside the simulated clock. */
 class PlainTenant implements Tenant {
   readonly ref: TenantRef;
-  readonly source = storedTenantSource();
-  readonly keyspace: () => KeyspaceView;
+  readonly source: Tenant['source'];
+  readonly keyspace = (): KeyspaceView => this.#open(this.#map.shards);
+  readonly #cluster: Cluster;
   readonly #config: Config;
+  readonly #open: Open;
+  readonly #map: Pick<Cluster, 'shards'>;
 
-  constructor({ ref, config }: Pick<Cluster, 'ref' | 'config'>, keyspace: () => KeyspaceView) {
-    this.ref = ref;
-    this.keyspace = keyspace;
-    this.#config = config;
+  constructor(cluster: Cluster, open: Open, map: Pick<Cluster, 'shards'>) {
+    [this.ref, this.#cluster, this.#config, this.#open, this.#map] = [cluster.ref, cluster, cluster.config, open, map];
+    this.source = { ...storedTenantSource(), shards: [...cluster.shards] };
   }
 
   async config(): Promise<Config> {
     await this.settings();
-    return this.#config;
+    return { ...this.#config, tenant: { ...this.#config.tenant, shards: [...this.#map.shards] } };
   }
 
   async settings(): Promise<StoredSettings | undefined> {
@@ -149,17 +158,22 @@ class PlainTenant implements Tenant {
           ...alongside,
         ],
       });
+      if (ok) this.#map.shards = stored.shards ?? this.#cluster.shards;
       if (ok) return stored;
     }
   }
 
   sharingRound(): Tenant {
-    const round = new SharedRound(() => this.keyspace().latestRevision?.());
-    return new PlainTenant({ ref: this.ref, config: this.#config }, () => round.overStore(this.keyspace()));
+    const round = new SharedRound((paths) => this.keyspace().latestRevision?.(paths));
+    return this.withLayer((store) => round.overStore(store));
   }
 
   withLayer(layer: (store: KeyspaceView) => KeyspaceView): Tenant {
-    return new PlainTenant({ ref: this.ref, config: this.#config }, () => layer(this.keyspace()));
+    return new PlainTenant(this.#cluster, (shards) => layer(this.#open(shards)), this.#map);
+  }
+
+  withShards(shards: readonly ShardSpec[]): Tenant {
+    return new PlainTenant(this.#cluster, () => this.#open(shards), { shards });
   }
 
   create(): never {
@@ -176,6 +190,8 @@ class PlainTenant implements Tenant {
 
   async #read(): Promise<{ stored: StoredSettings; revision: number } | undefined> {
     const record = (await this.keyspace().get([SETTINGS_KEY], { type: 'linearizable' }).catch(ifAbsent))?.records[0];
-    return record && { stored: JSON.parse(new TextDecoder().decode(record.value)), revision: record.modRevision };
+    const stored = record && JSON.parse(new TextDecoder().decode(record.value));
+    this.#map.shards = stored?.shards ?? this.#cluster.shards;
+    return record && { stored, revision: record.modRevision };
   }
 }

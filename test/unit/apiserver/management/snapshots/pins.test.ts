@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { Retention } from '../../../../../durable-objects/keyspace/retention.ts';
 import { parseConfig } from '../../../../../src/apiserver/config/index.ts';
 import { ObjectReader } from '../../../../../src/apiserver/management/snapshots/reader.ts';
+import { storedTenantSource } from '../../../../../src/apiserver/tenants/stored-source.ts';
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { askMembers } from '../../../../../src/keyspace/route.ts';
 import { type ListRequest, PLAIN_META, SETTINGS_KEY } from '../../../../../src/protocol/keyspace.ts';
@@ -30,7 +31,13 @@ async function busyShard() {
     const keyspace = { get: client.get.bind(client), list: (request: ListRequest) => client.list(change(request)) };
     const ref = shard.ref as Tenant['ref'];
     return run(
-      ObjectReader.open({ ref, config: async () => config, settings: async () => undefined, keyspace: () => keyspace }),
+      ObjectReader.open({
+        ref,
+        source: storedTenantSource(),
+        config: async () => config,
+        settings: async () => undefined,
+        keyspace: () => keyspace,
+      }),
     );
   };
   const writeFor = async (seconds: number): Promise<void> => {

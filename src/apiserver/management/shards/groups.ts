@@ -1,0 +1,71 @@
+/**
+ * Names and erases a cluster's shards. A purged group leaves tombstones, so a resource's later shards are `events-2` and
+ * so on. All of them can therefore be found without any record.
+ */
+
+import { PurgeError } from '../../../keyspace/purge.ts';
+import { SHARDABLE, type ShardSpec } from '../../../keyspace/shards.ts';
+import type { SideRef, Sighting } from '../../../keyspace/side-groups.ts';
+import { UnavailableError } from '../../../protocol/keyspace.ts';
+import { firstMembers } from '../../../protocol/placement.ts';
+import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource.ts';
+import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
+import { lostForDeletion, withRemedy } from '../placement/lost-replicas.ts';
+
+export const sideRef = (ref: TenantRef, { name, replicas }: ShardSpec): SideRef => ({
+  ...ref,
+  shard: name,
+  members: replicas,
+});
+
+/** A resource's groups, and last the first name that is unused. `known` ones count as used even if their storage is lost. */
+async function groupsOf(
+  { sideGroups }: Deployment,
+  ref: TenantRef,
+  resource: string,
+  known: readonly ShardSpec[],
+): Promise<(Sighting & { spec: ShardSpec })[]> {
+  const groups: (Sighting & { spec: ShardSpec })[] = [];
+  while (groups.at(-1)?.state !== 'unused') {
+    const name = groups.length === 0 ? resource : `${resource}-${groups.length + 1}`;
+    const listed = known.find((spec) => spec.name === name);
+    const spec = listed ?? { name, resources: [resource], replicas: firstMembers(ref.placement) };
+    groups.push({ spec, ...(listed ? { state: 'used', unreachable: [] } : await sideGroups.look(sideRef(ref, spec))) });
+  }
+  return groups;
+}
+
+/** `orphans` are groups that lost settings have named. */
+export async function nextShard(
+  deployment: Deployment,
+  ref: TenantRef,
+  resource: string,
+  known: readonly ShardSpec[],
+): Promise<{ next: ShardSpec; orphans: ShardSpec[] }> {
+  const groups = await groupsOf(deployment, ref, resource, known);
+  const { spec: next, unreachable } = groups.at(-1)!;
+  if (unreachable.length * 2 >= next.replicas.length)
+    throw new UnavailableError(`replicas ${unreachable.join(', ')} of the new shard ${next.name} do not respond`);
+  return {
+    next,
+    orphans: groups.filter(({ state, spec }) => state === 'used' && !known.includes(spec)).map(({ spec }) => spec),
+  };
+}
+
+export async function purgeSide(deployment: Deployment, cluster: ClusterObject, ref: SideRef): Promise<void> {
+  await deployment.sideGroups.purge(ref, await lostForDeletion(deployment, cluster, ref)).catch((error: unknown) => {
+    throw withRemedy(error, cluster);
+  });
+}
+
+/** For a deleted cluster. */
+export async function purgeAllShards(deployment: Deployment, cluster: ClusterObject, ref: TenantRef): Promise<void> {
+  for (const resource of Object.keys(SHARDABLE)) {
+    const groups = await groupsOf(deployment, ref, resource, cluster.status?.shards ?? []);
+    const { spec: unused, unreachable } = groups.pop()!;
+    for (const { spec } of groups) await purgeSide(deployment, cluster, sideRef(ref, spec));
+    const doubtful = unreachable.find((id) => !lostReplicas(cluster, unused.name).includes(id));
+    if (doubtful !== undefined && unreachable.length * 2 >= unused.replicas.length)
+      throw withRemedy(new PurgeError(doubtful, 'it does not respond', unused.name), cluster);
+  }
+}

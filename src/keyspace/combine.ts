@@ -1,0 +1,30 @@
+/** Makes one keyspace of a tenant's shards. */
+
+import type { Revision, Store } from '../protocol/keyspace.ts';
+import { ShardedKeyspace } from './sharded.ts';
+import { MAIN, Placement, type ShardSpec } from './shards.ts';
+import type { Floor } from './side-shard.ts';
+import type { ShardedTenant } from './tenant-routes.ts';
+import { ShardDeletedError, ShardRetiredError } from './tombstone.ts';
+import { intercepted, type KeyspaceView, type LatestRevision } from './view.ts';
+
+export type OpenShard = (name: string) => { keyspace: Store; floor: Floor };
+
+export function combineShards({ shards, onRetired }: ShardedTenant, open: OpenShard): KeyspaceView {
+  if (shards.length === 0) return open(MAIN).keyspace;
+  // Only `main` can say that the cluster is deleted.
+  const explain = async (error: unknown): Promise<never> => {
+    if (!(error instanceof ShardDeletedError)) throw error;
+    await onRetired?.();
+    throw new ShardRetiredError();
+  };
+  return new ShardedKeyspace(shards, (name) => {
+    const { keyspace, floor } = open(name);
+    return { floor, keyspace: name === MAIN ? keyspace : intercepted((call) => call(keyspace).catch(explain)) };
+  });
+}
+
+export function latestInMain(shards: readonly ShardSpec[], seen: () => Revision): LatestRevision {
+  const placement = new Placement(shards);
+  return (paths) => (shards.length > 0 && paths?.some((path) => placement.below(path).at(-1)) ? undefined : seen());
+}

@@ -1,0 +1,47 @@
+/** Creates, finds and erases the Raft groups of shards beside `main`. */
+
+import type { Bindings } from '../protocol/bindings.ts';
+import { firstLayout } from '../protocol/layout.ts';
+import { Client } from './client.ts';
+import { withFounders } from './founders.ts';
+import { peekIdentity } from './join.ts';
+import { LayoutStore } from './layout-store.ts';
+import { purgeShard } from './purge.ts';
+import { routeTo } from './route.ts';
+import { unlessSilent } from './silence.ts';
+import { WORKER } from './surroundings.ts';
+import { type ShardRef, shardRoute } from './tenant-routes.ts';
+
+export type SideRef = ShardRef & { shard: string };
+
+/** What is at a group's first ids. One of a purged group may be left, if that purge failed. */
+export interface Sighting {
+  state: 'unused' | 'used' | 'purged';
+  unreachable: number[];
+}
+
+export interface SideGroups {
+  look(ref: SideRef): Promise<Sighting>;
+  /** Returns the founders, which are a majority of the members. Idempotent. */
+  found(ref: SideRef): Promise<readonly number[]>;
+  purge(ref: SideRef, lost: readonly number[]): Promise<unknown>;
+}
+
+export const sideGroups = (env: Bindings): SideGroups => ({
+  async look(ref) {
+    const route = shardRoute(env, ref);
+    const seen = await Promise.all(
+      ref.members.map((id) => unlessSilent(route, id, () => peekIdentity(route, id)).catch(() => undefined)),
+    );
+    const isPurged = seen.some((one) => one?.tombstone && !one.tombstone.forwarding);
+    const unreachable = ref.members.filter((_, i) => seen[i] === undefined);
+    return { state: isPurged ? 'purged' : seen.some(Boolean) ? 'used' : 'unused', unreachable };
+  },
+  async found(ref) {
+    const { uid, shard, members, placement } = await withFounders(env, ref);
+    const route = routeTo(env, uid, shard, members, { placement, cluster: ref.name });
+    await new LayoutStore(new Client(route, WORKER)).update((layout) => layout ?? firstLayout(placement));
+    return members;
+  },
+  purge: (ref, lost) => purgeShard(env, ref, lost),
+});
