@@ -45,6 +45,7 @@ import { countsOf, statsOf } from './replica/stats.ts';
 import { SteadyClock } from './replica/steady-clock.ts';
 import { nextTombstone, purgeStorage, refusalResponse, tombstoneResponse } from './replica/tombstone.ts';
 import type { Transport } from './replica/transport.ts';
+import { UsageCount } from './replica/usage-count.ts';
 import { WriteCount } from './replica/write-count.ts';
 
 /** How long a peer may take for one chunk of its state. */
@@ -90,6 +91,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#clock.now,
   );
   readonly #writeCount = new WriteCount(this.ctx.storage.kv);
+  readonly #usage = new UsageCount(this.ctx.storage, this.env, this.ctx.id.name);
   readonly #resume = new ResumeStore(this.ctx.storage.kv);
   readonly #alarm: Alarm = new Alarm(this.ctx, () => this.ctx.waitUntil(this.#notifier.onOverdue()));
   readonly #depth = new CallDepth(() => this.#alarm.immediately());
@@ -134,6 +136,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #admit(header: string | null | undefined): Uint8Array | undefined {
     const { supported, depth } = decodeCallHeader(header);
     this.#depth.entered(depth);
+    this.#usage.request();
     return supported ? undefined : encodeFailure('unsupportedVersion', 0, PROTOCOL_VERSION);
   }
 
@@ -143,7 +146,11 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#callers++;
     serveChannel(
       server,
-      (operation, body) => this.#serve(operation, body),
+      (operation, body) => {
+        // A peer is billed for the response.
+        this.#usage.messages(operation.startsWith('raft') ? 2 : 1);
+        return this.#serve(operation, body);
+      },
       () => this.#callers--,
     );
     return new Response(null, { status: 101, webSocket: client });
@@ -179,7 +186,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
         const stats = statsOf(parts, this.#bytes(), this.#dormant !== undefined);
         const fault = this.#fault.lasting || undefined;
         const uptimeMs = Date.now() - this.#startedAt;
-        return jsonResponse({ ...stats, codeVersion: codeVersionOf(this.env), uptimeMs, fault }, driver.leader);
+        return jsonResponse(
+          { ...stats, codeVersion: codeVersionOf(this.env), uptimeMs, fault, usage: this.#usage.read() },
+          driver.leader,
+        );
       }
       if (name === 'peekcounts')
         return jsonResponse(await countsOf(driver.readServer, this.ctx.storage.kv, fromJson(body)), driver.leader);
@@ -209,6 +219,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   override async webSocketMessage(socket: WebSocket, data: ArrayBuffer | string): Promise<void> {
     this.#activate();
+    this.#usage.messages();
     await this.#sockets.message(socket, data).catch((error) => this.#fail(error));
   }
 
@@ -225,6 +236,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     if (this.#tombstone !== undefined) return;
     const kind = this.#alarm.fired();
     this.#depth.entered();
+    this.#usage.request();
     this.#activate();
     this.ctx.waitUntil(this.#notifier.onAlarm());
     const driver = this.#running?.driver;
@@ -437,6 +449,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       },
       setTimer: (at: number | undefined) => {
         if (life.over) return;
+        if (this.#dormant === undefined && at !== undefined) this.#usage.awake();
         if (this.#dormant === undefined) this.#timer.set(at);
         else this.#dormant.timerAt = at;
       },
@@ -489,5 +502,6 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     peers.disconnect();
     this.#clock.save();
     if (alarm !== undefined) this.#alarm.schedule(this.#clock.toSystem(alarm));
+    this.#usage.asleep();
   }
 }

@@ -1,6 +1,7 @@
 /** A cluster's account in the ledger: the latest value of each counter, from which a reading's growth follows. */
 
 import type { UsageTotals } from '../../src/protocol/activity.ts';
+import { type Billed, NOTHING_BILLED, sumBilled } from '../../src/protocol/object-usage.ts';
 import {
   type ClusterIdentity,
   type Footprint,
@@ -18,6 +19,8 @@ const MAX_WRITES_PER_MS = 10;
 const KEPT_TRANSFER_IDS = 32;
 /** More than a deletion erases, each of which sends its totals once more. */
 const KEPT_METERS = 100;
+/** Those of three shards, before and after a move. */
+const KEPT_REPLICAS = 40;
 const NO_TRAFFIC: Readonly<Traffic> = { requests: 0, writes: 0, activeSeconds: 0 };
 
 export interface Account {
@@ -29,6 +32,8 @@ export interface Account {
   /** Of the meters after the first, by generation. */
   laterTraffic?: Record<number, Traffic>;
   footprint?: (Footprint & { at: number }) | undefined;
+  /** The highest counts of the latest replicas. */
+  billed?: Record<string, Billed>;
   snapshotBytes: number;
   /** Of the latest transfers. */
   transferIds?: string[];
@@ -94,13 +99,30 @@ export function advance(account: Account, reading: Reading, now: number): Partia
   const writes = advanceFootprint(account, reading, now);
   const replicas = account.footprint?.replicas ?? 1;
   const transfer = newTransfer(account, reading);
-  return {
+  const modelled = {
     ...(transfer && { transferredBytes: transfer.bytes, transferredRecords: transfer.records }),
     requests: after.requests - before.requests,
     writes,
     replicaWrites: writes * replicas + (transfer?.copiedRecords ?? 0),
     activeSeconds: (after.activeSeconds - before.activeSeconds) * replicas,
   };
+  const { billed } = reading.footprint ?? account.footprint ?? {};
+  if (billed === undefined) return modelled;
+  const [rowsWritten, activeSeconds, objectRequests] = advanceBilled(account, billed);
+  return { ...modelled, rowsWritten, activeSeconds, objectRequests, coveredReplicaWrites: modelled.replicaWrites };
+}
+
+function advanceBilled(account: Account, billed: NonNullable<Footprint['billed']>): Billed {
+  const highest = new Map(Object.entries(account.billed ?? {}));
+  const growths = Object.entries(billed).map(([replica, counts]) => {
+    const last = highest.get(replica) ?? NOTHING_BILLED;
+    const growth = last.map((count, i) => Math.max(0, counts[i]! - count)) as Billed;
+    highest.delete(replica);
+    highest.set(replica, sumBilled([last, growth]));
+    return growth;
+  });
+  account.billed = Object.fromEntries([...highest].slice(-KEPT_REPLICAS));
+  return sumBilled(growths);
 }
 
 function newTransfer(account: Account, { transfer }: Reading): Reading['transfer'] {
@@ -116,6 +138,7 @@ function advanceFootprint(account: Account, { footprint, isNew }: Reading, now: 
   account.footprint = { ...footprint, at: now };
   // An older cluster's count includes writes of months that were not metered.
   if (last === undefined && !isNew) return account.traffic.writes;
+  if (last !== undefined && last.shards !== footprint.shards) return 0;
   const growth = footprint.writes - (last?.writes ?? 0);
   // The count jumps if a release that does not note skipped revisions has restored a snapshot.
   if (growth < -MAX_WRITES || growth > MAX_WRITES + (now - (last?.at ?? now)) * MAX_WRITES_PER_MS) return 0;

@@ -5,10 +5,10 @@ import { routeTo } from './route.ts';
 import { MAIN } from './shards.ts';
 import { ShardDeletedError } from './tombstone.ts';
 
-/** Reads a tenant's writes and size without waking its Raft groups. Undefined unless a replica of each responds. */
+/** Reads a tenant's writes and size without waking its Raft groups. Undefined unless a replica of `main` responds. */
 export async function readFootprint(env: Bindings, uid: string, map: ShardMap): Promise<Footprint | undefined> {
   const shards = [{ name: MAIN, replicas: map.replicas }, ...map.shards];
-  const footprint: Footprint = { writes: 0, replicas: 0, storedBytes: 0 };
+  const footprint: Footprint = { writes: 0, replicas: 0, storedBytes: 0, billed: {} };
   for (const { name, replicas } of shards) {
     const route = routeTo(env, uid, name, replicas, { placement: map.placement, create: false });
     const reports = await replicaReports(route, 'impatient').catch((error: unknown) => {
@@ -16,7 +16,12 @@ export async function readFootprint(env: Bindings, uid: string, map: ShardMap): 
       throw error;
     });
     const known = reports.flatMap(({ stats }) => (stats?.writes === undefined ? [] : [stats]));
-    if (known.length === 0) return undefined;
+    if (known.some(({ usage }) => usage === undefined)) footprint.billed = undefined;
+    for (const { id, stats } of reports)
+      if (footprint.billed && stats?.usage) footprint.billed[`${name}/${id}/${stats.usage.since}`] = stats.usage.total;
+    if (known.length === 0 && name === MAIN) return undefined;
+    if (known.length === 0) continue;
+    if (name !== MAIN) footprint.shards = `${footprint.shards ?? ''} ${name}`;
     const bytes = known.reduce((sum, { databaseBytes }) => sum + databaseBytes, 0);
     footprint.writes += Math.max(...known.map(({ writes }) => writes!));
     footprint.replicas ||= reports.length;

@@ -71,6 +71,10 @@ export interface UsageTotals {
   activeSeconds: number;
   storedByteSeconds: number;
   snapshotByteSeconds: number;
+  /** As the replicas have counted them, and the part of `replicaWrites` that this covers. */
+  rowsWritten?: number;
+  objectRequests?: number;
+  coveredReplicaWrites?: number;
   /** Of management operations. Absent: none. */
   transferredBytes?: number;
   transferredRecords?: number;

@@ -1,5 +1,7 @@
 /** What replicas, the control loops and the launcher report to a scrape of `/metrics`, as JSON. */
+
 import type { Members } from './members.ts';
+import type { ObjectUsage } from './object-usage.ts';
 
 /** The response to a replica's `peekstats` operation. */
 export interface ReplicaStats
@@ -18,6 +20,8 @@ export interface ReplicaStats
   codeVersion?: string | undefined;
   /** How long its object has been in memory. Absent in older releases. */
   uptimeMs?: number;
+  /** Absent in older releases. */
+  usage?: ObjectUsage;
   /** A code of `storage-fault.ts`. */
   fault?: number | undefined;
 }

@@ -1,6 +1,8 @@
 /** What is counted for `gunwale usage`, on its way from isolates to a cluster's meter and on to the deployment's ledger. */
+
 import type { UsageTotals } from './activity.ts';
 import type { Bindings } from './bindings.ts';
+import type { Billed } from './object-usage.ts';
 import { type Placement, tenantObject } from './placement.ts';
 import { repeatIfRetryable } from './platform-errors.ts';
 import { within } from './within.ts';
@@ -43,6 +45,10 @@ export interface Footprint {
   replicas: number;
   /** Of all replicas. */
   storedBytes: number;
+  /** The names of the other shards that it includes. */
+  shards?: string | undefined;
+  /** By `SHARD/ID/SINCE`. Absent while a replica runs an older release. */
+  billed?: Record<string, Billed> | undefined;
 }
 
 /** What a management operation has read and written since its previous report. */

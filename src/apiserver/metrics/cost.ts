@@ -1,5 +1,7 @@
-/** What Cloudflare would bill for a cluster, estimated from its counted requests. */
+/** What Cloudflare would bill for a cluster, from its requests and from what its replicas have counted. */
+
 import { type Activity, HISTORY_SECONDS, INTERVAL_SECONDS, type UsageTotals } from '../../protocol/activity.ts';
+import { type ObjectUsage, sumBilled } from '../../protocol/object-usage.ts';
 
 interface Price {
   /** In a month. */
@@ -47,7 +49,7 @@ export const OBJECT_GIGABYTES = 0.128;
 export const SECONDS_PER_MONTH: number = 30 * 86_400;
 /** https://developers.cloudflare.com/r2/pricing/ */
 const DOLLARS_PER_SNAPSHOT_GIGABYTE = 0.015;
-/** Per replica. `npm run bench:cost` counts 1.2 to 1.4 with its short history; default history and bursts take more. */
+/** Per replica, for those of older releases, which do not count their rows. */
 const ROWS_PER_WRITE = 1.35;
 /** It counts fewer than 2, without the write-back. */
 const ROWS_READ_PER_WRITE = 8;
@@ -81,10 +83,14 @@ export interface CostEstimate extends Bill {
   usage: { seconds: number; requests: number; writes: number; activeSeconds: number };
 }
 
-/** `replicas`: of one shard. `storedBytes`: of all replicas of all shards. */
+/** `replicas`: of one shard. The others: of all replicas of all shards. */
 export function estimateCost(
   { since, intervals }: Activity,
-  { replicas, storedBytes }: { replicas: number; storedBytes: number },
+  {
+    replicas,
+    storedBytes,
+    counted,
+  }: { replicas: number; storedBytes: number; counted?: readonly ObjectUsage[] | undefined },
   now: number,
 ): CostEstimate {
   const seconds = Math.round(Math.min(Math.max((now - since) / 1000, MIN_WINDOW_SECONDS), HISTORY_SECONDS));
@@ -94,11 +100,20 @@ export function estimateCost(
   const activeSeconds = Math.min(intervals.length * INTERVAL_SECONDS, seconds);
   const monthly = SECONDS_PER_MONTH / seconds;
   const controllerSeconds = intervals.filter(({ controllerWrites }) => controllerWrites).length * CONTROLLER_SECONDS;
+  const recent = counted?.flatMap((usage) =>
+    usage.recent.flatMap(([time, billed]) => (time * 1000 >= since ? [billed] : [])),
+  );
+  const [rows, awakeSeconds, objectRequests] = recent ? sumBilled(recent) : [0, activeSeconds * replicas, 0];
   const totals = {
+    ...(recent && {
+      rowsWritten: rows * monthly,
+      objectRequests: objectRequests * monthly,
+      coveredReplicaWrites: writes * replicas * monthly,
+    }),
     requests: requests * monthly,
     writes: writes * monthly,
     replicaWrites: writes * replicas * monthly,
-    activeSeconds: (activeSeconds * replicas + controllerSeconds) * monthly,
+    activeSeconds: (awakeSeconds + controllerSeconds) * monthly,
     storedByteSeconds: storedBytes * SECONDS_PER_MONTH,
   };
   return {
@@ -129,13 +144,15 @@ export function billOf(amounts: Readonly<Record<BilledItem, number>>): Bill {
 
 function amountsOf(totals: Omit<UsageTotals, 'snapshotByteSeconds'>, logBytes: number): Record<BilledItem, number> {
   const { requests, writes, replicaWrites, activeSeconds, storedByteSeconds } = totals;
+  const { rowsWritten = 0, objectRequests, coveredReplicaWrites = 0 } = totals;
+  const modelled = replicaWrites - coveredReplicaWrites;
   const megabytes = (totals.transferredBytes ?? 0) / MILLION;
   const transferMs = megabytes * MS_PER_TRANSFERRED_MEGABYTE;
   return {
-    rowsWritten: replicaWrites * ROWS_PER_WRITE,
+    rowsWritten: rowsWritten + modelled * ROWS_PER_WRITE,
     rowsRead: replicaWrites * ROWS_READ_PER_WRITE + (totals.transferredRecords ?? 0),
     gigabyteSeconds: (activeSeconds + transferMs / 1000) * OBJECT_GIGABYTES,
-    billedRequests: requests + replicaWrites - writes + megabytes,
+    billedRequests: (objectRequests ?? requests - writes) + modelled + megabytes,
     workerRequests: requests,
     workerCpuMs: requests * CPU_MS_PER_REQUEST + transferMs,
     logGigabytes: logBytes / 1e9,

@@ -3,6 +3,7 @@
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
 import { shardNames } from '../../keyspace/shards.ts';
 import type { Activity } from '../../protocol/activity.ts';
+import type { ObjectUsage } from '../../protocol/object-usage.ts';
 import type { Location } from '../../protocol/placement.ts';
 import type { RequestContext } from '../context/context.ts';
 import { respondJson } from '../management/json.ts';
@@ -11,16 +12,20 @@ import type { Overview, RaftGroupView, ReplicaView } from '../tenants/overview.t
 import type { AppDeps } from './deps.ts';
 
 export async function serveOverview({ tenant, now }: RequestContext, deps: AppDeps): Promise<Response> {
+  const usages: (ObjectUsage | undefined)[] = [];
   const inspect = async (shard: string): Promise<RaftGroupView> => {
     const members = deps.members?.(tenant, shard);
-    return groupOf(shard, (await members?.reports()) ?? [], (id) => members?.locationOf(id));
+    const reports = (await members?.reports()) ?? [];
+    for (const { stats } of reports) if (stats !== undefined) usages.push(stats.usage);
+    return groupOf(shard, reports, (id) => members?.locationOf(id));
   };
   const shards = shardNames(deps.config.tenant.shards);
   const [groups, activity] = await Promise.all([Promise.all(shards.map(inspect)), activityOf(deps)]);
   const time = now().getTime();
   const replicas = groups[0]!.replicas.length || 1;
   const storedBytes = groups.flatMap((group) => group.replicas).reduce((sum, one) => sum + (one.databaseBytes ?? 0), 0);
-  const cost = activity && estimateCost(activity, { replicas, storedBytes }, time);
+  const counted = usages.length > 0 && usages.every((usage) => usage !== undefined) ? usages : undefined;
+  const cost = activity && estimateCost(activity, { replicas, storedBytes, counted }, time);
   return respondJson({ time, groups, activity, cost } satisfies Overview);
 }
 

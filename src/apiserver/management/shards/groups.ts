@@ -52,6 +52,12 @@ export async function nextShard(
   };
 }
 
+/** A retired group that was never founded, or is lost, would hide the later ones from the search. */
+export async function markRetired({ sideGroups }: Deployment, ref: SideRef): Promise<void> {
+  const { state, unreachable } = await sideGroups.look(ref);
+  if (state === 'unused') await sideGroups.purge(ref, unreachable.length * 2 < ref.members.length ? unreachable : []);
+}
+
 export async function purgeSide(deployment: Deployment, cluster: ClusterObject, ref: SideRef): Promise<void> {
   await deployment.sideGroups.purge(ref, await lostForDeletion(deployment, cluster, ref)).catch((error: unknown) => {
     throw withRemedy(error, cluster);

@@ -19,7 +19,7 @@ import { GuardedRecord, readJson } from '../guarded-record.ts';
 import type { Entry } from '../snapshots/entries.ts';
 import { revisionAt } from '../snapshots/reader.ts';
 import { deletesOf, putJson, writeEntries } from '../snapshots/writer.ts';
-import { nextShard, sideRef } from './groups.ts';
+import { markRetired, nextShard, sideRef } from './groups.ts';
 
 const KEY = '/gunwale/resharding';
 
@@ -100,6 +100,8 @@ function retiring(stored: StoredSettings, specs: ShardSpec[]): Pick<StoredSettin
 async function plan(job: Resharding, stored: StoredSettings, wanted: readonly string[]): Promise<void> {
   const current = shardsOf(job.tenant.source, stored);
   const known = [...current, ...(stored.retiredShards ?? [])];
+  for (const spec of stored.retiredShards ?? [])
+    await markRetired(job.deployment, sideRef(currentRef(job.tenant, stored), spec));
   const chosen = await Promise.all(
     wanted.toSorted().map((resource) => {
       const next = current.find((spec) => isShardedBy([spec], [resource]));

@@ -1,0 +1,17 @@
+/** What Cloudflare bills for a Durable Object, as the object counts it. */
+
+/** `requests` includes a twentieth of each WebSocket message. */
+export type Billed = [rowsWritten: number, awakeSeconds: number, requests: number];
+
+export const NOTHING_BILLED: Readonly<Billed> = [0, 0, 0];
+
+export interface ObjectUsage {
+  /** When counting began. A replica of a rebuilt cluster has the old id, and counts from zero. */
+  since: number;
+  total: Billed;
+  /** Of the last hour, by the start of each activity interval. */
+  recent: [time: number, billed: Billed][];
+}
+
+export const sumBilled = (parts: readonly Readonly<Billed>[]): Billed =>
+  NOTHING_BILLED.map((_, i) => parts.reduce((sum, part) => sum + part[i]!, 0)) as Billed;
