@@ -1,3 +1,4 @@
+import { inRange } from '../../src/protocol/key-order.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { lowerBound } from '../../src/util/lower-bound.ts';
 import type { CacheAccount, MemoryBudget } from '../../src/util/memory-budget.ts';
@@ -30,9 +31,11 @@ export class Recent {
   }
 
   /** Versions after a revision in a range of keys; undefined when some may be missing. */
-  after(revision: Revision, range: Range): Iterable<Version> | undefined {
+  after(revision: Revision, range: Range, through = Infinity): Iterable<Version> | undefined {
     const first = this.#versions[0];
-    return first !== undefined && revision + 1 >= first.revision ? after(this.#versions, revision, range) : undefined;
+    return first !== undefined && revision + 1 >= first.revision
+      ? between(this.#versions, revision, through, range)
+      : undefined;
   }
 
   #trim(bytes: number): number {
@@ -43,11 +46,15 @@ export class Recent {
   }
 }
 
-function* after(versions: readonly Version[], revision: Revision, { from, end }: Range): Iterable<Version> {
-  for (let i = position(versions, revision + 1); i < versions.length; i++) {
-    const version = versions[i]!;
-    if (version.key >= from && version.key < end) yield version;
-  }
+/** Of versions in revision order, those of `after < revision <= through` in a range of keys. */
+export function* between(
+  versions: readonly Version[],
+  after: Revision,
+  through: Revision,
+  range: Range,
+): Iterable<Version> {
+  for (let i = position(versions, after + 1); i < versions.length && versions[i]!.revision <= through; i++)
+    if (inRange(versions[i]!.key, range)) yield versions[i]!;
 }
 
 /** The version of a revision among versions in revision order. */

@@ -12,22 +12,30 @@ import {
   type Format,
   levelOf,
 } from '../../src/protocol/commands.ts';
-import { inRange } from '../../src/protocol/key-order.ts';
 import type { Compaction, Condition, Revision, Selector, WorkItem } from '../../src/protocol/keyspace.ts';
 import { isPolicyKey } from '../../src/protocol/keyspace.ts';
-import { createRevisionOf, metaOf, stampRecord, termsOf } from '../../src/protocol/records.ts';
+import { createRevisionOf, metaBytesOf, metaOf, stampRecord, termsOf } from '../../src/protocol/records.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { RecordCache } from './cache.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { checksum, minus, plus, shareOf } from './checksum.ts';
+import { HistoryIndex } from './history-index.ts';
 import { KeyFilter } from './key-filter.ts';
 import { type Answer, type Answered, Outcomes, type StampRange } from './outcomes.ts';
 import { PolicyLog } from './policy-log.ts';
 import { RangeCache } from './ranges.ts';
-import { Recent } from './recent.ts';
+import { between, Recent } from './recent.ts';
 import { type SelectedVersion, selectedHistory } from './selected-history.ts';
 import { Snapshots } from './snapshots.ts';
-import { EVERYTHING, type Range, type Scalars, type Storage, type Version, type WorkRow } from './storage.ts';
+import {
+  EVERYTHING,
+  type KeyChange,
+  type Range,
+  type Scalars,
+  type Storage,
+  type Version,
+  type WorkRow,
+} from './storage.ts';
 import { Unwritten } from './unwritten.ts';
 
 /** What became of a proposal. */
@@ -65,6 +73,7 @@ export class StateMachine {
   readonly #filter = new KeyFilter();
   readonly ranges: RangeCache;
   readonly snapshots: Snapshots;
+  readonly historyIndex: HistoryIndex;
   #oldestPaged: Revision | undefined;
   #isIndexed: boolean;
   readonly #recent: Recent;
@@ -92,6 +101,10 @@ export class StateMachine {
     this.ranges = new RangeCache(RANGES_BYTES, budget);
     this.#recent = new Recent(RECENT_BYTES, budget);
     this.snapshots = new Snapshots(storage, () => this.#unwritten, budget);
+    this.historyIndex = new HistoryIndex(
+      { changes: (...span) => this.#changes(...span), meta: (revision) => this.#meta(revision) },
+      budget,
+    );
     this.#isIndexed = storage.isIndexed(EVERYTHING);
     this.#storage = storage;
     this.#format = format;
@@ -266,16 +279,25 @@ export class StateMachine {
     selector?: Selector,
     through = this.#scalars.revision,
   ): Iterable<SelectedVersion> {
-    const recent = this.#recent.after(after, range);
+    const recent = this.#recent.after(after, range, through);
     const stored = Math.min(through, this.#unwritten.stored);
     if (recent === undefined && after < stored) {
       if (selector === undefined) yield* this.#storage.history(after, range, stored);
       else yield* selectedHistory(this.#storage, after, stored, range, selector);
     }
-    for (const version of recent ?? this.#unwritten.versions) {
-      if (version.revision > through) return;
-      if (version.revision > after && inRange(version.key, range)) yield version;
-    }
+    yield* recent ?? between(this.#unwritten.versions, after, through, range);
+  }
+
+  #changes(after: Revision, through: Revision, range: Range): KeyChange[] {
+    const isRecent = this.#recent.get(after + 1) !== undefined;
+    return isRecent
+      ? [...this.history(after, range, undefined, through)]
+      : this.snapshots.changes(after, through, range);
+  }
+
+  #meta(revision: Revision): Uint8Array {
+    const version = this.#unwritten.version(revision) ?? this.#recent.get(revision);
+    return version === undefined ? this.#storage.describe(revision, true).meta! : metaBytesOf(version.record);
   }
 
   /** The keys of a range that changed after a revision, once for each change. Loads no records. */

@@ -1,8 +1,10 @@
 /** Builds a watch's frames from changes, history and state. Each is bounded in size and in the work behind it. */
+
 import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
 import { restampRecord } from '../../src/protocol/records.ts';
 import { matches } from '../../src/protocol/selector-match.ts';
 import { type EventType, encodeEvents, FRAME_BYTES, type StoredEvent } from '../../src/protocol/watch.ts';
+import { blockEnd, type Span } from './history-index.ts';
 import { listPage } from './list.ts';
 import type { Change, StateMachine } from './state.ts';
 import { rangeOf } from './storage.ts';
@@ -11,9 +13,8 @@ import { rangeOf } from './storage.ts';
 const SCAN_BYTES = 1 << 20;
 /** What reading a version costs besides its bytes. */
 const VERSION_BYTES = 1 << 10;
-/** Revisions searched for one frame, and the cost of skipping one that is outside the prefix. */
-const SCAN_REVISIONS = 4_096;
-const SKIP_BYTES = 128;
+/** What it costs to index a change by its key. */
+const CHANGE_BYTES = 256;
 
 export interface Scope {
   readonly prefix: string;
@@ -62,22 +63,32 @@ export function historyFrame(
   after: Revision,
 ): { frame: Uint8Array | undefined; through: Revision; scanned: number } {
   const changes: MatchedChange[] = [];
-  let [bytes, scanned, through] = [0, 0, Math.min(after + SCAN_REVISIONS, state.scalars.revision)];
-  for (const version of state.history(after, rangeOf(prefix), selector, through)) {
-    const needed = !version.rejected && version.previous > 0 && (version.deleted || selector !== undefined);
-    const change = { version, replaced: needed ? state.version(version.previous) : undefined };
-    const type = version.rejected ? undefined : eventType(change, selector);
-    scanned += changeBytes(change);
-    if (type !== undefined) {
-      changes.push({ ...change, type });
-      bytes += recordOf(changes.at(-1)!).length;
-    }
-    if (bytes >= FRAME_BYTES || scanned >= SCAN_BYTES) {
-      through = version.revision;
-      break;
-    }
+  const { historyIndex, scalars } = state;
+  const indexed = (): number =>
+    CHANGE_BYTES * historyIndex.reads.changes + (VERSION_BYTES / 2) * historyIndex.reads.records;
+  let [bytes, scanned, through] = [0, 0, after];
+  const isFull = (): boolean => bytes >= FRAME_BYTES || scanned >= SCAN_BYTES;
+  const read = (spans: readonly Span[]): Revision | undefined => {
+    for (const span of spans)
+      for (const version of state.history(span.after, rangeOf(prefix), selector, span.through)) {
+        const needed = !version.rejected && version.previous > 0 && (version.deleted || selector !== undefined);
+        const change = { version, replaced: needed ? state.version(version.previous) : undefined };
+        const type = version.rejected ? undefined : eventType(change, selector);
+        scanned += changeBytes(change);
+        if (type !== undefined) {
+          changes.push({ ...change, type });
+          bytes += recordOf(changes.at(-1)!).length;
+        }
+        if (isFull()) return version.revision;
+      }
+    return undefined;
+  };
+  while (through < scalars.revision && !isFull()) {
+    const [block, before] = [{ after: through, through: Math.min(blockEnd(through), scalars.revision) }, indexed()];
+    const spans = historyIndex.narrow(block, prefix, selector);
+    scanned += VERSION_BYTES + indexed() - before;
+    through = read(spans) ?? block.through;
   }
-  scanned += SKIP_BYTES * (through - after);
   return { frame: changes.length > 0 ? eventsFrame(changes, through) : undefined, through, scanned };
 }
 

@@ -1,5 +1,5 @@
 /** Finds the watches that a change may concern without visiting the others. */
-import type { Requirement, Selector } from '../../src/protocol/keyspace.ts';
+import type { RecordMeta, Requirement, Selector } from '../../src/protocol/keyspace.ts';
 import { metaOf } from '../../src/protocol/records.ts';
 
 /** The term of selectors without an equality. Every record has it. */
@@ -37,7 +37,7 @@ export class WatchIndex<T> {
     for (const prefix of prefixesOf(key)) {
       const buckets = this.#prefixes.get(prefix);
       if (buckets === undefined) continue;
-      const terms = buckets.size === 1 && buckets.has(ANY) ? [] : records.flatMap(selectableTerms);
+      const terms = buckets.size === 1 && buckets.has(ANY) ? [] : records.map(metaOf).flatMap(selectableTerms);
       for (const term of [ANY, ...terms]) for (const entry of buckets.get(term) ?? []) found.add(entry);
     }
     return found;
@@ -45,7 +45,7 @@ export class WatchIndex<T> {
 }
 
 /** For each equality requirement, the terms of which a matching record has one. */
-function equalitiesOf({ labels, fields }: Selector): string[][] {
+export function equalitiesOf({ labels, fields }: Selector): string[][] {
   const termsOf = (requirement: Requirement, term: typeof labelTerm) =>
     requirement.op === 'in' ? requirement.values.map((value) => term(requirement.key, value)) : [];
   // An absent field equals the empty string but has no term.
@@ -56,15 +56,14 @@ function equalitiesOf({ labels, fields }: Selector): string[][] {
   ].filter((terms) => terms.length > 0);
 }
 
-function selectableTerms(record: Uint8Array): string[] {
-  const { labels, fields } = metaOf(record);
+export function selectableTerms({ labels, fields }: RecordMeta): string[] {
   return [
     ...Object.entries(labels).map(([key, value]) => labelTerm(key, value)),
     ...Object.entries(fields).map(([key, value]) => fieldTerm(key, value)),
   ];
 }
 
-function* prefixesOf(key: string): Iterable<string> {
+export function* prefixesOf(key: string): Iterable<string> {
   for (let end = key.indexOf('/'); end >= 0; end = key.indexOf('/', end + 1)) yield key.slice(0, end + 1);
   yield key;
 }

@@ -31,6 +31,7 @@ const MAX_ATTACHED_SPEC = 12 << 10;
 const GOING_AWAY = 1012;
 /** Least time between two frames of a live watch: under load, events share the cost of a message. */
 const FRAME_MS = 5;
+const OPEN = 1;
 
 /** Measured heap of an idle watch with a selector of its own. */
 const watchBytes = (spec: Uint8Array): number => 1_200 + 8 * spec.length;
@@ -88,6 +89,8 @@ export class WatchSockets implements HubSink {
     const driver = this.#driver;
     if (typeof data === 'string' || driver === undefined) return;
     const id = this.#ids.get(socket);
+    // Credit that was under way when its watch ended.
+    if (id === undefined && socket.readyState > OPEN) return;
     if (id === undefined) await this.#open(driver, socket, new Uint8Array(data));
     else {
       const control = decodeControl(new Uint8Array(data));

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
 import type { Scope } from '../../../../durable-objects/keyspace/watch-frames.ts';
 import type { RecordMeta, Requirement } from '../../../../src/protocol/keyspace.ts';
@@ -197,4 +197,24 @@ describe('large data', () => {
     expect(shard.drain()).toBeGreaterThan(1);
     expect(shard.sent.map(({ frame }) => decodeFrame(frame))).toEqual([{ type: 'progress', revision: 15_000 }]);
   });
+});
+
+test.each([
+  ['node', (i: number) => scopeOf([], [equals('phase', 'Running'), equals('node', `${i}`)])],
+  ['name', (i: number) => scopeOf([], [], `pod-${i}`)],
+])('500 watches by %s that resume read the history once, and then only their own changes', (_, scope) => {
+  const shard = new WatchedShard();
+  const cursor = shard.present;
+  for (let i = 0; i < 1_500; i++) shard.put(`pod-${i % 500}`, { fields: { node: `${i % 500}`, phase: 'Running' } });
+  for (let i = 0; i < 500; i++) shard.delete(`pod-${i}`);
+  const history = vi.spyOn(shard.state, 'history');
+  for (let i = 0; i < 500; i++) shard.hub.open(String(i), scope(i).prefix, scope(i).selector, cursor);
+  shard.drain();
+  expect(Object.values(eventsById(shard))).toEqual(
+    Array.from({ length: 500 }, (_, i) =>
+      ['added', 'modified', 'modified', 'deleted'].map((type) => `${type} pod-${i}`),
+    ),
+  );
+  const revisions = history.mock.calls.reduce((sum, [after, , , through]) => sum + through! - after, 0);
+  expect(revisions).toBeLessThan(3.1 * 2_000);
 });
