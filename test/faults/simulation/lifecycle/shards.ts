@@ -24,6 +24,9 @@ const everything = async (tenant: Tenant): Promise<StoredRecord[]> =>
 const contentsOf = (records: StoredRecord[]): string =>
   records.map(({ key, value }) => `${key} ${Buffer.from(value)}`).join('\n');
 
+const versionsOf = (records: StoredRecord[]): string =>
+  records.map(({ key, modRevision }) => `${key}@${modRevision}`).join(' ');
+
 /** An attempt that follows a crash may want another map. Each change is followed at once by writes, as after a resumption. */
 export const changeShards: Operation = (stage) => {
   const { site } = stage;
@@ -69,7 +72,8 @@ export const changeShards: Operation = (stage) => {
     if (resharding !== undefined) return change(worker).then(() => check(worker));
     const after = await everything(tenant);
     if (!isShardedBy(shards, wanted)) throw new Violation(`shards: ${JSON.stringify(shards)} in place of ${wanted}`);
-    if (contentsOf(after) !== contentsOf(before)) throw new Violation(`shards: the objects of ${name} have changed`);
+    if (contentsOf(after) !== contentsOf(before))
+      throw new Violation(`shards: ${name} had ${versionsOf(before)}, and has ${versionsOf(after)}`);
     if (after.some(({ modRevision }, i) => modRevision < before[i]!.modRevision))
       throw new Violation('shards: a revision went back');
     site.count('shards changed');
@@ -77,7 +81,9 @@ export const changeShards: Operation = (stage) => {
   const purge: Task = async (worker) => {
     const managed = worker.managed(cluster);
     await purgeShard(worker.env, ref);
-    await purgeAllShards(managed.deployment, managed.cluster, ref);
+    await purgeAllShards(managed.deployment, managed.cluster, ref).catch((error: Error) => {
+      throw error.cause ?? error;
+    });
     const left = site.replicas().filter((object) => object.name.startsWith(`${ref.uid}/`) && hasData(object));
     if (left.length > 0) throw new Violation(`purge: ${left.map((object) => object.name).join()} still has data`);
   };
