@@ -17,7 +17,9 @@ export interface ClusterOptions {
   replicas?: number | undefined;
   /** 1: everything in one workerd; 2: API and replicas apart; the number of replicas: each replica apart (1) */
   processes?: number | undefined;
-  /** shards of a new data folder; 2 gives events and leases their own (1) */
+  /** give each of these resources its own Raft group in a new data folder: events, leases */
+  shard?: string | readonly string[] | undefined;
+  /** shards of a new data folder; 2 gives events and leases one together (1) */
   shards?: number | undefined;
   /** run each cluster's API server in an isolate of its own (false) */
   isolateClusters?: boolean | undefined;

@@ -1,8 +1,7 @@
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH, type ClusterSpec } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Members } from '../../src/protocol/members.ts';
+import { databasesWith } from './disk-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import {
   awaitCluster,
@@ -69,21 +68,6 @@ async function expectRegions(client: ClusterClient, uid: string, regions: string
   await expect.poll(placed).toEqual([regions[0], regions.toSorted()]);
 }
 
-/** Counts a database and its write-ahead log as one. */
-function databasesWith(text: string): number {
-  const files = readdirSync(rig.data, { recursive: true, encoding: 'utf8' }).filter((file) => file.endsWith('.sqlite'));
-  return files.filter((file) => [`${file}-wal`, file].some((part) => contains(join(rig.data, part), text))).length;
-}
-
-function contains(file: string, text: string): boolean {
-  try {
-    return readFileSync(file).includes(text);
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
-    throw error;
-  }
-}
-
 it('grows, shrinks and deletes a cluster within its jurisdiction, and leaves no copy behind', async () => {
   const cluster = await createCluster(rig, 'moving', { replicas: 1, locations: ['weur'], jurisdiction: 'eu' });
   const marker = crypto.randomUUID();
@@ -93,7 +77,7 @@ it('grows, shrinks and deletes a cluster within its jurisdiction, and leaves no 
     const { status } = await updateCluster(rig, 'moving', { replicas: locations.length, locations });
     expect(status?.placement).toEqual({ replicas: locations.length, locations, jurisdiction: 'eu' });
     await expectRegions(cluster, cluster.uid, locations);
-    await expect.poll(() => databasesWith(marker)).toBe(locations.length);
+    await expect.poll(() => databasesWith(rig, marker)).toBe(locations.length);
     return status?.members;
   };
   await underLoad(cluster, async () => {
@@ -103,7 +87,7 @@ it('grows, shrinks and deletes a cluster within its jurisdiction, and leaves no 
   const watch = await watchLoad(cluster);
   await deleteCluster(rig, 'moving');
   expect(await watch.ended).toBeUndefined();
-  expect(databasesWith(marker)).toBe(0);
+  expect(databasesWith(rig, marker)).toBe(0);
   const objects = rig.objects().filter(({ name }) => name.startsWith(cluster.uid));
   expect(new Set(objects.map(({ jurisdiction }) => jurisdiction))).toEqual(new Set(['eu']));
 });

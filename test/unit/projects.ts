@@ -24,7 +24,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'durable-objects/keyspace': 'damage label-index list-costs storage watch-dispatch',
   'durable-objects/raft': 'simulation',
   'durable-objects/replica':
-    'cold-start cost deferral elections impaired limits loops-failover move quorum-loss recovery round-trips state-transfer',
+    'cold-start cost deferral elections impaired limits loops-failover move quorum-loss recovery renewals round-trips state-transfer',
   harness: 'checks growth-search runner simulation-replay',
   keyspace: 'founding',
   local: 'check terminal pki/token-flags tls-proxy/front tls-proxy/front-clients',

@@ -19,6 +19,8 @@ export interface Outage {
   kind: (typeof KINDS)[number];
   isBusy: boolean;
   isBrief: boolean;
+  /** Those of `team`. */
+  shards: string[];
   /** For replicas: whether Workers still reach them. */
   sparesWorkers?: boolean;
   random(): number;
@@ -48,8 +50,9 @@ export function plan(seed: number): Outage[] {
       const survivor = pick(DEFAULT_REGIONS.filter((other) => other !== region));
       const variant = (seed + row + column) % 4;
       const [isBusy, isBrief] = [variant % 2 === 1, variant >= 2];
-      const name = `${seed} ${label} ${region} ${kind} ${isBusy ? 'busy' : 'hibernated'} ${isBrief ? 'brief' : 'long'}`;
-      return { ...target, name, region, survivor, kind, isBusy, isBrief, random };
+      const shards = (Math.floor(seed / 4) + row) % 2 === 0 ? ['events', 'leases'] : [];
+      const name = `${seed} ${label} ${region} ${kind} ${isBusy ? 'busy' : 'hibernated'} ${isBrief ? 'brief' : 'long'}${shards.length > 0 ? ' sharded' : ''}`;
+      return { ...target, name, region, survivor, kind, isBusy, isBrief, shards, random };
     }),
   );
 }

@@ -63,7 +63,10 @@ export async function openSite(resources: AsyncDisposableStack, outage: Outage, 
   const auditIds = new Set<string>();
   const rig = await startRig({ versions: { bundle }, settings: await auditSettings(resources, auditIds) });
   resources.defer(() => rig.stop());
-  const team = await createCluster(rig, 'team', { settings: { simulatedNodes: 2 } });
+  const team = await createCluster(rig, 'team', {
+    settings: { simulatedNodes: 2 },
+    ...(outage.shards.length > 0 && { shards: outage.shards }),
+  });
   await joinNode(resources, rig, outage);
   await rig.configure({ rtt: 100 });
   return { rig, team, outage, auditIds };

@@ -35,6 +35,7 @@ const NAMESPACES = ['a', 'b'];
 const NAMES = 6;
 const EVENTS = '/registry/events/';
 const LOCK = '/registry/leases/a/lock';
+const LEASES = '/registry/leases/b/';
 const COLORS = ['red', 'green', 'blue'];
 /** Many update it at once, so that their changes share batches. */
 const HOT_KEY = `${PODS}a/0`;
@@ -78,6 +79,7 @@ const ACTIONS: Weighted<(client: SimulatedClient) => Promise<unknown>> = [
   ['list with read-ahead', 1, (client) => client.listAhead()],
   ['event', 3, (client) => client.event()],
   ['lock', 4, (client) => client.lock()],
+  ['renewals', 4, (client) => client.renew()],
   ['policy', 0.5, (client) => client.policy()],
   ['work', 1, (client) => client.work()],
   ['compact', 0.3, (client) => client.compact()],
@@ -255,6 +257,16 @@ export class SimulatedClient {
     this.#known.delete(LOCK);
   }
 
+  /** Several at once, of which two may compete. */
+  async renew(): Promise<void> {
+    const one = async (): Promise<void> => {
+      const key = `${LEASES}${Math.floor(this.world.random() * 12)}`;
+      if (this.#known.has(key)) await this.update({ type: 'linearizable' }, key);
+      else await this.propose([{ type: 'absent', key }], [this.#write(key)]);
+    };
+    await Promise.all([one(), one(), one()]);
+  }
+
   /** Moves the policy revision; writes that were decided under an older one are refused. */
   async policy(): Promise<void> {
     await this.propose([], [this.#write(`/registry/roles/a/${Math.floor(this.world.random() * 3)}`)]);
@@ -347,7 +359,7 @@ export class SimulatedClient {
 
   async list(consistency: Consistency): Promise<void> {
     const { world } = this;
-    const prefix = world.pick([PODS, `${PODS}a/`, EVENTS]);
+    const prefix = world.pick([PODS, `${PODS}a/`, EVENTS, LEASES]);
     const color = world.chance(0.4) ? world.pick(COLORS) : undefined;
     const read = async (): Promise<ListPage | undefined> => {
       const start = world.now;
@@ -429,7 +441,7 @@ export class SimulatedClient {
   /** Opens watches of one thing, which share a stream in the isolate. */
   watch(count: number): void {
     const { world } = this;
-    const prefix = world.pick([PODS, PODS, `${PODS}a/`, `${PODS}b/2`, EVENTS, '/registry/']);
+    const prefix = world.pick([PODS, PODS, `${PODS}a/`, `${PODS}b/2`, EVENTS, LEASES, '/registry/']);
     const color = world.chance(0.4) ? world.pick(COLORS) : undefined;
     if (count > 1) world.count('isolate: watches of the same');
     for (let n = 0; n < count; n++) {

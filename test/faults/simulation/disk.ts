@@ -9,6 +9,7 @@ export const COUNTED_WRITES: Record<string, string> = {
   'UPDATE versions SET': 'storage: version row reused',
   'UPDATE OR REPLACE live': 'storage: live row reused',
   'DELETE FROM version_parts WHERE revision IN (SELECT value': 'storage: pruned history written back',
+  'INSERT INTO packs': 'storage: renewals packed',
   'DELETE FROM versions': 'storage: versions swept',
 };
 /** Open units after which a sync takes all of them in. */

@@ -6,7 +6,12 @@ import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import { purgeShard } from '../../../../src/keyspace/purge.ts';
 import { isShardedBy } from '../../../../src/keyspace/shards.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
-import { REGISTRY_PREFIX, type StoredRecord, type Operation as Write } from '../../../../src/protocol/keyspace.ts';
+import {
+  type Condition,
+  REGISTRY_PREFIX,
+  type StoredRecord,
+  type Operation as Write,
+} from '../../../../src/protocol/keyspace.ts';
 import { firstMembers, tenantUidOf } from '../../../../src/protocol/placement.ts';
 import { Violation } from '../world.ts';
 import { anyPlacement } from './moves.ts';
@@ -44,16 +49,21 @@ export const changeShards: Operation = (stage) => {
     async (worker) => {
       const tenant = worker.tenant(cluster);
       await tenant.settings();
-      const operations = NAMESPACED.flatMap((kind): Write[] =>
+      const operations = NAMESPACED.flatMap((kind): (Write & { type: 'put' })[] =>
         ['same', `new-${round}`].map((key) => ({
           type: 'put',
           ...entryFor(kind, 'a', key, round, contentOf(kind, 10)),
         })),
       );
       const policy = await tenant.keyspace().policyRevision();
-      for (const operation of operations)
-        if (!(await tenant.keyspace().propose({ conditions: [], operations: [operation] }, policy)).ok)
+      for (const operation of operations) {
+        const { key } = operation;
+        const revision = (await tenant.keyspace().get([key], { type: 'linearizable' })).records[0]?.modRevision;
+        // The write of a crashed attempt may arrive in a later round.
+        const conditions: Condition[] = [revision ? { type: 'revision', key, revision } : { type: 'absent', key }];
+        if (!(await tenant.keyspace().propose({ conditions, operations: [operation] }, policy)).ok)
           return write(round)(worker);
+      }
       before = await everything(tenant);
     };
   const change: Task = async (worker) => {

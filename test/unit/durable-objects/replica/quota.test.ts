@@ -85,3 +85,12 @@ it('keeps a reserve for nodes and for the pods of each namespace', () => {
   size.mockReturnValue(QUOTA + (97 << 20));
   expect([outcome(quota, [pod('b/1')]), outcome(new StorageQuota(size), [pod('b/1')])]).toEqual(['ok', 'noSpace']);
 });
+
+it('keeps a fifth of the quota from events, unless they have their own shard', () => {
+  const event = put('/registry/events/default/a', {});
+  const at = (share: number, operation: Operation, hasOnlyEvents = false) =>
+    outcome(new StorageQuota(() => share * QUOTA, hasOnlyEvents), [operation]);
+  expect([at(0.79, event), at(0.81, event), at(0.99, create)]).toEqual(['ok', 'noSpace', 'ok']);
+  expect(at(0.9, { type: 'delete', key: event.key })).toBe('ok');
+  expect([at(0.99, event, true), at(1, event, true)]).toEqual(['ok', 'noSpace']);
+});
