@@ -31,17 +31,20 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
   const connect = (name: string) => {
     const route = routeOf(env, tenant, name, keep)!;
     const platform: Platform = { keep, timeout: (ms, callback) => realTime.timeout(ms * route.timeoutScale, callback) };
-    const { lines, floor, lists: memory, feeds, recent } = route.memory;
+    const { lines, floor, lists: memory, feeds, recent, inputs } = route.memory;
     const hasNearbyReplica = () => nearbyReplica(route, WORKER.now()) !== undefined;
     const store = clientOf(route);
     const client = new Remembering(store, recent, WORKER.now, hasNearbyReplica);
     const lists = new SharedLists(client, memory, platform);
     const watches = new SharedWatches(client, lists, feeds, WORKER);
-    const shared: Pick<Keyspace, 'list' | 'watch'> = {
+    const shared: Keyspace = {
+      get: (keys, consistency) => client.get(keys, consistency),
+      propose: (batch, policyRevision) => client.propose(batch, policyRevision),
       list: (request) => lists.list(request),
       watch: (request, signal) => watches.watch(request, signal),
     };
-    return () => ({ keyspace: layered(new InTurn(client, shared, lines, platform), store), floor });
+    const cached = inputs.over(shared, WORKER.now);
+    return () => ({ keyspace: layered(new InTurn(cached, cached, lines, platform), store), floor });
   };
   const shards = new Map(shardNames(tenant.shards).map((name) => [name, connect(name)]));
   const open = (name: string) => shards.get(name)!();

@@ -70,7 +70,7 @@ const sizeOf = (entry: Entry, key: string): number =>
   ENTRY_OVERHEAD + key.length + ('record' in entry ? entry.bytes : 0);
 
 /** A copy that keeps nothing else alive: a record's bytes may be views of a whole frame, and its strings slices of a request. */
-function detached({ key, meta, value, createRevision, modRevision }: StoredRecord): {
+export function detached({ key, meta, value, createRevision, modRevision }: StoredRecord): {
   record: StoredRecord;
   bytes: number;
 } {

@@ -10,6 +10,7 @@ import { type Answer, decodeAnswer } from '../protocol/messages.ts';
 import { deployedPlacement, isSpread, type Location, locationOf, type Placement } from '../protocol/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Settlement } from '../util/settled-elsewhere.ts';
+import { AdmissionInputs } from './admission-inputs.ts';
 import { Contact } from './contact.ts';
 import { Feeds } from './feeds.ts';
 import { found } from './founding.ts';
@@ -49,6 +50,7 @@ export interface ShardMemory {
   lists: ListMemory;
   /** Records that were read or written last. */
   recent: RecentRecords;
+  inputs: AdmissionInputs;
   /** Streams of events that watches under way share. */
   feeds: Feeds;
   /** What is known of the shard's policy floor, where it is not `main`. */
@@ -257,6 +259,7 @@ export function newMemory(): ShardMemory {
     lines,
     lists: new ListMemory(),
     recent: new RecentRecords(),
+    inputs: new AdmissionInputs(),
     feeds: new Feeds(),
     floor: unknownFloor(),
     channels: new Map(),

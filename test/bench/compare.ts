@@ -29,6 +29,7 @@ interface Figures {
   p99ms: number;
   /** The server's CPU time per operation. */
   cpuMicros?: number;
+  [ofProcess: `cpuMicrosOf${number}`]: number;
 }
 
 const WORKLOADS = ['create', 'get', 'update', 'contended', 'apply', 'list', 'watch', 'pods', 'pods-json'];
@@ -91,6 +92,14 @@ async function compare(): Promise<void> {
     for (const [i, { perSecond, p50ms, p99ms, cpuMicros }] of medians.entries()) {
       const cells = [perSecond, p50ms, p99ms, cpuMicros].map((figure) => figure?.toFixed(1) ?? '-');
       printRow(workload, SERVER_NAMES[i]!, cells);
+      for (const [pid, roles] of Map.groupBy(Object.entries(servers[i]!.roles ?? {}), ([, id]) => id))
+        printRow('', '', [
+          '',
+          '',
+          '',
+          medians[i]![`cpuMicrosOf${pid}`]?.toFixed(1) ?? '-',
+          roles.map(([role]) => ` ${role}`).join(),
+        ]);
     }
     const [a, b] = medians;
     const [ours, theirs] = runs.map((all) => all.map(({ perSecond }) => perSecond));

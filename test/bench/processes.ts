@@ -9,6 +9,8 @@ import type { Answer, Sent } from '../e2e/api.ts';
 export interface Server {
   kubeconfig: string;
   pids: number[];
+  /** Process ids by what runs in them. */
+  roles?: Record<string, number>;
   stop(): Promise<void>;
 }
 

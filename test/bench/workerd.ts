@@ -61,7 +61,12 @@ export async function startLocal(folder: string, args: string[] = []): Promise<S
   process.once('exit', () => cluster.child.kill());
   const run = cluster.run();
   const pids = [...new Set([run.launcher, ...Object.values(run.processes)])];
-  return { kubeconfig: run.kubeconfig, pids, stop: async () => void (await cluster.stop()) };
+  return {
+    kubeconfig: run.kubeconfig,
+    pids,
+    roles: { launcher: run.launcher, ...run.processes },
+    stop: async () => void (await cluster.stop()),
+  };
 }
 
 export interface DeployedOptions {

@@ -54,7 +54,7 @@ it.each(['full', 'silent', 'lost'])('a %s events shard stops no pod, lease or co
     const body = { metadata: { generateName: 'e' }, message: 'x'.repeat(500_000) };
     await expect
       .poll(async () => (await (await cluster.fetch(EVENTS, { body })).text()).slice(0, 500), EVENTUALLY)
-      .toContain('database space exceeded');
+      .toContain('reached its storage limit');
   }
   await expectWorkloadsRun(cluster);
   await rig.configure({ faults: [] });
@@ -69,7 +69,7 @@ it('a write calls only the shard of its resource', async () => {
     [LEASES, 'leases'],
   ]) {
     await rig.resetCounts();
-    await cluster.json(`${path}/x`, { method: 'PATCH', body: { metadata: { labels: { a: 'b' } } }, isolate: 0 });
+    await cluster.json(path!, { body: named('y'), isolate: 0 });
     const calls = await rig.trace({
       from: 'worker-0',
       to: new RegExp(`^${cluster.uid}/\\w+/\\d`),
@@ -117,7 +117,8 @@ it('all shards are restored, moved, recovered and erased', async () => {
   await Promise.all(
     ['main', ...BOTH].flatMap((shard) => [4, 5].map((id) => rig.empty(`${cluster.uid}/${shard}/${id}`))),
   );
-  for (const shard of ['main', ...BOTH]) await command('replicas', 'recover', '--cluster=whole', `--shard=${shard}`, '--yes');
+  for (const shard of ['main', ...BOTH])
+    await command('replicas', 'recover', '--cluster=whole', `--shard=${shard}`, '--yes');
   await expect.poll(() => statusesOf(cluster, 'saved'), EVENTUALLY).toEqual([200, 200, 200]);
   const marker = crypto.randomUUID();
   await addAll(cluster, marker);

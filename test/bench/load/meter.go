@@ -19,7 +19,7 @@ type meter struct {
 	duration   time.Duration
 	pids       []string
 	started    time.Time
-	cpuAtStart time.Duration
+	cpuAtStart []time.Duration
 	lock       sync.Mutex
 	latencies  []time.Duration
 }
@@ -27,7 +27,7 @@ type meter struct {
 // repeat starts the clock and calls operation from each client until the time is up.
 // Calls are numbered from 1 across all clients; it returns their count.
 func (m *meter) repeat(clients int, operation func(client, n int)) int {
-	m.cpuAtStart, m.started = m.cpuTime(), time.Now()
+	m.cpuAtStart, m.started = m.cpuTimes(), time.Now()
 	var calls atomic.Int64
 	inParallel(clients, func(client int) {
 		for time.Since(m.started) < m.duration {
@@ -53,7 +53,7 @@ func (m *meter) record(began time.Time) {
 }
 
 func (m *meter) figures() map[string]float64 {
-	elapsed, cpu, count := time.Since(m.started), m.cpuTime()-m.cpuAtStart, len(m.latencies)
+	elapsed, cpu, count := time.Since(m.started), m.cpuTimes(), len(m.latencies)
 	if count == 0 {
 		log.Fatal("no operation completed")
 	}
@@ -64,21 +64,24 @@ func (m *meter) figures() map[string]float64 {
 		"p99ms":     m.latencies[count*99/100].Seconds() * 1000,
 		"errors":    0, // The first error ends the run.
 	}
-	if len(m.pids) > 0 {
-		figures["cpuMicros"] = float64(cpu.Microseconds()) / float64(count)
+	for i, pid := range m.pids {
+		micros := float64((cpu[i] - m.cpuAtStart[i]).Microseconds()) / float64(count)
+		figures["cpuMicros"] += micros
+		figures["cpuMicrosOf"+pid] = micros
 	}
 	return figures
 }
 
-func (m *meter) cpuTime() (total time.Duration) {
-	for _, pid := range m.pids {
+func (m *meter) cpuTimes() []time.Duration {
+	times := make([]time.Duration, len(m.pids))
+	for i, pid := range m.pids {
 		_, afterName, _ := strings.Cut(string(must(os.ReadFile("/proc/"+pid+"/stat"))), ") ")
 		userAndSystem := strings.Fields(afterName)[11:13]
 		for _, ticks := range userAndSystem {
-			total += time.Duration(must(strconv.Atoi(ticks))) * clockTick
+			times[i] += time.Duration(must(strconv.Atoi(ticks))) * clockTick
 		}
 	}
-	return total
+	return times
 }
 
 func inParallel(count int, work func(i int)) {
