@@ -13,6 +13,8 @@ const MESSAGES_PER_REQUEST = 20;
 
 interface Unsaved extends Pick<ObjectUsage, 'since' | 'recent'> {
   savedAt: number;
+  /** Since the last count. */
+  requests: number;
 }
 
 /** By the bindings and the object's name. An isolate usually outlives a hibernation; if not, a minute is lost. */
@@ -24,22 +26,21 @@ export class UsageCount {
   /** As of the last count. */
   #changes: number;
   #awakeSince: number | undefined;
-  #requests = 0;
 
   constructor(storage: DurableObjectStorage, env: object, name = '') {
     const byName = unsaved.get(env) ?? new LRUCache<string, Unsaved>({ max: 1_024 });
     this.#storage = storage;
-    this.#unsaved = byName.get(name) ?? { since: Date.now(), recent: [], savedAt: 0 };
+    this.#unsaved = byName.get(name) ?? { since: Date.now(), recent: [], savedAt: 0, requests: 0 };
     unsaved.set(env, byName.set(name, this.#unsaved));
     this.#changes = this.#readChanges();
   }
 
   request(): void {
-    this.#requests++;
+    this.#unsaved.requests++;
   }
 
   messages(count = 1): void {
-    this.#requests += count / MESSAGES_PER_REQUEST;
+    this.#unsaved.requests += count / MESSAGES_PER_REQUEST;
   }
 
   /** Call it whenever the replica's timer is set. */
@@ -73,12 +74,15 @@ export class UsageCount {
     const billed: Billed = [
       changes - this.#changes,
       Math.max(0, now - (this.#awakeSince ?? now)) / 1000,
-      this.#requests,
+      this.#unsaved.requests,
     ];
-    if (billed[0] + billed[1] === 0) return;
+    if (billed.every((count) => count === 0)) return;
     const { time } = emptyInterval(now);
     recent.push([time, recent.at(-1)?.[0] === time ? sumBilled([recent.pop()![1], billed]) : billed]);
-    [this.#changes, this.#requests] = [changes, 0];
+    // A replica that is only read never saves.
+    if (recent.length > HISTORY_SECONDS / INTERVAL_SECONDS + 1)
+      recent.unshift([0, sumBilled(recent.splice(0, 2).map(([, old]) => old))]);
+    [this.#changes, this.#unsaved.requests] = [changes, 0];
     this.#awakeSince &&= now;
   }
 

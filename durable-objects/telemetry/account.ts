@@ -1,7 +1,7 @@
 /** A cluster's account in the ledger: the latest value of each counter, from which a reading's growth follows. */
 
 import type { UsageTotals } from '../../src/protocol/activity.ts';
-import { type Billed, NOTHING_BILLED, sumBilled } from '../../src/protocol/object-usage.ts';
+import { type Billed, meteringOf, NOTHING_BILLED, sumBilled } from '../../src/protocol/object-usage.ts';
 import {
   type ClusterIdentity,
   type Footprint,
@@ -108,7 +108,10 @@ export function advance(account: Account, reading: Reading, now: number): Partia
   };
   const { billed } = reading.footprint ?? account.footprint ?? {};
   if (billed === undefined) return modelled;
-  const [rowsWritten, activeSeconds, objectRequests] = advanceBilled(account, billed);
+  const [rowsWritten, activeSeconds, objectRequests] = sumBilled([
+    advanceBilled(account, billed),
+    meteringOf(after.activeSeconds - before.activeSeconds),
+  ]);
   return { ...modelled, rowsWritten, activeSeconds, objectRequests, coveredReplicaWrites: modelled.replicaWrites };
 }
 

@@ -1,6 +1,6 @@
 // What Cloudflare would bill for a cluster's background traffic, counted on the edge rig.
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { type Bill, billOf, OBJECT_GIGABYTES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
+import { type Bill, billOf, OBJECT_GIGABYTES, PRICES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
 import { buildBundle } from '../edge/bundle.ts';
 import { IDLE_CLUSTER, measureCost, type PerMinute, type Workload } from '../edge/steady-load.ts';
 import { simulatedRowsPerWrite } from './cost-simulated.ts';
@@ -9,7 +9,11 @@ const WORKLOADS: Record<string, Workload> = {
   idle: IDLE_CLUSTER,
   small: { controllers: 4, nodes: 10, pods: 20, watches: 150 },
   busy: { controllers: 8, nodes: 50, pods: 150, watches: 300 },
+  leases: { controllers: 0, nodes: 1_000, pods: 0, watches: 75 },
+  large: { controllers: 8, nodes: 1_000, pods: 3_000, watches: 6_000 },
 };
+/** The rig has one thread, and may not reach their rates. */
+const ON_REQUEST = ['leases', 'large'];
 
 const MINUTES_PER_MONTH = SECONDS_PER_MONTH / 60;
 
@@ -58,10 +62,18 @@ const { only, history, seconds, simulated } = new Command('npm run bench:cost --
   .parse()
   .opts<{ only?: string; history: number; seconds: number; simulated?: true }>();
 
-const chosen = Object.entries(WORKLOADS).filter(([name]) => name === (only ?? name));
+const chosen = Object.entries(WORKLOADS).filter(([name]) =>
+  only === undefined ? simulated || !ON_REQUEST.includes(name) : name === only,
+);
 if (simulated) {
-  for (const [name, workload] of chosen)
-    console.log(`${name}: ${rounded(await simulatedRowsPerWrite(workload))} rows per write and replica`);
+  for (const [name, workload] of chosen) {
+    const rows = await simulatedRowsPerWrite(workload);
+    const writes = (30 * workload.controllers + 6 * workload.nodes + 2 * workload.pods) * MINUTES_PER_MONTH;
+    const dollars = (3 * rows * writes * PRICES.rowsWritten.dollars) / PRICES.rowsWritten.per;
+    console.log(
+      `${name}: ${rounded(rows)} rows per write and replica, $${rounded(dollars)} a month with three replicas`,
+    );
+  }
   process.exit();
 }
 

@@ -109,6 +109,7 @@ test('the first deploy uses the saved key, waits for its route and gives kubectl
     `--domain=${CUSTOM_HOST}`,
     '--wildcard-zone=example.test',
     '--snapshot-bucket=backups',
+    '--shard=events,leases',
     '--token-auth-file=tokens.csv',
     '--anonymous-auth=false',
     '--egress-vpc-service=service',
@@ -123,6 +124,7 @@ test('the first deploy uses the saved key, waits for its route and gives kubectl
   expect(JSON.parse(read('.gunwale/kubeconfig')).clusters[0].cluster).toEqual({ server: `https://${CUSTOM_HOST}` });
   expect(await kubectl('create', 'configmap', 'kept')).toContain('created');
   expect([await statusFor('token-499'), await statusFor(null)]).toEqual([200, 401]);
+  expect(JSON.parse(await kubectl('get', '--raw=/gunwale/overview')).groups).toHaveLength(3);
 
   const files = ['.gunwale/kubeconfig', '.gunwale/operator.kubeconfig'];
   for (const file of [KEY, ...files]) expect(statSync(join(folder, file)).mode & 0o777).toBe(0o600);

@@ -129,6 +129,19 @@ describe('with 300 ms between regions', () => {
 describe('from a warm isolate', () => {
   beforeAll(() => rig.configure({ rtt: 100 }));
 
+  it('further pods reuse what admission has read, and still see a change from another isolate', async () => {
+    const spec = {
+      serviceAccountName: 'robot',
+      priorityClassName: 'system-node-critical',
+      containers: [{ name: 'c', image: 'i' }],
+    };
+    await send(`${CORE}/pods`, post('cached-0', { spec }));
+    expect(await calls(`${CORE}/pods`, post('cached-1', { spec }))).toEqual(['outcome@3', 'proposeif@1']);
+    const body = { imagePullSecrets: [{ name: 'new' }] };
+    await send(`${CORE}/serviceaccounts/robot`, { method: 'PATCH', body, isolate: 0 });
+    expect(await send(`${CORE}/pods`, post('cached-2', { spec }))).toMatchObject({ spec: body });
+  });
+
   describe.each(['admin', 'user', 'robot'])('as %s', (user) => {
     it.each([
       [MAPS, { apiVersion: 'v1', kind: 'ConfigMap' }],

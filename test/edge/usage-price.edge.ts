@@ -33,7 +33,6 @@ const probe: Load = async (cluster) => () => cluster.json('/', { isolate: 0 });
 /** Dollars since the cluster's creation, by the rig's counts. */
 async function billed({ uid }: RigCluster, requests: number): Promise<number> {
   const objects = Object.entries(await rig.objectUsage()).filter(([name]) => name.includes(uid));
-  console.log(JSON.stringify(objects));
   const sum = (field: keyof (typeof objects)[number][1]) => objects.reduce((total, [, one]) => total + one[field], 0);
   return billOf({
     rowsWritten: sum('rowsWritten'),
@@ -49,10 +48,6 @@ async function billed({ uid }: RigCluster, requests: number): Promise<number> {
 
 async function shown(cluster: RigCluster): Promise<number> {
   const { cost } = await cluster.json<Overview>('/gunwale/overview');
-  console.log(
-    cluster.name,
-    cost!.items.map((i) => `${i.item} ${Math.round((i.amount * cost!.usage.seconds) / SECONDS_PER_MONTH)}`).join(),
-  );
   return (cost!.dollars * cost!.usage.seconds) / SECONDS_PER_MONTH;
 }
 
@@ -85,7 +80,6 @@ test.concurrent.for([
     await expect
       .poll(async () => (await priced()).requests, { timeout: 90_000, interval: 1_000 })
       .toBeGreaterThan(ROUNDS * clients);
-    console.log(JSON.stringify(await priced()), after);
     expect(Math.abs((await priced()).dollars / after[1] - 1)).toBeLessThan(TOLERANCE);
   },
 );

@@ -1,7 +1,7 @@
 /** What Cloudflare would bill for a cluster, from its requests and from what its replicas have counted. */
 
 import { type Activity, HISTORY_SECONDS, INTERVAL_SECONDS, type UsageTotals } from '../../protocol/activity.ts';
-import { type ObjectUsage, sumBilled } from '../../protocol/object-usage.ts';
+import { meteringOf, type ObjectUsage, sumBilled } from '../../protocol/object-usage.ts';
 
 interface Price {
   /** In a month. */
@@ -103,7 +103,9 @@ export function estimateCost(
   const recent = counted?.flatMap((usage) =>
     usage.recent.flatMap(([time, billed]) => (time * 1000 >= since ? [billed] : [])),
   );
-  const [rows, awakeSeconds, objectRequests] = recent ? sumBilled(recent) : [0, activeSeconds * replicas, 0];
+  const [rows, awakeSeconds, objectRequests] = recent
+    ? sumBilled([...recent, meteringOf(activeSeconds)])
+    : [0, activeSeconds * replicas, 0];
   const totals = {
     ...(recent && {
       rowsWritten: rows * monthly,

@@ -3,6 +3,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import type { Overview } from '../../../src/apiserver/tenants/overview.ts';
 import { Client } from '../../../src/cli/client.ts';
 import { readRecord } from '../../../src/local/data-folder.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../../src/local/object-files.ts';
@@ -62,3 +63,31 @@ test('a rebuild, and the loss of the second shard', async () => {
   await main.json('GET', `${MAPS}/later`);
   await main.json('POST', LEASES, { metadata: { name: 'saved' } });
 });
+
+test.each(['--shard events,leases', '--shards 2'])(
+  'the shards of a folder made with %s can change',
+  async (flag) => {
+    const folder = temporaryFolder();
+    const run = (line: string): Promise<string> => outputOf(gunwale(line.split(' '), folder));
+    const serve = async (flags: string, work: (client: Client) => Promise<unknown>): Promise<void> => {
+      const server = gunwale(`start --port 0 ${flags}`.trim().split(' '), folder);
+      onTestFinished(async () => void (await server.stop()));
+      await server.printed('Ready after');
+      await work(new Client(connectionOf('kubeconfig', join(folder, '.gunwale/kubeconfig'))));
+      await server.stop();
+    };
+    const shardsOf = async (client: Client) =>
+      (await client.json<Overview>('GET', '/gunwale/overview')).groups.map(({ shard }) => shard);
+    await serve(flag, async (client) => {
+      expect(await shardsOf(client)).toContain(flag === '--shards 2' ? 'volatile' : 'leases');
+      await client.json('POST', LEASES, { metadata: { name: 'kept' } });
+      for (const line of ['suspend default', 'update default --shard events', 'resume default'])
+        await run(`cluster ${line}`);
+    });
+    await serve('', async (client) => {
+      expect(await shardsOf(client)).toEqual(['main', 'events']);
+      expect(await client.json('GET', LEASES)).toMatchObject({ items: [{ metadata: { name: 'kept' } }] });
+    });
+  },
+  120_000,
+);

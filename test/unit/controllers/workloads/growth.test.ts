@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
+import { builtinRow } from '../../../../src/apiserver/admission/lookup.ts';
+import { keyOf } from '../../../../src/apiserver/resources/keys.ts';
+import { recordMeta } from '../../../../src/apiserver/resources/meta.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
+import { encodeStored } from '../../../../src/machinery/codec/stored.ts';
 import type { StoredRecord } from '../../../../src/protocol/keyspace.ts';
 import { createPod, createService, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
@@ -123,3 +127,37 @@ test.each(Object.keys(WORKLOADS))(
   },
   120_000,
 );
+
+async function recordsToStartPod(pods: number): Promise<number[]> {
+  const cluster = await workloadCluster({ simulatedNodes: 1 });
+  const model = await createPod(cluster, 'model', { nodeName: 'other' });
+  const resource = builtinRow('v1', 'pods');
+  for (let i = 0; i < pods; i++) {
+    const metadata = { namespace: 'default', name: `p${i}`, uid: crypto.randomUUID(), labels: { app: `a${i >> 5}` } };
+    const pod = { ...model, metadata, spec: { ...(model.spec as object), nodeName: `other-${i % 1_000}` } };
+    const { value, tag } = encodeStored(pod);
+    const put = {
+      type: 'put',
+      key: keyOf(resource, 'default', metadata.name),
+      value,
+      meta: recordMeta(resource, pod, tag),
+    } as const;
+    await cluster.keyspace.propose({ conditions: [], operations: [put] });
+  }
+  await cluster.api.delete(`${PODS}/model`, { gracePeriodSeconds: 0 });
+  const counts: number[] = [];
+  for (const name of ['first', 'warm', 'after-eviction']) {
+    if (name === 'after-eviction') cluster.evict();
+    await createPod(cluster, name);
+    await settle(cluster);
+    expect((await cluster.find(`${PODS}/${name}`)).status.phase).toBe('Running');
+    counts.push(read.length);
+  }
+  return counts.slice(1);
+}
+
+test('starting a pod reads as many records among 30,000 pods as among 3,000', async () => {
+  const counts = await recordsToStartPod(3_000);
+  expect(Math.max(...counts)).toBeLessThan(100);
+  expect(await recordsToStartPod(30_000)).toEqual(counts);
+}, 120_000);

@@ -48,7 +48,7 @@ beforeAll(async () => {
   source = await Site.deploy();
   await source.must('POST', MAPS, { metadata: { name: 'own-default' } });
   tokens.dev = await source.create('dev');
-  tokens.copy = await source.create('copy', { from: 'dev' });
+  tokens.copy = await source.create('copy', { from: 'dev', shards: ['events', 'leases'] });
   tokens.paused = await source.create('paused');
   await source.update('paused', { suspended: true });
   const dev = (path: string, body: object) => source.must('POST', `/clusters/dev${path}`, body, tokens.dev);
@@ -131,7 +131,8 @@ describe('a rebuild', () => {
       isDone = await restoreDeployment(site.operator, backup, sections).then(
         () => true,
         ({ message }: Error) => {
-          expect(message).toMatch(/crash.*\nRun the same command again/);
+          // A policy write that has reached only one shard has an unknown outcome.
+          expect(message).toMatch(/(?:crash|^Timeout).*\nRun the same command again/);
           return false;
         },
       );
