@@ -15,7 +15,7 @@ const isWithin = (ms: number, at: number | undefined): boolean => at !== undefin
 export class Contact {
   readonly #heardAt = new Map<number, number>();
   /** The delays of the responses, in their order. */
-  #survey: { at: number; delays: Map<number, number> } | undefined;
+  #survey: { at: number; delays: Map<number, number>; isRefuted?: true } | undefined;
   #confirmedAt: number | undefined;
 
   get isFirst(): boolean {
@@ -54,8 +54,14 @@ export class Contact {
     return Date.now() - this.#survey.at >= majorityMs + Math.max(GRACE_MS, 2 * majorityMs);
   }
 
+  /** A measurement has found no replica much nearer: the others were only slow to start. */
+  refuteNearest(): void {
+    if (this.#survey !== undefined) this.#survey.isRefuted = true;
+  }
+
   /** The replica that responded to the survey well before the others. */
   get nearest(): number | undefined {
+    if (this.#survey?.isRefuted) return undefined;
     const [first, second] = this.#survey?.delays ?? [];
     return first && (second?.[1] ?? Infinity) - first[1] > NEARER_MS ? first[0] : undefined;
   }

@@ -61,6 +61,7 @@ export function measureIfSlow(route: Route, ms: number, now: () => number, isUse
   refreshRoundTrips(route, now, () => {
     if (!isFirst || isUseful()) return;
     roundTrips.clear();
+    memory.contact.refuteNearest();
     memory.measureAt = 0;
     delete memory.firstMeasurement;
   });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Client } from '../../../src/keyspace/client.ts';
+import { nearbyFollower, noteLatency } from '../../../src/keyspace/nearby.ts';
 import { newMemory, type Route } from '../../../src/keyspace/route.ts';
 import { PROPOSAL_ID_LENGTH, stampOf } from '../../../src/protocol/commands.ts';
 import {
@@ -93,6 +94,20 @@ describe('keyspace client', () => {
     const page = client.list({ prefix: '/a/', limit: 0, consistency: { type: 'exact', revision: 9, nearby: true } });
     await expect(page).rejects.toThrow(CompactedError);
     expect(calls).toEqual(['1 list', '2 list']);
+  });
+
+  it('stops preferring the replica that responded first once all measure the same', async () => {
+    const { route, memory } = clientOf({ 1: found, 2: found, 3: found });
+    const kept: Promise<unknown>[] = [];
+    Object.assign(route, { multiRegion: true, keep: (work: Promise<unknown>) => kept.push(work) });
+    const now = () => 10_000;
+    memory.leader = 1;
+    memory.contact.beginSurvey();
+    memory.contact.heard(3);
+    expect(nearbyFollower(route, now())).toBe(3);
+    noteLatency(route, 500, now);
+    await Promise.all(kept);
+    expect(nearbyFollower(route, now())).toBeUndefined();
   });
 
   it('does not count the time in which its own process stood still', async () => {
