@@ -94,7 +94,15 @@ const GENERATED_SUFFIX = /-(?:[4-9bcdf]{6,10}|\d{8})$/;
 const shareName = (name: string): string =>
   /^[\w./-]{0,80}$/.test(name) ? name.replace(GENERATED_SUFFIX, '') : `#${attemptKey(name)}`;
 
-export function consumerOf({ loop, item }: Pick<Row, 'loop' | 'item'>): Consumer {
+/** Each pass asks again for every entry of a backlog. */
+const known = new WeakMap<object, Consumer>();
+
+export function consumerOf(row: Pick<Row, 'loop' | 'item'>): Consumer {
+  if (!known.has(row)) known.set(row, parseConsumer(row));
+  return known.get(row)!;
+}
+
+function parseConsumer({ loop, item }: Pick<Row, 'loop' | 'item'>): Consumer {
   const [, namespace = '', name = ''] = SUBJECTS[loop]?.exec(item)?.filter(Boolean) ?? ['', '', item];
   const priority = PRIORITIES[loop] ?? (WORKLOAD_QUEUES.some((queue) => queue === loop) ? 'ordinary' : 'essential');
   return {
