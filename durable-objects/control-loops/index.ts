@@ -299,6 +299,7 @@ export class ControlLoopsObject {
   async #readOutbox({ overhead }: Supervisor, window: number, notOlderThan: Revision | undefined): Promise<Row[]> {
     const clusters = this.#clusters;
     const limit = window + (clusters?.heldRows ?? 0);
+    const startedAt = this.#now();
     const outbox = this.#connection.outbox.work(limit, notOlderThan);
     if (clusters !== undefined) {
       const started = await clusters.poll(outbox.then((rows) => rows.filter(({ loop }) => loop === 'cluster')));
@@ -306,6 +307,7 @@ export class ControlLoopsObject {
       if (clusters.busy) await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     }
     const rows = await outbox;
+    this.#pool.noteRead(this.#now() - startedAt);
     overhead.charge(READ_COST + rows.length * COST_PER_OUTBOX_ROW);
     return rows.flatMap(rowOf);
   }

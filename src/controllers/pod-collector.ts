@@ -20,6 +20,9 @@ const NODE_GONE = {
 /** How long a node may be missing before its pods are collected. */
 const QUARANTINE_MS = 40_000;
 
+/** Many nodes are often lost together, and each is an item of its own. */
+const WRITES = { concurrency: 4, maxPending: 16 };
+
 /** The end of a deleted node's quarantine. */
 const noteOf = (node: string): string => `podgc/${node}`;
 
@@ -55,11 +58,15 @@ async function collectFrom(cluster: Cluster, name: string, isOrphaned: boolean):
     const { namespace = '', name: podName = '' } = pod.metadata;
     if (isOrphaned || isDeleting(pod)) found.push(structuredClone({ namespace, name: podName }));
   });
-  await writeAll(found, async ({ namespace, name: podName }) => {
-    const [cause, pod] = await Promise.all([readCause(), cluster.get(pods, namespace, podName)]);
-    if (cause === undefined || pod === undefined || nodeNameOf(pod) !== name) return;
-    if (isOrphaned || isDeleting(pod)) await collect(cluster, pod, cause === 'gone' ? NODE_GONE : undefined);
-  });
+  await writeAll(
+    found,
+    async ({ namespace, name: podName }) => {
+      const [cause, pod] = await Promise.all([readCause(), cluster.get(pods, namespace, podName)]);
+      if (cause === undefined || pod === undefined || nodeNameOf(pod) !== name) return;
+      if (isOrphaned || isDeleting(pod)) await collect(cluster, pod, cause === 'gone' ? NODE_GONE : undefined);
+    },
+    WRITES,
+  );
 }
 
 async function collect(cluster: Cluster, pod: KubeObject, condition?: JsonObject): Promise<void> {

@@ -4,6 +4,8 @@
 const MAX_BUSY = 8;
 /** A step that has waited this long for one call, as for a webhook, gives up its place. */
 export const STALL_MS = 500;
+/** While storage is slow, a step must also have waited this many of its reads: more steps would make it slower still. */
+const STALL_READS = 4;
 /** Of busy and stalled steps together, which hold memory. */
 const MAX_PER_QUEUE = 48;
 const MAX_STEPS = 128;
@@ -36,6 +38,7 @@ export class StepPool {
   /** By queue, with the next job last. */
   #pending = new Map<string, { job: Job; rank: number }[]>();
   #batch = 0;
+  #readMs = 0;
 
   /** `ended` learns whether the step was one of an earlier batch. */
   constructor(hooks: Hooks) {
@@ -54,6 +57,11 @@ export class StepPool {
 
   get ended(): Promise<unknown> {
     return Promise.all(this.#steps.values());
+  }
+
+  /** Takes the duration of a read from storage. A slow one counts for a while, because load comes in waves. */
+  noteRead(ms: number): void {
+    this.#readMs = Math.max(ms, this.#readMs / 2);
   }
 
   /** Starts the jobs in their order. */
@@ -77,7 +85,7 @@ export class StepPool {
   }
 
   #isStalled({ activeAt }: Step): boolean {
-    return this.#hooks.now() - activeAt >= STALL_MS;
+    return this.#hooks.now() - activeAt >= Math.max(STALL_MS, STALL_READS * this.#readMs);
   }
 
   #fill(): void {

@@ -14,7 +14,7 @@ export const PARALLEL_WRITES = 32;
 const MAX_PENDING = 500;
 
 /** Give one of these for objects that may be large. */
-interface Bounds<T> extends Pick<PoolOptions<T>, 'sizeOf'> {
+interface Bounds<T> extends Pick<PoolOptions<T>, 'sizeOf' | 'concurrency'> {
   maxPending?: number;
 }
 
@@ -83,11 +83,11 @@ export const retryLater =
 export async function attemptAll<T>(
   items: readonly T[],
   send: (item: T, index: number) => Promise<unknown>,
-  { sizeOf, maxPending = sizeOf ? MAX_WRITES : MAX_PENDING }: Bounds<T> = {},
+  { sizeOf, concurrency = PARALLEL_WRITES, maxPending = sizeOf ? MAX_WRITES : MAX_PENDING }: Bounds<T> = {},
 ): Promise<Rejected<T>[]> {
   // Responses are dropped at once, since there may be thousands.
   const results = await runWrites(items, async (item, index) => void (await send(item, index)), {
-    ...(sizeOf ? { sizeOf } : { concurrency: PARALLEL_WRITES }),
+    ...(sizeOf ? { sizeOf } : { concurrency }),
     stall: { ms: STALL_MS, maxPending },
     stopsAt: (error) => !(error instanceof ApiError) || error.kind === 'throttled',
   });

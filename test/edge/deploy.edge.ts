@@ -138,14 +138,11 @@ test('the first deploy uses the saved key, waits for its route and gives kubectl
 
 test('the replicas are where the flags said, and gunwale replicas lists them', async () => {
   const replicas = cloudflare.rig!.objects().filter(({ className }) => className === 'Replica');
-  expect(replicas.map(({ name, hint, jurisdiction }) => `${name} ${hint} ${jurisdiction}`).sort()).toEqual([
-    'default/main/1 weur eu',
-    'default/main/2 eeur eu',
-    'default/main/3 weur eu',
-    'system/main/1 weur eu',
-    'system/main/2 eeur eu',
-    'system/main/3 weur eu',
-  ]);
+  expect(replicas.map(({ name, hint, jurisdiction }) => `${name} ${hint} ${jurisdiction}`).sort()).toEqual(
+    ['default/events', 'default/leases', 'default/main', 'system/main'].flatMap((group) =>
+      ['1 weur', '2 eeur', '3 weur'].map((place) => `${group}/${place} eu`),
+    ),
+  );
   const codeVersion = cloudflare.version;
   expect(JSON.parse(await outputOf(gunwale(['replicas', '-o', 'json'], folder, env)))).toMatchObject({
     voters: [1, 2, 3],

@@ -57,6 +57,7 @@ it.each(['full', 'silent', 'lost'])('a %s events shard stops no pod, lease or co
       .toContain('reached its storage limit');
   }
   await expectWorkloadsRun(cluster);
+  expect(await groupsOf(cluster)).toHaveLength(3);
   await rig.configure({ faults: [] });
   await deleteCluster(rig, fault);
 });
@@ -97,6 +98,15 @@ it('every isolate follows each change of the map of default, and versions only g
     }
   }
   expect(await statusesOf(rig, 'first')).toEqual([200, 200, 200]);
+});
+
+it('the doctor names the shard of an unreachable replica', async () => {
+  await updateCluster(rig, 'default', { suspended: true, shards: ['events'] });
+  const { name } = (await updateCluster(rig, 'default', { suspended: false })).status!.shards![0]!;
+  onTestFinished(() => rig.configure({ faults: [] }));
+  await rig.configure({ faults: [{ kind: 'retryable', to: `default/${name}/3` }] });
+  const { stdout } = await gunwale(['doctor', '--kubeconfig', rig.kubeconfig], rig.data).ended;
+  expect(stdout).toMatch(new RegExp(`shard ${name} .*cannot reach replica 3`));
 });
 
 it('all shards are restored, moved, recovered and erased', async () => {

@@ -1,6 +1,9 @@
 /** What the checks share, and the record of the objects they create. */
+
 import { randomBytes } from 'node:crypto';
+import { OVERVIEW_PATH } from '../../apiserver/metrics/paths.ts';
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
+import type { Overview } from '../../apiserver/tenants/overview.ts';
 import { MAIN } from '../../keyspace/shards.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { getCluster, type MembersResponse, membersPath } from '../cluster-api.ts';
@@ -68,12 +71,26 @@ export class Session {
   judgeGroup(judge: (group: MembersResponse) => Outcome): Promise<Outcome> {
     return retry(this.timeoutMs, async () => {
       try {
-        return judge(await this.operator.json<MembersResponse>('GET', membersPath(MAIN)));
+        const judgeShard = (shard: string): Promise<Outcome> =>
+          this.operator.json<MembersResponse>('GET', membersPath(shard)).then(judge);
+        const outcome = await judgeShard(MAIN);
+        for (const shard of await this.#otherShards())
+          await judgeShard(shard).catch((cause: Error) => {
+            throw new Error(`shard ${shard} (use --shard ${shard}): ${cause.message}`, { cause });
+          });
+        return outcome;
       } catch (error) {
         if (hasStatus(error, 401, 403)) return { skipped: 'this credential may not see the replicas' };
         throw error;
       }
     });
+  }
+
+  async #otherShards(): Promise<string[]> {
+    const overview = await this.operator.json<Overview>('GET', OVERVIEW_PATH).catch((error: unknown) => {
+      if (!hasStatus(error, 403, 404)) throw error;
+    });
+    return (overview?.groups ?? []).map(({ shard }) => shard).filter((shard) => shard !== MAIN);
   }
 
   async cleanUp(): Promise<string> {

@@ -61,7 +61,7 @@ class Run {
   readonly #user: Caller;
   /** By name, when each probe pod that does not run yet was requested. */
   readonly #probes = new Map<string, number>();
-  readonly peaks: Record<string, number> = {};
+  readonly #peaks: Record<string, number> = {};
 
   constructor(rig: Rig, cluster: RigCluster, traffic: Traffic, options: ClusterOptions) {
     [this.#rig, this.#cluster, this.#traffic, this.#options] = [rig, cluster, traffic, options];
@@ -115,7 +115,9 @@ class Run {
   }
 
   async deploy(): Promise<void> {
+    const startedAt = performance.now();
     await this.#rig.redeploy();
+    console.log(`Requests waited ${Math.round(performance.now() - startedAt)} ms for the rig to restart its runtime`);
     await this.#probing(this.#untilWatching());
   }
 
@@ -155,7 +157,8 @@ class Run {
     await meter.print();
     for (const { name, wasTainted } of this.#kubelets) if (wasTainted) failures.push(`the healthy ${name} was tainted`);
     for (const [name, bytes] of Object.entries(await this.#rig.liveMemory()))
-      this.peaks[name] = Math.max(bytes, this.peaks[name] ?? 0);
+      this.#peaks[name] = Math.max(bytes, this.#peaks[name] ?? 0);
+    printMemory(this.#peaks, DEFAULT_LIMITS.memoryBytes);
     await sleep(SETTLE_MS);
   }
 
@@ -208,6 +211,4 @@ export async function measureCluster(rig: Rig, options: ClusterOptions): Promise
   const run = resources.adopt(new Run(rig, await openCluster(rig, NAME), traffic, options), (one) => one.stop());
   console.log(`The kubelets run at ${options.speed} of their real rates`);
   for (const phase of ['start', ...options.phases] as const) await run.measure(phase);
-  console.log();
-  printMemory(run.peaks, DEFAULT_LIMITS.memoryBytes);
 }
