@@ -1,7 +1,5 @@
 /** What Cloudflare bills for a Durable Object, as the object counts it. */
 
-import { INTERVAL_SECONDS } from './activity.ts';
-
 /** `requests` includes a twentieth of each WebSocket message. */
 export type Billed = [rowsWritten: number, awakeSeconds: number, requests: number];
 
@@ -18,9 +16,11 @@ export interface ObjectUsage {
 export const sumBilled = (parts: readonly Readonly<Billed>[]): Billed =>
   NOTHING_BILLED.map((_, i) => parts.reduce((sum, part) => sum + part[i]!, 0)) as Billed;
 
-/** The Telemetry object gets a report and stores a row in each interval with requests. */
+/** An isolate with requests reports to the Telemetry object this often, which takes a request and a row. */
+export const REPORT_SECONDS = 10;
+
 export const meteringOf = (activeSeconds: number): Billed => [
-  activeSeconds / INTERVAL_SECONDS,
+  activeSeconds / REPORT_SECONDS,
   0,
-  activeSeconds / INTERVAL_SECONDS,
+  activeSeconds / REPORT_SECONDS,
 ];

@@ -1,4 +1,5 @@
 import type { Activity } from '../../protocol/activity.ts';
+import { REPORT_SECONDS } from '../../protocol/object-usage.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import {
   addSamples,
@@ -12,7 +13,7 @@ import { shutdown } from '../../util/shutdown.ts';
 import type { Metrics } from './metrics.ts';
 
 /** Must end well within the 30 s of `waitUntil`. */
-const REPORT_MS = 10_000;
+const REPORT_MS = REPORT_SECONDS * 1000;
 const RARE_REPORT_MS = 300_000;
 /** Less than half the time for which the Telemetry object keeps an isolate's gauges. */
 const HEARTBEAT_MS = 120_000;
