@@ -339,7 +339,7 @@ export class ControlLoopsObject {
     if (rows.length === 0) budget.endThrottling();
     const queue = this.#queue;
     queue.update(rows, this.#now());
-    const entries = queue.due(this.#now()).filter((entry) => !queue.isRunning(entry));
+    const entries = queue.ready(this.#now());
     if (entries.length === 0 && !acknowledges()) return undefined;
     await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
     const epoch = (await this.#connection.refresh?.()) ?? this.#runs.epoch;

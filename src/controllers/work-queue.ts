@@ -17,6 +17,9 @@ const MAX_COOLDOWN_MS = 60_000;
 const MAX_SPINS = 2;
 /** Further delays are forgotten in hibernation, and those items run once too early. */
 const MAX_STORED = 10_000;
+/** These add the work of every object. They pause behind a backlog, at most this long, or new work would wait for all of it. */
+const CATCHING_UP: readonly Queue[] = ['resync', 'standby'];
+const MAX_YIELD_MS = 20_000;
 
 export interface Row {
   id: number;
@@ -151,6 +154,14 @@ export class WorkQueue {
   /** Includes entries that are running. Longest wait first. */
   due(now: number): Entry[] {
     return [...this.#entries.values()].filter(({ due }) => due <= now).sort((a, b) => a.due - b.due);
+  }
+
+  /** The due entries that may take a step. */
+  ready(now: number): Entry[] {
+    const ready = this.due(now).filter((entry) => !this.isRunning(entry));
+    const yields = ({ loop, task, due }: Entry): boolean =>
+      task !== undefined && CATCHING_UP.includes(loop) && now - due < MAX_YIELD_MS;
+    return ready.length > BATCH / 2 ? ready.filter((entry) => !yields(entry)) : ready;
   }
 
   /** Whether it has a step in progress, or another entry for its object has a task. */

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { resultOf } from '../../../src/controllers/outcome.ts';
+import { Task } from '../../../src/controllers/task.ts';
 import { WorkQueue } from '../../../src/controllers/work-queue.ts';
 
 test.each([
@@ -51,4 +52,16 @@ test('a removed row that is read again does not take the place of a newer one', 
   queue.update([row(9)], 0);
   queue.update([row(5), row(9)], 0);
   expect([queue.finished, queue.due(0).map(({ id }) => id)]).toEqual([[5], [9]]);
+});
+
+test('a paused resync adds no more work behind a backlog, but is not starved', () => {
+  const queue = new WorkQueue();
+  const backlog = Array.from({ length: 150 }, (_, i) => ({ id: i + 1, loop: 'job' as const, item: `${i}` }));
+  queue.update([{ id: 0, loop: 'resync', item: '' }, ...backlog], 0);
+  const [resync, ...others] = queue.ready(0);
+  expect(resync!.loop).toBe('resync');
+  resync!.task = new Task(async () => resultOf(['done']));
+  expect([0, 20_000].map((now) => queue.ready(now).includes(resync!))).toEqual([false, true]);
+  for (const entry of others.slice(50)) queue.discard(entry);
+  expect(queue.ready(0)).toContain(resync);
 });
