@@ -390,7 +390,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   #run(identity: Identity): void {
-    const { sql } = this.ctx.storage;
+    const sql = this.#usage.loading(this.ctx.storage.sql);
     const log = new RaftLog(sql, Object.keys(identity.founders ?? {}).map(Number), undefined, isolateMemory);
     const life: Life = { over: false };
     const settings = new Settings(this.env.GUNWALE_CONFIG, identity.tenant);

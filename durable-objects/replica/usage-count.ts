@@ -15,6 +15,7 @@ interface Unsaved extends Pick<ObjectUsage, 'since' | 'recent'> {
   savedAt: number;
   /** Since the last count. */
   requests: number;
+  rowsLoaded: number;
 }
 
 /** By the bindings and the object's name. An isolate usually outlives a hibernation; if not, a minute is lost. */
@@ -30,9 +31,25 @@ export class UsageCount {
   constructor(storage: DurableObjectStorage, env: object, name = '') {
     const byName = unsaved.get(env) ?? new LRUCache<string, Unsaved>({ max: 1_024 });
     this.#storage = storage;
-    this.#unsaved = byName.get(name) ?? { since: Date.now(), recent: [], savedAt: 0, requests: 0 };
+    this.#unsaved = byName.get(name) ?? { since: Date.now(), recent: [], savedAt: 0, requests: 0, rowsLoaded: 0 };
     unsaved.set(env, byName.set(name, this.#unsaved));
     this.#changes = this.#readChanges();
+  }
+
+  /** Counts the rows that are read through the result in this turn. They are much of what a rarely used cluster costs. */
+  loading(sql: SqlStorage): Sql {
+    let cursors: { rowsRead?: number }[] | undefined = [];
+    queueMicrotask(() => {
+      for (const { rowsRead = 0 } of cursors!) this.#unsaved.rowsLoaded += rowsRead;
+      cursors = undefined;
+    });
+    return {
+      exec(query, ...bindings) {
+        const cursor = sql.exec(query, ...bindings);
+        cursors?.push(cursor);
+        return cursor;
+      },
+    };
   }
 
   request(): void {
@@ -75,6 +92,7 @@ export class UsageCount {
       changes - this.#changes,
       Math.max(0, now - (this.#awakeSince ?? now)) / 1000,
       this.#unsaved.requests,
+      this.#unsaved.rowsLoaded,
     ];
     if (billed.every((count) => count === 0)) return;
     const { time } = emptyInterval(now);
@@ -82,7 +100,7 @@ export class UsageCount {
     // A replica that is only read never saves.
     if (recent.length > HISTORY_SECONDS / INTERVAL_SECONDS + 1)
       recent.unshift([0, sumBilled(recent.splice(0, 2).map(([, old]) => old))]);
-    [this.#changes, this.#unsaved.requests] = [changes, 0];
+    [this.#changes, this.#unsaved.requests, this.#unsaved.rowsLoaded] = [changes, 0, 0];
     this.#awakeSince &&= now;
   }
 

@@ -108,11 +108,18 @@ export function advance(account: Account, reading: Reading, now: number): Partia
   };
   const { billed } = reading.footprint ?? account.footprint ?? {};
   if (billed === undefined) return modelled;
-  const [rowsWritten, activeSeconds, objectRequests] = sumBilled([
+  const [rowsWritten, activeSeconds, objectRequests, rowsLoaded] = sumBilled([
     advanceBilled(account, billed),
     meteringOf(after.activeSeconds - before.activeSeconds),
   ]);
-  return { ...modelled, rowsWritten, activeSeconds, objectRequests, coveredReplicaWrites: modelled.replicaWrites };
+  return {
+    ...modelled,
+    rowsWritten,
+    activeSeconds,
+    objectRequests,
+    rowsLoaded,
+    coveredReplicaWrites: modelled.replicaWrites,
+  };
 }
 
 function advanceBilled(account: Account, billed: NonNullable<Footprint['billed']>): Billed {

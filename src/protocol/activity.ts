@@ -74,6 +74,7 @@ export interface UsageTotals {
   /** As the replicas have counted them, and the part of `replicaWrites` that this covers. */
   rowsWritten?: number;
   objectRequests?: number;
+  rowsLoaded?: number;
   coveredReplicaWrites?: number;
   /** Of management operations. Absent: none. */
   transferredBytes?: number;

@@ -62,24 +62,24 @@ it.each(['full', 'silent', 'lost'])('a %s events shard stops no pod, lease or co
   await deleteCluster(rig, fault);
 });
 
-it('a write calls only the shard of its resource', async () => {
+it('a create in main and a lease renewal each take one call', async () => {
   const cluster = await createCluster(rig, 'calls', { shards: BOTH, settings: { controlLoops: 'none' } });
-  await addAll(cluster, 'x', 0);
-  for (const [path, shard] of [
-    [PATHS[0], 'main'],
-    [LEASES, 'leases'],
-  ]) {
+  const [, , lease] = await addAll(cluster, 'x', 0);
+  const callsOf = async (path: string, options: object) => {
     await rig.resetCounts();
-    await cluster.json(path!, { body: named('y'), isolate: 0 });
+    await cluster.json(path, { ...options, isolate: 0 });
     const calls = await rig.trace({
       from: 'worker-0',
       to: new RegExp(`^${cluster.uid}/\\w+/\\d`),
       kind: /^(rpc|call)$/,
     });
-    expect(
-      calls.map(({ operation, to }) => `${operation} ${to.split('/')[1]}`).filter((call) => !call.startsWith('ping')),
-    ).toEqual([`propose ${shard}`]);
-  }
+    return calls
+      .map(({ operation, to }) => `${operation} ${to.split('/')[1]}`)
+      .filter((call) => !call.startsWith('ping'));
+  };
+  expect(await callsOf(PATHS[0]!, { body: named('y') })).toEqual(['propose main']);
+  const body = { ...lease, spec: { holderIdentity: 'a' } };
+  expect(await callsOf(`${LEASES}/x`, { method: 'PUT', body })).toEqual(['propose leases']);
 });
 
 it('every isolate follows each change of the map of default, and versions only grow', async () => {

@@ -103,12 +103,13 @@ export function estimateCost(
   const recent = counted?.flatMap((usage) =>
     usage.recent.flatMap(([time, billed]) => (time * 1000 >= since ? [billed] : [])),
   );
-  const [rows, awakeSeconds, objectRequests] = recent
+  const [rows, awakeSeconds, objectRequests, rowsLoaded] = recent
     ? sumBilled([...recent, meteringOf(activeSeconds)])
-    : [0, activeSeconds * replicas, 0];
+    : [0, activeSeconds * replicas, 0, 0];
   const totals = {
     ...(recent && {
       rowsWritten: rows * monthly,
+      rowsLoaded: rowsLoaded * monthly,
       objectRequests: objectRequests * monthly,
       coveredReplicaWrites: writes * replicas * monthly,
     }),
@@ -152,7 +153,7 @@ function amountsOf(totals: Omit<UsageTotals, 'snapshotByteSeconds'>, logBytes: n
   const transferMs = megabytes * MS_PER_TRANSFERRED_MEGABYTE;
   return {
     rowsWritten: rowsWritten + modelled * ROWS_PER_WRITE,
-    rowsRead: replicaWrites * ROWS_READ_PER_WRITE + (totals.transferredRecords ?? 0),
+    rowsRead: replicaWrites * ROWS_READ_PER_WRITE + (totals.transferredRecords ?? 0) + (totals.rowsLoaded ?? 0),
     gigabyteSeconds: (activeSeconds + transferMs / 1000) * OBJECT_GIGABYTES,
     billedRequests: (objectRequests ?? requests - writes) + modelled + megabytes,
     workerRequests: requests,
