@@ -1,11 +1,12 @@
 /** Reads the state at any retained revision in bounded steps, without writing and without loading values. */
 
-import { byKey, inRange, isBefore, positionOf, successor } from '../../src/protocol/key-order.ts';
+import { byKey, isBefore, positionOf, successor } from '../../src/protocol/key-order.ts';
 import type { RecordMeta, Revision } from '../../src/protocol/keyspace.ts';
 import { decodeMeta, metaOf } from '../../src/protocol/records.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { candidatesOf, type Filter, passes } from './candidates.ts';
 import { type Difference, type Overlay, PastOverlays, unwrittenOverlay } from './overlays.ts';
+import { between } from './recent.ts';
 import { BATCH_ROWS, EVERYTHING, type KeyChange, type Range, type RecordRef, type Storage } from './storage.ts';
 import type { Unwritten } from './unwritten.ts';
 
@@ -95,10 +96,7 @@ export class Snapshots {
   changes(after: Revision, through: Revision, range = EVERYTHING): KeyChange[] {
     const { stored, versions } = this.#unflushed();
     const written = after < stored ? this.#storage.changes(after, Math.min(through, stored), range) : [];
-    return [
-      ...written,
-      ...versions.filter(({ revision, key }) => revision > after && revision <= through && inRange(key, range)),
-    ];
+    return [...written, ...between(versions, after, through, range)];
   }
 
   dropBelow(compacted: Revision): void {

@@ -102,7 +102,7 @@ export class StateMachine {
     this.#recent = new Recent(RECENT_BYTES, budget);
     this.snapshots = new Snapshots(storage, () => this.#unwritten, budget);
     this.historyIndex = new HistoryIndex(
-      { changes: (...span) => this.#changes(...span), meta: (revision) => this.#meta(revision) },
+      { changes: (...span) => [...this.#changes(...span)], meta: (revision) => this.#meta(revision) },
       budget,
     );
     this.#isIndexed = storage.isIndexed(EVERYTHING);
@@ -288,11 +288,8 @@ export class StateMachine {
     yield* recent ?? between(this.#unwritten.versions, after, through, range);
   }
 
-  #changes(after: Revision, through: Revision, range: Range): KeyChange[] {
-    const isRecent = this.#recent.get(after + 1) !== undefined;
-    return isRecent
-      ? [...this.history(after, range, undefined, through)]
-      : this.snapshots.changes(after, through, range);
+  #changes(after: Revision, through: Revision, range: Range): Iterable<KeyChange> {
+    return this.#recent.after(after, range, through) ?? this.snapshots.changes(after, through, range);
   }
 
   #meta(revision: Revision): Uint8Array {
@@ -302,8 +299,7 @@ export class StateMachine {
 
   /** The keys of a range that changed after a revision, once for each change. Loads no records. */
   changedKeys(after: Revision, range: Range): Iterable<Pick<Version, 'key'>> {
-    const recent = this.#recent.after(after, range);
-    return recent ?? this.snapshots.changes(after, this.#scalars.revision, range);
+    return this.#changes(after, this.#scalars.revision, range);
   }
 
   /** Whether nothing in a range of keys has changed after a revision; false where that cannot be told at once. */

@@ -6,10 +6,10 @@
  */
 
 import { Reader, Writer } from '../../src/protocol/bytes.ts';
-import { inRange, isBefore } from '../../src/protocol/key-order.ts';
+import { isBefore } from '../../src/protocol/key-order.ts';
 import { LEASES_PREFIX, type Revision } from '../../src/protocol/keyspace.ts';
 import { checksum } from '../keyspace/checksum.ts';
-import { at } from '../keyspace/recent.ts';
+import { at, between } from '../keyspace/recent.ts';
 import { type Changes, type Range, rangeOf, type Version } from '../keyspace/storage.ts';
 import { verify } from './damage.ts';
 import { blob, firstRow, type Sql } from './sql.ts';
@@ -104,7 +104,7 @@ export class PackReader {
 
   *#history(after: Revision, through: Revision, range: Range): Generator<Version, undefined> {
     for (let pack = this.#next(after, through); pack !== undefined; pack = this.#next(pack.at(-1)!.revision, through))
-      yield* pack.filter(({ revision, key }) => revision > after && revision <= through && inRange(key, range));
+      yield* between(pack, after, through, range);
   }
 
   #next(after: Revision, through: Revision): Version[] | undefined {

@@ -44,7 +44,7 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
       watch: (request, signal) => watches.watch(request, signal),
     };
     const cached = inputs.over(shared, WORKER.now);
-    return () => ({ keyspace: layered(new InTurn(cached, cached, lines, platform), store), floor });
+    return () => ({ keyspace: layered(new InTurn(cached, lines, platform), store), floor });
   };
   const shards = new Map(shardNames(tenant.shards).map((name) => [name, connect(name)]));
   const open = (name: string) => shards.get(name)!();

@@ -8,12 +8,15 @@ import { unlessSilent } from './silence.ts';
 import { type ShardRef, shardRoute } from './tenant-routes.ts';
 
 /** Undefined for those that are unreachable. */
-function firstIdentities(env: Bindings, ref: ShardRef): Promise<(JoinAnswer | undefined)[]> {
-  const route = shardRoute(env, { ...ref, members: firstMembers(ref.placement) });
+export function peekIdentities(env: Bindings, ref: ShardRef): Promise<(JoinAnswer | undefined)[]> {
+  const route = shardRoute(env, ref);
   return Promise.all(
-    route.members.map((id) => unlessSilent(route, id, () => peekIdentity(route, id)).catch(() => undefined)),
+    ref.members.map((id) => unlessSilent(route, id, () => peekIdentity(route, id)).catch(() => undefined)),
   );
 }
+
+const firstIdentities = (env: Bindings, ref: ShardRef): Promise<(JoinAnswer | undefined)[]> =>
+  peekIdentities(env, { ...ref, members: firstMembers(ref.placement) });
 
 /**
  * For a cluster that has never served. An earlier attempt's choice stands. Any two choices are majorities, and the replica

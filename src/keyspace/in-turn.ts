@@ -34,16 +34,13 @@ export type Lines = Map<string, Line>;
  */
 export class InTurn implements Keyspace {
   readonly #inner: Keyspace;
-  readonly #shared: Pick<Keyspace, 'list' | 'watch'>;
   readonly #lines: Lines;
   readonly #platform: Platform;
   #held: { key: string; line: Line } | undefined;
   #read: { record: StoredRecord; basis: Basis | undefined } | undefined;
 
-  /** `shared`: lists and watches, which requests have in common where they ask for the same. */
-  constructor(inner: Keyspace, shared: Pick<Keyspace, 'list' | 'watch'>, lines: Lines, platform: Platform) {
+  constructor(inner: Keyspace, lines: Lines, platform: Platform) {
     this.#inner = inner;
-    this.#shared = shared;
     this.#lines = lines;
     this.#platform = platform;
   }
@@ -73,11 +70,11 @@ export class InTurn implements Keyspace {
   }
 
   list(request: ListRequest): Promise<ListPage> {
-    return this.#shared.list(request);
+    return this.#inner.list(request);
   }
 
   watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
-    return this.#shared.watch(request, signal);
+    return this.#inner.watch(request, signal);
   }
 
   async #turn(key: string, consistency: Consistency): Promise<GetResult> {

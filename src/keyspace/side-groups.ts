@@ -3,14 +3,12 @@
 import type { Bindings } from '../protocol/bindings.ts';
 import { firstLayout } from '../protocol/layout.ts';
 import { Client } from './client.ts';
-import { withFounders } from './founders.ts';
-import { peekIdentity } from './join.ts';
+import { peekIdentities, withFounders } from './founders.ts';
 import { LayoutStore } from './layout-store.ts';
 import { purgeShard } from './purge.ts';
 import { routeTo } from './route.ts';
-import { unlessSilent } from './silence.ts';
 import { WORKER } from './surroundings.ts';
-import { type ShardRef, shardRoute } from './tenant-routes.ts';
+import type { ShardRef } from './tenant-routes.ts';
 
 export type SideRef = ShardRef & { shard: string };
 
@@ -29,10 +27,7 @@ export interface SideGroups {
 
 export const sideGroups = (env: Bindings): SideGroups => ({
   async look(ref) {
-    const route = shardRoute(env, ref);
-    const seen = await Promise.all(
-      ref.members.map((id) => unlessSilent(route, id, () => peekIdentity(route, id)).catch(() => undefined)),
-    );
+    const seen = await peekIdentities(env, ref);
     const isPurged = seen.some((one) => one?.tombstone && !one.tombstone.forwarding);
     const unreachable = ref.members.filter((_, i) => seen[i] === undefined);
     return { state: isPurged ? 'purged' : seen.some(Boolean) ? 'used' : 'unused', unreachable };

@@ -14,7 +14,6 @@ const BYTES = { lease: 600, pod: 2_000, event: 700 };
 const STEP_MS = 10;
 
 export interface SimulatedOptions {
-  leaseBytes?: number;
   /** Of the warm-up, and of the measurement. */
   seconds?: number;
 }
@@ -22,7 +21,7 @@ export interface SimulatedOptions {
 /** Each client writes at its own random times. */
 export async function simulatedRowsPerWrite(
   { controllers, nodes, pods }: Omit<Workload, 'watches'>,
-  { leaseBytes = BYTES.lease, seconds = 2 * HOUR }: SimulatedOptions = {},
+  { seconds = 2 * HOUR }: SimulatedOptions = {},
 ): Promise<number> {
   const group = new Group([1], { memory: new MemoryBudget(48 << 20) });
   const leader = await group.elect();
@@ -46,8 +45,8 @@ export async function simulatedRowsPerWrite(
     };
     due.set(at, [...(due.get(at) ?? []), run]);
   };
-  for (let i = 0; i < controllers; i++) every(2_000, () => put(`leases/controller-${i}`, leaseBytes));
-  for (let i = 0; i < nodes; i++) every(10_000, () => put(`leases/node-${i}`, leaseBytes));
+  for (let i = 0; i < controllers; i++) every(2_000, () => put(`leases/controller-${i}`, BYTES.lease));
+  for (let i = 0; i < nodes; i++) every(10_000, () => put(`leases/node-${i}`, BYTES.lease));
   for (let i = 0; i < pods; i++) {
     every(60_000, () => put(`pods/${i}`, BYTES.pod));
     every(60_000, () => put(`events/${events++}`, BYTES.event, alignedLifetime(HOUR, group.now)));

@@ -216,5 +216,5 @@ test.each([
     ),
   );
   const revisions = history.mock.calls.reduce((sum, [after, , , through]) => sum + through! - after, 0);
-  expect(revisions).toBeLessThan(3.1 * 2_000);
+  expect(revisions + shard.state.historyIndex.reads.changes).toBeLessThan(3.1 * 2_000);
 });
