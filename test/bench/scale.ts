@@ -23,7 +23,7 @@ const apiOption = (flags: string, text: string): Option =>
   new Option(flags, `${text}; implies --api-only`).implies({ apiOnly: true });
 
 const given = new Command('npm run bench:scale --')
-  .description('Exits with 1 if a request fails, a count is wrong or an isolate is too large. Times are only reported.')
+  .description('Exits with 1 if a request fails, a count is wrong or an isolate passes 96 MB. Times are only reported.')
   .option('--pods <N>', `pods of about 6 KB ${defaults('pods')}`, integer(1, 1_000_000))
   .option('--nodes <N>', `nodes ${defaults('nodes')}`, integer(1, 100_000))
   .option('--namespaces <N>', `namespaces ${defaults('namespaces')}`, integer(1, 100_000))

@@ -1,7 +1,7 @@
 /** Lists, reads and writes in Kubernetes' largest supported cluster, without controllers or kubelets. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MEMORY_BOUND, peakLiveMemory } from '../../edge/memory-support.ts';
+import { peakLiveMemory } from '../../edge/memory-support.ts';
 import type { Rig } from '../../edge/rig.ts';
 import { ensureFilled, fill, type Sizes } from './cluster.ts';
 import { type ListCase, listCases, readList } from './lists.ts';
@@ -59,5 +59,5 @@ export async function measureApi(rig: Rig, options: ApiOptions): Promise<void> {
     () => runLoad(rig, load, lists, options),
     options.sampleSeconds * 1000,
   );
-  printMemory(peaks, MEMORY_BOUND);
+  printMemory(peaks);
 }

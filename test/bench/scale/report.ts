@@ -1,5 +1,7 @@
 /** What the scale benchmark prints. */
 
+import { MEMORY_BOUND } from '../../edge/memory-support.ts';
+
 export const REQUEST_TARGET_MS = 1_000;
 
 /** Any of them fails the run. */
@@ -16,9 +18,9 @@ export function printP99(name: string, times: readonly number[], target: number)
   printTime(`p99 of ${name}`, at(0.99), target, `${times.length} samples, median ${at(0.5)} ms, slowest ${at(1)} ms`);
 }
 
-export function printMemory(peaks: Record<string, number>, bound: number): void {
+export function printMemory(peaks: Record<string, number>): void {
   for (const [isolate, bytes] of Object.entries(peaks)) {
     console.log(`${`peak live memory of ${isolate}`.padEnd(34)}${(bytes / 1e6).toFixed(1).padStart(7)} MB`);
-    if (bytes >= bound) failures.unshift(`${isolate} passed ${bound / 1e6} MB`);
+    if (bytes >= MEMORY_BOUND) failures.unshift(`${isolate} passed ${MEMORY_BOUND / 1e6} MB`);
   }
 }

@@ -3,7 +3,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { at, condition, objects } from '../../../src/machinery/api/fields.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
-import { DEFAULT_LIMITS } from '../../edge/model.ts';
 import type { Rig } from '../../edge/rig.ts';
 import { createCluster, openCluster, type RigCluster, updateCluster } from '../../edge/tenant-support.ts';
 import { ensureFilled } from './cluster.ts';
@@ -158,7 +157,7 @@ class Run {
     for (const { name, wasTainted } of this.#kubelets) if (wasTainted) failures.push(`the healthy ${name} was tainted`);
     for (const [name, bytes] of Object.entries(await this.#rig.liveMemory()))
       this.#peaks[name] = Math.max(bytes, this.#peaks[name] ?? 0);
-    printMemory(this.#peaks, DEFAULT_LIMITS.memoryBytes);
+    printMemory(this.#peaks);
     await sleep(SETTLE_MS);
   }
 

@@ -122,17 +122,21 @@ describe('a rebuild', () => {
     const crashed = new Set<string>();
     for (let isDone = false; !isDone; ) {
       const writes = new Map<string, number>();
-      site.storage.intercept = (_uid, method) => {
+      let crashedInLeases = false;
+      site.storage.intercept = (uid, method) => {
         if (method !== 'propose') return;
         writes.set(site.lastPath, (writes.get(site.lastPath) ?? 0) + 1);
         const step = `${site.lastPath} ${writes.get(site.lastPath)}`;
-        if (crashed.size < crashed.add(step).size) throw serviceUnavailable('crash');
+        if (crashed.size === crashed.add(step).size) return;
+        crashedInLeases ||= uid.endsWith('/leases');
+        throw serviceUnavailable('crash');
       };
       isDone = await restoreDeployment(site.operator, backup, sections).then(
         () => true,
         ({ message }: Error) => {
           // A policy write that has reached only one shard has an unknown outcome.
-          expect(message).toMatch(/(?:crash|^Timeout).*\nRun the same command again/);
+          if (crashedInLeases) expect(message).toMatch(/(?:crash|^Timeout).*\nRun the same command again/);
+          else expect(message).toMatch(/crash.*\nRun the same command again/);
           return false;
         },
       );
