@@ -74,11 +74,14 @@ export class Session {
         const judgeShard = (shard: string): Promise<Outcome> =>
           this.operator.json<MembersResponse>('GET', membersPath(shard)).then(judge);
         const outcome = await judgeShard(MAIN);
-        for (const shard of await this.#otherShards())
+        const others = await this.#otherShards();
+        for (const shard of others)
           await judgeShard(shard).catch((cause: Error) => {
             throw new Error(`shard ${shard} (use --shard ${shard}): ${cause.message}`, { cause });
           });
-        return outcome;
+        return typeof outcome === 'string' && others.length > 0
+          ? `${outcome}; shards checked too: ${others.join(', ')}`
+          : outcome;
       } catch (error) {
         if (hasStatus(error, 401, 403)) return { skipped: 'this credential may not see the replicas' };
         throw error;
@@ -87,7 +90,7 @@ export class Session {
   }
 
   async #otherShards(): Promise<string[]> {
-    const overview = await this.operator.json<Overview>('GET', OVERVIEW_PATH).catch((error: unknown) => {
+    const overview = await this.client.json<Overview>('GET', OVERVIEW_PATH).catch((error: unknown) => {
       if (!hasStatus(error, 403, 404)) throw error;
     });
     return (overview?.groups ?? []).map(({ shard }) => shard).filter((shard) => shard !== MAIN);

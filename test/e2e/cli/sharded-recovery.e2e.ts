@@ -31,7 +31,8 @@ test('a rebuild, and the loss of the second shard', async () => {
     return new Client(connectionOf('kubeconfig', join(folder, name)));
   };
   const first = await start('--shards 2');
-  await run('cluster create dev');
+  await run('cluster create dev --shard events');
+  expect(await run('doctor --cluster dev --timeout 1m')).toMatch(/^ok +replica locations.*checked too: events$/m);
   await run('cluster update dev --replicas 1');
   const [main, dev] = await Promise.all([issue('default'), issue('dev')]);
   for (const client of [main, dev])
