@@ -312,6 +312,14 @@ export class ControlLoopsObject {
     return rows.flatMap(rowOf);
   }
 
+  /** While the budget holds work back, the head itself grows past that work. */
+  async #readLater({ budget, overhead }: Supervisor, limit: number, after: number): Promise<Row[]> {
+    if (budget.isThrottled) return [];
+    const rows = await this.#connection.outbox.work(limit, this.#connection.latestRevision?.(), after);
+    overhead.charge(READ_COST + rows.length * COST_PER_OUTBOX_ROW);
+    return rows.flatMap(rowOf);
+  }
+
   /**
    * The entries to advance. Undefined if there is nothing to do. Only that needs a quorum: a deposed leader's outbox lacks
    * the newest rows.
@@ -332,7 +340,11 @@ export class ControlLoopsObject {
       this.#readOutbox(supervisor, window, notOlderThan),
       acknowledges() && this.#acknowledge(supervisor),
     ]);
-    const rows = read.filter(({ id }) => !removed.has(id));
+    const headEnd = read.length >= window ? read.at(-1)!.id : Infinity;
+    const later = await this.#queue.lookAhead(headEnd, this.#now(), (limit, after) =>
+      this.#readLater(supervisor, limit, after),
+    );
+    const rows = [...read, ...later].filter(({ id }) => !removed.has(id));
     // The epoch is not known yet.
     const cluster = this.#runs.client(supervisor, { epoch: undefined });
     if (await supervisor.review(cluster, rows)) return [];

@@ -312,9 +312,9 @@ export class StateMachine {
   }
 
   /** Outbox rows, oldest first. */
-  work(limit: number): WorkRow[] {
+  work(limit: number, after = 0): WorkRow[] {
     if (this.#unwritten.doneRows > MAX_DONE_ROWS) this.flush();
-    return this.#unwritten.work(this.#storage, limit);
+    return this.#unwritten.work(this.#storage, limit, after);
   }
 
   hasWork(): boolean {

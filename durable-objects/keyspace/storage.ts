@@ -161,7 +161,7 @@ export interface Storage {
   /** The expiries that are due at `time`, in order of time and key. */
   due(time: number, limit: number, after?: Expiry): Expiry[];
   /** Oldest first. */
-  work(limit: number): WorkRow[];
+  work(limit: number, after?: number): WorkRow[];
   /**
    * Every answer to a proposal that may still be asked for again, whether a version carries it or not; and older ones.
    * With `only`, answers outside of it may be left out.

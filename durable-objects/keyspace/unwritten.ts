@@ -75,9 +75,9 @@ export class Unwritten {
   }
 
   /** The oldest outbox rows, stored or not. */
-  work(storage: Storage, limit: number): WorkRow[] {
-    const rows = storage.work(limit + this.#done.size).filter(({ id }) => !this.#done.has(id));
-    for (const row of this.#work.values()) if (rows.push(row) >= limit) break;
+  work(storage: Storage, limit: number, after = 0): WorkRow[] {
+    const rows = storage.work(limit + this.#done.size, after).filter(({ id }) => !this.#done.has(id));
+    for (const row of this.#work.values()) if (row.id > after && rows.push(row) >= limit) break;
     return rows.slice(0, limit);
   }
 

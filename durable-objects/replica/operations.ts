@@ -155,9 +155,9 @@ const LOCAL = new Map<string, Operation>([
   [
     'work',
     async (driver, body, suspect) => {
-      const { limit, consistency } = decodeWork(body);
+      const { limit, consistency, after } = decodeWork(body);
       await driver.reading.readable(consistency, suspect);
-      return encodeWorkAnswer(driver.leader, driver.state.work(limit), driver.state.scalars.revision);
+      return encodeWorkAnswer(driver.leader, driver.state.work(limit, after), driver.state.scalars.revision);
     },
   ],
   [

@@ -67,8 +67,8 @@ export class SqlStorage extends SqlReads implements Storage {
     return Array.from(rows, ([at, key]) => ({ at: at as number, key: key as string }));
   }
 
-  work(limit: number): WorkRow[] {
-    const rows = this.#sql.exec('SELECT id, loop, item FROM work ORDER BY id LIMIT ?', limit).raw();
+  work(limit: number, after = 0): WorkRow[] {
+    const rows = this.#sql.exec('SELECT id, loop, item FROM work WHERE id > ? ORDER BY id LIMIT ?', after, limit).raw();
     return Array.from(rows, ([id, loop, item]) => ({ id, loop, item }) as WorkRow);
   }
 

@@ -8,6 +8,10 @@ const BATCH = 200;
 /** While many rows repeat an item, more are read at a time, because each read runs the repeated items again. */
 const MAX_BATCH = 4_000;
 const MAX_BATCH_BYTES = 1 << 20;
+/** Rows behind a backlog that are read at a time, at most. */
+const LOOKAHEAD = 1_000;
+/** A controller with this many due items has a backlog. */
+const BACKLOG = BATCH / 2;
 /** New work retries a waiting item once its last attempt is this old. */
 const RETRY_AGE_MS = 1_000;
 /** Keeps repeated walks over a large collection to a fraction of the time. */
@@ -67,6 +71,12 @@ export class WorkQueue {
   /** Of rows that have not been read since the start. */
   readonly #stored: Map<number, StoredDelay>;
   #batch = BATCH;
+  /** How many rows of the current length may be read at once. */
+  #fitting = BATCH;
+  /** The newest row that has been read. */
+  #newest = 0;
+  /** The last row of the head of the outbox, if more may follow. */
+  #headEnd = Infinity;
 
   constructor(stored: readonly StoredDelay[] = []) {
     this.#stored = new Map(stored.map((delay) => [delay[0], delay]));
@@ -76,7 +86,10 @@ export class WorkQueue {
   get window(): number {
     const waiting = [...this.#entries.values()].filter(({ lastRun }) => lastRun !== undefined).length;
     const known = waiting + this.#stored.size;
-    return this.#finished.size + Math.max(this.#entries.size, known + Math.max(this.#batch, known >> 2));
+    return (
+      this.#finished.size +
+      Math.max(this.#entries.size - this.#behindHead().length, known + Math.max(this.#batch, known >> 2))
+    );
   }
 
   /** When the loops must wake up. Infinity if never. */
@@ -96,7 +109,33 @@ export class WorkQueue {
     return [...current, ...this.#stored.values()].slice(0, MAX_STORED);
   }
 
-  /** Takes in the head of the outbox. */
+  #behindHead(): Entry[] {
+    return [...this.#entries.values()].filter(({ id }) => id > this.#headEnd);
+  }
+
+  /**
+   * The rows behind the head that belong to controllers without a backlog, so that one controller's backlog holds up no
+   * other. Each row is read once here; one that is passed over waits until the head reaches it.
+   */
+  async lookAhead(
+    headEnd: number,
+    now: number,
+    read: (limit: number, after: number) => Promise<Row[]>,
+  ): Promise<Row[]> {
+    this.#headEnd = headEnd;
+    if (headEnd === Infinity) return [];
+    const after = Math.max(headEnd, this.#newest);
+    const later = (await read(Math.min(LOOKAHEAD, this.#fitting), after)).filter(({ id }) => id > after);
+    this.#newest = later.at(-1)?.id ?? after;
+    const due = Map.groupBy(this.due(now), ({ loop }) => loop);
+    const admitted = [...Map.groupBy(later, ({ loop }) => loop)].flatMap(([loop, rows]) => {
+      const items = new Set(due.get(loop)?.map(keyOf));
+      return rows.filter((row) => items.add(keyOf(row)).size <= BACKLOG);
+    });
+    return [...this.#behindHead(), ...admitted];
+  }
+
+  /** Takes in the head of the outbox, and the result of {@link lookAhead}. */
   update(rows: readonly Row[], now: number): void {
     const present = new Set(rows.map(({ id }) => id));
     for (const entry of this.#entries.values()) if (!present.has(entry.id)) this.#remove(entry);
@@ -121,8 +160,8 @@ export class WorkQueue {
     if (isResync) this.wake(now);
     if (hasNews) this.#notify(now);
     const longest = rows.reduce((most, { item }) => Math.max(most, item.length), 1);
-    const fitting = Math.min(MAX_BATCH, Math.floor(MAX_BATCH_BYTES / longest));
-    this.#batch = repeats > BATCH / 4 ? Math.max(BATCH, fitting) : BATCH;
+    this.#fitting = Math.max(BATCH, Math.min(MAX_BATCH, Math.floor(MAX_BATCH_BYTES / longest)));
+    this.#batch = repeats > BATCH / 4 ? this.#fitting : BATCH;
   }
 
   #add(row: Row, now: number): void {
@@ -161,7 +200,7 @@ export class WorkQueue {
     const ready = this.due(now).filter((entry) => !this.isRunning(entry));
     const yields = ({ loop, task, due }: Entry): boolean =>
       task !== undefined && CATCHING_UP.includes(loop) && now - due < MAX_YIELD_MS;
-    return ready.length > BATCH / 2 ? ready.filter((entry) => !yields(entry)) : ready;
+    return ready.length > BACKLOG ? ready.filter((entry) => !yields(entry)) : ready;
   }
 
   /** Whether it has a step in progress, or another entry for its object has a task. */

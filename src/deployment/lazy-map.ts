@@ -26,7 +26,7 @@ function mapped(open: () => Store, loadMap: () => Promise<unknown>): Store {
         keysOf(batch).some((key) => isPolicyKey(key) || mayLeaveMain(key)),
         (store) => store.propose(batch, policyRevision),
       ),
-    work: (limit, notOlderThan) => run(true, (store) => store.work(limit, notOlderThan)),
+    work: (...query) => run(true, (store) => store.work(...query)),
     policyRevision: () => open().policyRevision(),
     policyChanges: (after) => open().policyChanges(after),
   };

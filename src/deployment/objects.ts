@@ -68,14 +68,14 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
     return record && new TextDecoder().decode(record.value);
   }
 
-  async function work(limit: number, notOlderThan?: Revision): ReturnType<Outbox['work']> {
+  async function work(...query: Parameters<Outbox['work']>): ReturnType<Outbox['work']> {
     const found = refIsCurrent ? ref : await findRef(deployment, uid);
     if (found === undefined) return [];
     [ref, refIsCurrent] = [found, true];
     try {
       const keyspace = runtime().keyspace();
       const [rows] = await Promise.all([
-        (keyspace.outboxOf?.(MAIN) ?? keyspace).work(limit, notOlderThan),
+        (keyspace.outboxOf?.(MAIN) ?? keyspace).work(...query),
         // The Cluster controller's work starts without `refresh`.
         isSystem && policyOfOutbox(uid, runtime().keyspace()).then(requireCurrent),
       ]);

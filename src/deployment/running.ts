@@ -74,7 +74,7 @@ export class RunningCluster {
       watch: (request, signal) => noting(inner.watch(request, signal), note).then(streamOf),
       policyRevision: () => noting(inner.policyRevision(), note),
       policyChanges: (after) => noting(inner.policyChanges(after), note),
-      work: (limit, notOlderThan) => noting(inner.work(limit, notOlderThan), note),
+      work: (...query) => noting(inner.work(...query), note),
     };
   }
 }

@@ -136,8 +136,10 @@ export class Client implements Store {
     return (await this.#nearby.policyChanges(after, body)) ?? decodePolicyAnswer(await this.#ask('policy', body));
   }
 
-  async work(limit: number, notOlderThan?: Revision) {
-    const payload = await readFrom(notOlderThan, (consistency) => this.#ask('work', encodeWork(limit, consistency)));
+  async work(limit: number, notOlderThan?: Revision, after?: number) {
+    const payload = await readFrom(notOlderThan, (consistency) =>
+      this.#ask('work', encodeWork(limit, consistency, after)),
+    );
     const { rows, revision } = decodeWorkAnswer(payload);
     // Later reads must reflect the writes that caused these rows.
     if (revision !== undefined) this.#seen({ revision, policyRevision: 0 });

@@ -56,7 +56,8 @@ export class NearbyReader {
 
   #read(operation: string, encode: Encode, consistency: Consistency): Served {
     if (this.#passive) return undefined;
-    if (consistency.type === 'linearizable') return this.#ask(operation, () => encode(consistency));
+    if (consistency.type === 'linearizable' || (consistency.type === 'notOlderThan' && consistency.nearby))
+      return this.#ask(operation, () => encode(consistency));
     if (consistency.type !== 'leader' && consistency.type !== 'turn') return undefined;
     if (!consistency.nearby && !consistency.remembered) return undefined;
     return this.#ask(operation, () => encode({ type: 'notOlderThan', revision: this.#route.memory.seen }));

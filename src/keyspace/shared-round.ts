@@ -21,12 +21,17 @@ const LINEARIZABLE: Consistency = { type: 'linearizable' };
  */
 export class SharedRound {
   readonly #latest: LatestRevision;
+  readonly #nearby: boolean;
   /** Undefined while the next read needs a quorum. */
   #floor: Revision | undefined;
   #expiries = 0;
 
-  /** A read of another shard ends the round, and so does each write if `latest` knows no revision. */
-  constructor(latest: LatestRevision) {
+  /**
+   * A read of another shard ends the round, and so does each write if `latest` knows no revision. With `nearby`, a follower
+   * in this region may serve the later reads.
+   */
+  constructor(latest: LatestRevision, { nearby = false } = {}) {
+    this.#nearby = nearby;
     this.#latest = latest;
   }
 
@@ -86,7 +91,9 @@ export class SharedRound {
       return read(consistency).finally(() => this.expire());
     const expiries = this.#expiries;
     const isLease = paths.some((path) => path.startsWith(LEASES_PREFIX));
-    const result = await readFrom(isLease ? undefined : this.#required, read);
+    const result = await readFrom(isLease ? undefined : this.#required, (fresh) =>
+      read(this.#nearby && fresh.type === 'notOlderThan' ? { ...fresh, nearby: true } : fresh),
+    );
     if (expiries === this.#expiries) this.#floor = Math.max(this.#floor ?? 0, result.revision) || undefined;
     return result;
   }

@@ -24,7 +24,7 @@ export const layered = <T extends Keyspace>(layer: T, store: Store): T & Store =
   Object.assign(layer, {
     policyRevision: () => store.policyRevision(),
     policyChanges: (after: Revision) => store.policyChanges(after),
-    work: (limit: number, notOlderThan?: Revision) => store.work(limit, notOlderThan),
+    work: (...query: Parameters<Outbox['work']>) => store.work(...query),
   });
 
 /** Passes every call to the store through `around`. */
@@ -35,7 +35,7 @@ export const intercepted = (around: <T>(call: (store: Store) => Promise<T>) => P
   watch: (request, signal) => around((store) => store.watch(request, signal)),
   policyRevision: () => around((store) => store.policyRevision()),
   policyChanges: (after) => around((store) => store.policyChanges(after)),
-  work: (limit, notOlderThan) => around((store) => store.work(limit, notOlderThan)),
+  work: (...query) => around((store) => store.work(...query)),
 });
 
 export const passiveOf = (keyspace: KeyspaceView): Store => ('passive' in keyspace && keyspace.passive) || keyspace;

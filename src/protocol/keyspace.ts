@@ -126,7 +126,7 @@ export type Consistency =
   | { type: 'linearizable' }
   | { type: 'any' }
   | { type: 'leader' | 'turn'; remembered?: true | 'unlessNearby'; nearby?: true }
-  | { type: 'notOlderThan'; revision: Revision }
+  | { type: 'notOlderThan'; revision: Revision; nearby?: true }
   | { type: 'exact'; revision: Revision; nearby?: true };
 
 export const isUnconfirmed = ({ type }: Consistency): boolean => type === 'leader' || type === 'turn';
@@ -288,8 +288,15 @@ export interface PolicyReader {
 }
 
 export interface Outbox {
-  /** Work for the control loops, oldest first. A quorum confirms it, unless any state from `notOlderThan` on will do. */
-  work(limit: number, notOlderThan?: Revision): Promise<{ id: number; loop: WorkItem['loop']; item: string }[]>;
+  /**
+   * Work for the control loops, oldest first. A quorum confirms it, unless any state from `notOlderThan` on will do.
+   * `after` skips the rows up to that id. It is a hint: confirmed reads and replicas of 0.2.0 ignore it.
+   */
+  work(
+    limit: number,
+    notOlderThan?: Revision,
+    after?: number,
+  ): Promise<{ id: number; loop: WorkItem['loop']; item: string }[]>;
 }
 
 /** Everything that a cluster's replicas serve. */

@@ -342,17 +342,18 @@ export function decodeWorkAnswer(payload: Uint8Array): { rows: WorkRow[]; revisi
 }
 
 /** Earlier releases ignore `notOlderThan`, and confirm every read. */
-export function encodeWork(limit: number, consistency: Consistency): Uint8Array {
+export function encodeWork(limit: number, consistency: Consistency, after = 0): Uint8Array {
   const writer = new Writer(16).varint(limit);
-  return (consistency.type === 'notOlderThan' ? writer.f64(consistency.revision) : writer).finish();
+  return (consistency.type === 'notOlderThan' ? writer.f64(consistency.revision).f64(after) : writer).finish();
 }
 
-export function decodeWork(body: Uint8Array): { limit: number; consistency: Consistency } {
+export function decodeWork(body: Uint8Array): { limit: number; consistency: Consistency; after: number } {
   const reader = new Reader(body);
   const limit = reader.varint();
   return {
     limit,
     consistency: reader.done ? { type: 'linearizable' } : { type: 'notOlderThan', revision: reader.f64() },
+    after: reader.done ? 0 : reader.f64(),
   };
 }
 

@@ -41,7 +41,10 @@ async function firstEvent(query: string, isolate = 2): Promise<void> {
 }
 
 beforeAll(async () => {
-  const settings = { controlLoops: 'none', staticTokens: 'ann-token,ann,1\nbob-token,bob,2' };
+  const settings = {
+    controlLoops: 'none',
+    staticTokens: 'ann-token,ann,1\nbob-token,bob,2\nnode-token,system:node:n,3,system:nodes',
+  };
   rig = await startRig({ rtt: 100, settings });
   tokens.admin = rig.adminToken;
   tokens.robot = await serviceAccountToken(rig, 'robot');
@@ -130,15 +133,17 @@ describe('from a warm isolate', () => {
   beforeAll(() => rig.configure({ rtt: 100 }));
 
   it('further pods reuse what admission has read, and still see a change from another isolate', async () => {
+    // Its own account: one that changes elsewhere is not cached for a while.
+    await send(`${CORE}/serviceaccounts`, post('puller'));
     const spec = {
-      serviceAccountName: 'robot',
+      serviceAccountName: 'puller',
       priorityClassName: 'system-node-critical',
       containers: [{ name: 'c', image: 'i' }],
     };
     await send(`${CORE}/pods`, post('cached-0', { spec }));
     expect(await calls(`${CORE}/pods`, post('cached-1', { spec }))).toEqual(['outcome@3', 'proposeif@1']);
     const body = { imagePullSecrets: [{ name: 'new' }] };
-    await send(`${CORE}/serviceaccounts/robot`, { method: 'PATCH', body, isolate: 0 });
+    await send(`${CORE}/serviceaccounts/puller`, { method: 'PATCH', body, isolate: 0 });
     expect(await send(`${CORE}/pods`, post('cached-2', { spec }))).toMatchObject({ spec: body });
   });
 
@@ -201,6 +206,18 @@ describe('from a warm isolate', () => {
       discovery: ['nearpolicy@3'],
       watch: ['nearpolicy@3', 'watch@3'],
     });
+  });
+
+  it("a kubelet's get and token request read from the follower, and see a deletion elsewhere", async () => {
+    const spec = { nodeName: 'n', serviceAccountName: 'robot', containers: [{ name: 'c', image: 'i' }] };
+    const { metadata } = await rig.json<{ metadata: { uid: string } }>(`${CORE}/pods`, post('bound', { spec }));
+    const boundObjectRef = { apiVersion: 'v1', kind: 'Pod', name: 'bound', uid: metadata.uid };
+    const [pod, account, token] = [`${CORE}/pods/bound`, `${CORE}/serviceaccounts/robot/token`, 'node-token'];
+    const request = { token, body: { spec: { boundObjectRef } } };
+    expect(await calls(pod, { token })).toEqual(['nearget@3', 'nearget@3']);
+    expect(await calls(account, request)).toEqual(['get@1', ...Array(4).fill('nearget@3'), 'nearlist@3']);
+    await send(`${pod}?gracePeriodSeconds=0`, { method: 'DELETE', isolate: 0 });
+    expect(await Promise.all([status(pod, { token }), status(account, request)])).toEqual([403, 403]);
   });
 
   it('a definition changed in another isolate applies to the next write', async () => {

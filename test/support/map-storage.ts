@@ -120,8 +120,8 @@ export class MapStorage implements Storage {
     return due.sort(byTime).slice(0, limit);
   }
 
-  work(limit: number): WorkRow[] {
-    return [...this.#work.values()].slice(0, limit);
+  work(limit: number, after = 0): WorkRow[] {
+    return [...this.#work.values()].filter(({ id }) => id > after).slice(0, limit);
   }
 
   answers(): Iterable<Answered> {

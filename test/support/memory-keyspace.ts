@@ -154,8 +154,8 @@ class Memory implements MemoryKeyspace {
     return this.#state.scalars.revision;
   }
 
-  async work(limit: number) {
-    return this.#state.work(limit);
+  async work(limit: number, _notOlderThan?: number, after?: number) {
+    return this.#state.work(limit, after);
   }
 
   compact(revision = this.#state.scalars.revision): void {

@@ -1,5 +1,5 @@
 import { unauthenticatedBudget } from '../../keyspace/view.ts';
-import { ANONYMOUS, type UserInfo } from '../../machinery/api/identity.ts';
+import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
 import { EPOCH_HEADER } from '../../protocol/epoch.ts';
 import { GENERATION_HEADER } from '../../protocol/loops-generation.ts';
 import { isAgentPath } from '../../protocol/tunnel.ts';
@@ -15,6 +15,13 @@ import { attributesOf } from './attributes.ts';
 import { authorizerChain } from './chain.ts';
 import { authorizeClusterRequest, isClusterRequest } from './cluster-owner.ts';
 import { requireAllowed } from './index.ts';
+import { nodeOf } from './node.ts';
+
+/** A token is made from several objects, and a node's get is authorized from its pods. */
+const readsInSteps = ({ verb, resource, subresource }: RequestInfo, user: UserInfo): boolean =>
+  subresource === ''
+    ? verb === 'get' && resource !== '' && nodeOf(user) !== undefined
+    : resource === 'serviceaccounts' && subresource === 'token';
 
 export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> = ({
   config,
@@ -30,7 +37,15 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
   return async (c, next) => {
     const budget = c.get('user').name === ANONYMOUS ? anonymousBudget : undefined;
     const checkPolicyWrite = policySizeCheck(config.limits, c.get('info'), loopback !== undefined);
-    const options = { budget, checkPolicyWrite, credential: c.get('credential'), issued: c.get('issued'), keep };
+    const sharesRound = readsInSteps(c.get('info'), c.get('user'));
+    const options = {
+      budget,
+      sharesRound,
+      checkPolicyWrite,
+      credential: c.get('credential'),
+      issued: c.get('issued'),
+      keep,
+    };
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
     const epoch = loopback && c.req.raw.headers.get(EPOCH_HEADER);
     if (epoch) c.get('policy').pinEpoch(Number(epoch));

@@ -1,3 +1,4 @@
+import { SharedRound } from '../../keyspace/shared-round.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
@@ -84,6 +85,8 @@ export interface GuardOptions {
   budget?: TokenBucket;
   credential?: UnverifiedCredential;
   issued?: IssuedCredential;
+  /** The authorizers and the handler read with one quorum round. Only for a short request that writes nothing. */
+  sharesRound?: boolean;
   /** The runtime's `waitUntil`. */
   keep?: (work: Promise<unknown>) => void;
 }
@@ -104,6 +107,7 @@ export class RequestPolicy {
   readonly bare: KeyspaceView;
   readonly nearbyReads: NearbyReads;
   readonly #chain: AuthorizerChain;
+  readonly #records: Keyspace;
   #bundle: PolicyBundle;
   /** What holds under the bundle in force: parts by the names that they are followed by, decisions by themselves. */
   readonly #checks = new Map<unknown, (bundle: PolicyBundle) => unknown>();
@@ -137,7 +141,10 @@ export class RequestPolicy {
     this.#bundle = bundle;
     this.#requireIssued(bundle);
     if (options.issued) this.#checks.set(options.issued, (newer) => this.#requireIssued(newer));
-    this.nearbyReads = new NearbyReads(keyspace);
+    this.#records = options.sharesRound
+      ? new SharedRound((paths) => keyspace.latestRevision?.(paths), { nearby: true }).over(keyspace)
+      : keyspace;
+    this.nearbyReads = new NearbyReads(this.#records);
     const reads = this.nearbyReads.keyspace;
     this.keyspace = {
       get: (keys, consistency) => this.#checked(reads.get(keys, consistency), consistency),
@@ -213,7 +220,7 @@ export class RequestPolicy {
 
   /** What the authorizers decide from, under `bundle`. */
   data(bundle = this.#bundle): AuthorizationData {
-    return { bundle, keyspace: this.bare, chain: this.#chain };
+    return { bundle, keyspace: this.#records, chain: this.#chain };
   }
 
   /** The bundle in force for this request; replaced when the policy moves. */

@@ -1,12 +1,12 @@
 /** Wakes the controller of a workload when the workload, or something that it controls or could adopt, is written. */
 
 import { at, condition } from '../../../machinery/api/fields.ts';
-import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import type { WorkloadQueue } from '../../../protocol/control-loops.ts';
 import { urgentWork, controllerWork as work } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
-import { became, edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
+import { became, differs, edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal } from '../controlled.ts';
 import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
@@ -38,10 +38,21 @@ function isLost(change: WorkloadChange, queue: WorkloadQueue): boolean {
   return became(change, isTerminal) && (isDisrupted || (queue !== 'job' && !isDeleting(object)));
 }
 
+const REPLICATING: readonly WorkloadQueue[] = ['replicaset', 'replicationcontroller'];
+
+/** What their controllers react to in a pod. The rest, such as its node and restarts, only orders a scale-down. */
+function replicaState({ metadata: { labels, ownerReferences, deletionTimestamp }, status }: KubeObject): JsonValue {
+  const { status: ready, lastTransitionTime } = condition(at(status, 'conditions'), 'Ready') ?? {};
+  const readySince = ready === 'True' && [lastTransitionTime ?? ''];
+  return { labels, ownerReferences, deletionTimestamp, phase: at(status, 'phase'), readySince };
+}
+
 function ownerOf(change: WorkloadChange, object: KubeObject | undefined): Triggered[number] {
   const reference = object && controllerOf(object);
   const owner = reference && OWNERS.get(groupKindOf(reference));
   if (owner === undefined) return undefined;
+  if (change.old && !change.gone && REPLICATING.includes(owner.queue) && !differs(change, replicaState))
+    return undefined;
   const isUrgent = change.writer !== controllerUser(owner.account) && isLost(change, owner.queue);
   return (isUrgent ? urgentWork : work)(owner.queue, inNamespace(object!, reference!.name));
 }

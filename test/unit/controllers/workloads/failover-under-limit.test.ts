@@ -74,7 +74,7 @@ describe('failover takes as long as without a limit', () => {
       'pods without owners',
       async ({ cluster }) => {
         const spec = { nodeSelector: { no: 'where' }, containers: [{ name: 'c', image: 'i' }] };
-        for (let i = 0; i < 250; i++) await cluster.api.create(PODS, { metadata: { name: `bare${i}` }, spec });
+        for (let i = 0; i < 400; i++) await cluster.api.create(PODS, { metadata: { name: `bare${i}` }, spec });
       },
     ],
     [

@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from 'vitest';
 import { controllerUser } from '../../../../src/apiserver/authn/loopback.ts';
 import { ApiClient } from '../../../../src/controllers/connection.ts';
 import { podFromTemplate } from '../../../../src/controllers/workloads/pods.ts';
+import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { createPod, NS, PODS } from '../objects.ts';
 import { Cluster } from '../support.ts';
 import { APPS, items, lookAgain, revisionOf, setReady, template, workloadCluster } from './support.ts';
@@ -165,4 +166,23 @@ test('a pod that cannot be deleted does not block a scale-down', async () => {
   await scale(0);
   expect(await cluster.names(PODS)).toEqual([kept]);
   expect((await status()).conditions).toMatchObject([{ reason: 'FailedDelete', message: 'protected' }]);
+});
+
+test('a pod wakes its ReplicaSet only with what the set counts', async () => {
+  await createSet(1);
+  const [name] = await cluster.names(PODS);
+  const wakes = async (status: JsonObject) => {
+    await cluster.idle();
+    await cluster.api.mergePatch(`${PODS}/${name}/status`, { status });
+    return (await cluster.work()).some((item) => item.includes('replicaset'));
+  };
+  const ready = (status: string, day: number) => ({
+    conditions: [{ type: 'Ready', status, lastTransitionTime: `2026-01-0${day}T00:00:00Z` }],
+  });
+  expect(await wakes({ hostIP: '10.1.0.1', ...ready('False', 1) })).toBe(false);
+  expect(await wakes(ready('True', 1))).toBe(true);
+  expect(await wakes({ containerStatuses: [{ name: 'c', restartCount: 1 }] })).toBe(false);
+  expect(await wakes(ready('True', 2))).toBe(true);
+  expect(await wakes(ready('False', 2))).toBe(true);
+  expect(await wakes({ phase: 'Failed' })).toBe(true);
 });

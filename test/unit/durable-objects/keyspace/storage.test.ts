@@ -198,7 +198,13 @@ describe('changes that are only in memory', () => {
       [{}, { limit: 1 }, { term: 't:1' }].map((more) => wholePage(state, { ...query, ...more, revision: at })),
     );
     const history = [...state.history(compacted, rangeOf(PREFIX))];
-    return { lists, history, live: KEYS.map((key) => state.get(key)), due: state.due(time, 2), work: state.work(2) };
+    return {
+      lists,
+      history,
+      live: KEYS.map((key) => state.get(key)),
+      due: state.due(time, 2),
+      work: [state.work(2), state.work(2, 3)],
+    };
   }
 
   it('read as if they were stored, pruned or not, and leave the same rows', () => {
