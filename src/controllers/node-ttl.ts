@@ -4,6 +4,7 @@ import { NODE_TTL } from '../apiserver/resources/controlled.ts';
 import { collectionPrefix } from '../apiserver/resources/keys.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
+import { controllerWork } from '../protocol/controller-work.ts';
 import { type Cluster, core, pathTo } from './cluster.ts';
 import { unlessMissing } from './connection.ts';
 
@@ -19,7 +20,10 @@ const STEPS = [
 
 const ttlOf = ({ metadata }: KubeObject): string | undefined => metadata.annotations?.[NODE_TTL];
 
-/** The first node holds the cluster's current value, and is therefore changed last. */
+/**
+ * The first node holds the cluster's current value, and is therefore changed last. Only the item without a name changes
+ * all nodes, since many nodes often come or go together.
+ */
 export async function annotateNodeTtl(cluster: Cluster, name: string): Promise<void> {
   const request = { prefix: collectionPrefix(nodes, '', []), limit: 1, consistency: { type: 'linearizable' } } as const;
   const { records, remaining = 0 } = await cluster.connection.keyspace.list(request);
@@ -33,7 +37,10 @@ export async function annotateNodeTtl(cluster: Cluster, name: string): Promise<v
       cluster.api.mergePatch(pathTo(nodes, node), { metadata: { annotations: { [NODE_TTL]: ttl } } }),
     );
   };
-  if ((ttlOf(first) ?? ttl) === ttl) return annotate(await cluster.get(nodes, '', name));
+  if (name !== '') {
+    if ((ttlOf(first) ?? ttl) !== ttl) return cluster.enqueue([controllerWork('ttl')]);
+    return annotate(await cluster.get(nodes, '', name));
+  }
   await cluster.each(nodes, {}, (node) => node.metadata.name !== first.metadata.name && annotate(node));
   await annotate(first);
 }

@@ -146,7 +146,11 @@ class Run {
     counts.clear();
     const progress = (): void =>
       console.log(
-        [`${watches.open} open watches`, ...[...counts].map(([name, count]) => `${count} ${name}`)].join(', '),
+        [
+          `${watches.open} open watches`,
+          `${this.#running} running pods`,
+          ...[...counts].map(([name, count]) => `${count} ${name}`),
+        ].join(', '),
       );
     const timer = setInterval(progress, PROGRESS_MS);
     await this[phase]().finally(() => clearInterval(timer));
@@ -161,12 +165,14 @@ class Run {
     await sleep(SETTLE_MS);
   }
 
-  #untilRunning(): Promise<void> {
+  get #running(): number {
     const isRunning = (pod: KubeObject): boolean =>
       pod.metadata.ownerReferences !== undefined && at(pod, 'status', 'phase') === 'Running';
-    const running = (): number =>
-      this.#kubelets.reduce((sum, { pods }) => sum + [...pods.values()].filter(isRunning).length, 0);
-    return until('all pods run', () => running() === appCount(this.#options) * REPLICAS);
+    return this.#kubelets.reduce((sum, { pods }) => sum + [...pods.values()].filter(isRunning).length, 0);
+  }
+
+  #untilRunning(): Promise<void> {
+    return until('all pods run', () => this.#running === appCount(this.#options) * REPLICAS);
   }
 
   #untilWatching(): Promise<void> {
