@@ -47,6 +47,7 @@ const SMOKE = 'test/edge/smoke.edge.ts';
 const FEATURES = [
   'aborted-lists',
   'bookmarks',
+  'cluster-isolates',
   'command',
   'controller-limits',
   'credentials',

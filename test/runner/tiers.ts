@@ -31,6 +31,7 @@ const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
 const SLOW_E2E = [
   'agent',
+  'connections',
   'content-and-sizes',
   'defrag',
   'hang',
@@ -44,11 +45,13 @@ const SLOW_E2E = [
 ].map((name) => `test/e2e/${name}.e2e.ts`);
 const SLOW_CONSOLE = ['clusters', 'contents', 'overview'].map((name) => `test/console/${name}.browser.ts`);
 const SLOW_SCENARIOS = [
-  'denials/matrix',
-  'set-aside',
-  'workloads/failover-under-limit',
-  'workloads/ordinary-cluster',
-].map((name) => `test/unit/controllers/${name}.test.ts`);
+  'apiserver/management/snapshots/epoch',
+  'controllers/denials/matrix',
+  'controllers/set-aside',
+  'controllers/workloads/failover-under-limit',
+  'controllers/workloads/ordinary-cluster',
+  'harness/checks',
+].map((name) => `test/unit/${name}.test.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
