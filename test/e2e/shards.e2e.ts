@@ -139,7 +139,7 @@ test('a data folder keeps its shards, and its replicas can be listed', async () 
   expect((await api.get(`${LEASES}/passing/leases/l`)).json).toEqual(before);
   await cluster.stop();
   writeFileSync(recordFile(), record.replace('"leases"', '"secrets"'));
-  await expect(startLocalCluster([], cluster.folder)).rejects.toThrow('"secrets" cannot leave the shard main');
+  await expect(startLocalCluster([], cluster.folder)).rejects.toThrow('resource "secrets": only events and leases');
   writeFileSync(recordFile(), record);
   cluster = await startLocalCluster(FLAGS, cluster.folder);
 });

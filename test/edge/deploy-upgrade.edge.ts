@@ -58,9 +58,10 @@ test('deploy is not ready while the replicas run the last release', async () => 
   } finally {
     clearInterval(traffic);
   }
+  // The deploy has founded `system`, whose replicas count too.
   expect(await report()).toEqual({
     codeVersion: cloudflare.version,
-    replicas: { current: 3, outdated: 0, unreachable: 0 },
+    replicas: { current: 6, outdated: 0, unreachable: 0 },
   });
 });
 
