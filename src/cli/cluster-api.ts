@@ -18,6 +18,8 @@ export interface Members {
 /** The response to a GET of {@link membersPath}. Older releases and `gunwale start` report no code versions. */
 export interface MembersResponse {
   members: Members;
+  /** All of the cluster's. Absent in 0.2.0. */
+  shards?: string[] | undefined;
   /** The id of the upload that the Worker runs. */
   codeVersion?: string | undefined;
   /** `roundTripMs` is measured by the Worker, and null for an unreachable replica. */

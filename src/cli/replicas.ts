@@ -38,10 +38,13 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
   const send = (method: string, body?: object) => new Client(connection).json<Answer>(method, membersPath(shard), body);
   const print: (listing: Listing) => void = flags.output === 'json' ? printJson : printTable;
   if (action === 'list') {
-    const { members, codeVersion, replicas } = await send('GET');
+    const { members, codeVersion, replicas, shards = [] } = await send('GET');
     for (const { id, fault } of replicas ?? [])
       if (fault) process.stderr.write(`Warning: replica ${id}: ${oneLine(fault)}\n`);
     print({ ...members!, ...(codeVersion !== undefined && { codeVersion, replicas }) });
+    const others = shards.filter((other) => other !== shard);
+    if (others.length > 0)
+      process.stderr.write(`This is shard ${shard}. Pass --shard for the others: ${oneLine(others.join(', '))}\n`);
     return 0;
   }
   if (action === 'abandon') {

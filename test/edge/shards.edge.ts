@@ -112,6 +112,8 @@ it('the doctor names the shard of an unreachable replica', async () => {
 it('all shards are restored, moved, recovered and erased', async () => {
   await command('cluster', 'create', 'whole', '--shard=events,leases');
   const cluster = await openCluster(rig, 'whole');
+  const listed = gunwale(['replicas', '--cluster=whole', '--kubeconfig', rig.operatorKubeconfig], rig.data);
+  expect((await listed.ended).stderr).toContain('This is shard main. Pass --shard for the others: events, leases\n');
   const file = join(rig.data, 'whole.snapshot');
   await addAll(cluster, 'saved');
   await command('snapshot', 'save', 'whole', file);

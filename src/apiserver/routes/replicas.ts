@@ -4,6 +4,7 @@
  */
 import * as v from 'valibot';
 import { MembershipError, type ShardMembers } from '../../keyspace/members.ts';
+import { shardNames } from '../../keyspace/shards.ts';
 import { badRequest, forbidden, serviceUnavailable } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -23,12 +24,13 @@ function membersOf({ tenant, info }: RequestContext, deps: AppDeps): ShardMember
   return deps.members(tenant, shard);
 }
 
-/** The members as the leader reports them, with their locations and round trips. */
+/** The members as the leader reports them, with their locations and round trips, and the names of all shards. */
 export const showReplicas: PathHandler = async (ctx, _policy, deps) => {
   const members = membersOf(ctx, deps);
   if (members === undefined) return undefined;
   const shown = await members.show(Date.now() + WORK_MS);
-  return Response.json({ members: shown, ...(await members.locate(shown)), colo: ctx.request.cf?.colo });
+  const shards = shardNames(deps.config.tenant.shards);
+  return Response.json({ members: shown, ...(await members.locate(shown)), shards, colo: ctx.request.cf?.colo });
 };
 
 /** `{"replace": ID}` puts a new replica in a member's place, and `{"transfer": ID}` moves leadership. Both are idempotent. */

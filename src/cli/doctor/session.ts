@@ -1,9 +1,7 @@
 /** What the checks share, and the record of the objects they create. */
 
 import { randomBytes } from 'node:crypto';
-import { OVERVIEW_PATH } from '../../apiserver/metrics/paths.ts';
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
-import type { Overview } from '../../apiserver/tenants/overview.ts';
 import { MAIN } from '../../keyspace/shards.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { getCluster, type MembersResponse, membersPath } from '../cluster-api.ts';
@@ -71,14 +69,16 @@ export class Session {
   judgeGroup(judge: (group: MembersResponse) => Outcome): Promise<Outcome> {
     return retry(this.timeoutMs, async () => {
       try {
-        const judgeShard = (shard: string): Promise<Outcome> =>
-          this.operator.json<MembersResponse>('GET', membersPath(shard)).then(judge);
-        const outcome = await judgeShard(MAIN);
-        const others = await this.#otherShards();
+        const read = (shard: string): Promise<MembersResponse> => this.operator.json('GET', membersPath(shard));
+        const main = await read(MAIN);
+        const outcome = judge(main);
+        const others = main.shards?.filter((shard) => shard !== MAIN) ?? [];
         for (const shard of others)
-          await judgeShard(shard).catch((cause: Error) => {
-            throw new Error(`shard ${shard} (use --shard ${shard}): ${cause.message}`, { cause });
-          });
+          await read(shard)
+            .then(judge)
+            .catch((cause: Error) => {
+              throw new Error(`shard ${shard} (use --shard ${shard}): ${cause.message}`, { cause });
+            });
         return typeof outcome === 'string' && others.length > 0
           ? `${outcome}; shards checked too: ${others.join(', ')}`
           : outcome;
@@ -87,13 +87,6 @@ export class Session {
         throw error;
       }
     });
-  }
-
-  async #otherShards(): Promise<string[]> {
-    const overview = await this.client.json<Overview>('GET', OVERVIEW_PATH).catch((error: unknown) => {
-      if (!hasStatus(error, 403, 404)) throw error;
-    });
-    return (overview?.groups ?? []).map(({ shard }) => shard).filter((shard) => shard !== MAIN);
   }
 
   async cleanUp(): Promise<string> {
