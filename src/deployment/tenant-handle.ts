@@ -120,6 +120,11 @@ export class TenantHandle implements Tenant {
     return layer ? Object.assign(layer(keyspace), { outboxOf: keyspace.outboxOf?.bind(keyspace) }) : keyspace;
   }
 
+  async awaitReplicas(): Promise<number> {
+    if (this.#options.map.shards === undefined) await this.settings();
+    return (await this.#mapped().awaitReplicas?.()) ?? 0;
+  }
+
   #mapped(): KeyspaceView {
     const { shards } = this.#options.map;
     return shards ? this.#runtime().keyspaceWith(shards) : this.#runtime().keyspace();

@@ -14,7 +14,7 @@ import { Remembering } from './recent-records.ts';
 import { awaitShard } from './replicated.ts';
 import type { Route } from './route.ts';
 import { claimSeats } from './seats.ts';
-import { MAIN, shardNames } from './shards.ts';
+import { isExpendable, MAIN, shardNames } from './shards.ts';
 import { SharedLists } from './shared-lists.ts';
 import { SharedWatches } from './shared-watches.ts';
 import { WORKER } from './surroundings.ts';
@@ -54,7 +54,8 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
     return { keyspace: clientOf(route, 'passive'), floor: route.memory.floor };
   });
   const awaitReplicas = async (): Promise<number> => {
-    const waits = [...shards.keys()].map((name) => awaitShard(routeOf(env, tenant, name, keep)!, open(name).keyspace));
+    const names = shardNames(tenant.shards.filter((spec) => !isExpendable(spec)));
+    const waits = names.map((name) => awaitShard(routeOf(env, tenant, name, keep)!, open(name).keyspace));
     return (await Promise.all(waits)).reduce((sum, count) => sum + count);
   };
   const main = routeOf(env, tenant, MAIN, keep)!;

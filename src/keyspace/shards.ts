@@ -31,6 +31,9 @@ export const unshardable = (resource: string): string | undefined =>
 export const mayLeaveMain = (path: string): boolean =>
   Object.values(SHARDABLE).some((prefix) => path.startsWith(prefix) || prefix.startsWith(path));
 
+/** Whether the shard's loss must hold nothing up. Its reads and writes take the policy from `main`. */
+export const isExpendable = ({ resources }: ShardSpec): boolean => !resources.includes('leases');
+
 export const shardNames = (shards: readonly Pick<ShardSpec, 'name'>[]): string[] => [
   MAIN,
   ...shards.map(({ name }) => name),

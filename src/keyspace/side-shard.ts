@@ -20,7 +20,7 @@ import {
 import { GENERATION_KEY } from '../protocol/loops-generation.ts';
 import { STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { SUSPENDED_KEY } from '../protocol/suspension.ts';
-import { prefixesOf, type ShardSpec } from './shards.ts';
+import { isExpendable, prefixesOf, type ShardSpec } from './shards.ts';
 import { readFrom } from './shared-round.ts';
 
 /** Below it lie the uids of namespaces that take nothing more. */
@@ -92,7 +92,7 @@ export class SideShard {
   /** `floor` is the isolate's memory. */
   constructor(spec: ShardSpec, main: Store, inner: Store, floor: Floor) {
     this.name = spec.name;
-    this.isExpendable = !spec.resources.includes('leases');
+    this.isExpendable = isExpendable(spec);
     this.#main = main;
     this.#inner = inner;
     this.#floor = floor;

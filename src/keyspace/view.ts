@@ -15,7 +15,7 @@ export interface KeyspaceView extends Store {
   found?(): Promise<boolean>;
   /** Releases the key that a `turn` read locked, when the write goes through another request's view. */
   endTurn?(): void;
-  /** Waits until the replicas of all shards have applied what is acknowledged. Returns how many did not confirm that. */
+  /** For `Tenant.awaitReplicas`. Absent where storage is not replicated. */
   awaitReplicas?(): Promise<number>;
 }
 

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:https';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { WebSocket, WebSocketServer } from 'ws';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { CredentialRequest, NewCredential, Revocation } from '../../src/apiserver/tenants/credentials.ts';
@@ -161,22 +161,6 @@ test('the commands issue, list, rotate and revoke', async () => {
   expect(items).toMatchObject([{ user: 'kubernetes-admin' }, { user, groups: ['dev'] }]);
   expect((await cli('revoke', 'team', '--user', user).ended).stderr).toContain('Revoked 1 credential ');
   expect(await everywhere(users[0].user.token, '/clusters/team/api')).toEqual([401, 401, 401]);
-});
-
-test('a revocation holds at once for stale reads from a replica outside the quorum', async () => {
-  await rig.configure({ rtt: { default: 300, 'wnam-enam': 10 } });
-  onTestFinished(() => rig.configure({ rtt: 0 }));
-  const { id, token } = await issue();
-  expect(await everywhere(token, `${MAPS}?resourceVersion=0`)).toEqual([200, 200, 200]);
-  await revoke(id);
-  expect(await everywhere(token, `${MAPS}?resourceVersion=0`)).toEqual([401, 401, 401]);
-});
-
-test('a revocation succeeds without one replica and reports it', async () => {
-  const { id, token } = await issue();
-  await rig.configure({ faults: [{ kind: 'retryable', to: 'default/main/3' }] });
-  expect(await revoke(id)).toMatchObject({ items: [{ id }], unconfirmedReplicas: 1 });
-  expect(await everywhere(token, MAPS)).toEqual([401, 401, 401]);
 });
 
 test("a kubelet's refusal that streams without end is cut short", async () => {

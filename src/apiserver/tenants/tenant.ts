@@ -60,6 +60,8 @@ export interface Tenant {
    * has settings already, or a replica is unreachable.
    */
   create(batchOf: FirstBatch): Promise<boolean>;
+  /** Waits until every replica that serves the policy has applied what is acknowledged. Returns how many did not confirm that. */
+  awaitReplicas(): Promise<number>;
   /** A handle for one task, whose reads share a quorum round (`SharedRound`). */
   sharingRound(): Tenant;
   /** A handle whose storage calls pass through `layer`, instead of any earlier one. */

@@ -126,7 +126,7 @@ export async function revokeCredentials(
   now: Date,
   tunnels: Tunnels,
 ): Promise<Revocation> {
-  const keyspace: KeyspaceView = tenant.keyspace();
+  const keyspace = tenant.keyspace();
   const { uid } = tenant.ref;
   let bundle = await currentPolicy(uid, keyspace);
   let selected = unexpired(bundle, now).filter(selects);
@@ -148,5 +148,5 @@ export async function revokeCredentials(
     );
   } while (selected.length > 0);
   await tunnels.disconnect([...bundle.agents.values()].filter(({ name }) => nodes.has(name)));
-  return { items, unconfirmedReplicas: (await keyspace.awaitReplicas?.()) ?? 0 };
+  return { items, unconfirmedReplicas: await tenant.awaitReplicas() };
 }
