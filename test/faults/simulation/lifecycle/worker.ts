@@ -163,6 +163,10 @@ class PlainTenant implements Tenant {
     }
   }
 
+  awaitReplicas(): never {
+    throw new TypeError('the simulation revokes no credentials');
+  }
+
   sharingRound(): Tenant {
     const round = new SharedRound((paths) => this.keyspace().latestRevision?.(paths));
     return this.withLayer((store) => round.overStore(store));
