@@ -8,6 +8,8 @@ export interface Bindings {
   GUNWALE_PLACEMENT?: string;
   /** Clusters are also served at NAME.HOST. Default: `localhost`. */
   GUNWALE_HOST?: string;
+  /** `DOMAIN[:PORT]`. Ingresses are served one label below it, and nothing else is. */
+  GUNWALE_INGRESS_DOMAIN?: string;
   /** The deployment's origin, for the URLs of its clusters. */
   GUNWALE_URL?: string;
   /** Receives scheduled snapshots. */

@@ -1,6 +1,7 @@
 import * as v from 'valibot';
 import { shardsFault } from '../../keyspace/shards.ts';
 import { withGates } from '../../machinery/api/features.ts';
+import { INGRESS_MODES } from '../../machinery/meta/ingress.ts';
 import { loopNames } from '../../protocol/control-loops.ts';
 import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
 import { bounded } from '../../util/work-meter.ts';
@@ -89,6 +90,8 @@ const fields = v.object({
   auditWebhook: v.exactOptional(v.nullable(auditWebhookSchema)),
   /** The cluster calls no address but its audit webhook. For copies, whose objects name another cluster's servers. */
   offline: v.optional(v.boolean(), false),
+  /** Who may open the Ingresses of class `gunwale`: nobody, the holders of a link, or everyone. */
+  ingress: v.optional(v.picklist(INGRESS_MODES), 'off'),
   /** Where Services are reached that webhooks name, by `namespace/name` or `namespace/name:port`: `host:port`. */
   serviceRoutes: v.optional(v.record(v.string(), v.string()), {}),
   /**

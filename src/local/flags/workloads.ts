@@ -1,9 +1,10 @@
 import { DEFAULT_SERVICE_RANGE } from '../../apiserver/config/fields/network.ts';
 import { maskSizeError, normalizeClusterCidr, podRanges } from '../../apiserver/config/fields/pod-ranges.ts';
 import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
+import { INGRESS_MODES } from '../../machinery/meta/ingress.ts';
 import { UsageError } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle } from './group.ts';
-import { bool, converted, integer, positiveDuration } from './values.ts';
+import { bool, converted, integer, oneOf, positiveDuration } from './values.ts';
 
 const podRangeFlags = flagGroup(
   {
@@ -74,6 +75,11 @@ export const workloadFlags: readonly FlagGroup[] = [
     type: bool,
     default: 'false',
     help: 'call no webhook, aggregated API, OIDC issuer, node or pod; only the audit webhook',
+  }),
+  setting('ingress', 'ingress', {
+    type: oneOf(...INGRESS_MODES),
+    default: 'off',
+    help: 'serve Ingresses of class gunwale: private needs a link, public is open to everyone',
   }),
   setting('node-monitor-grace-period', 'nodeMonitorGracePeriodSeconds', {
     type: converted(positiveDuration, (ms) => Math.ceil(ms / 1000)),

@@ -1,0 +1,61 @@
+/** Ingresses that are served at the edge, as the Worker, the CLI and the console see them. */
+import { at, int, objects, text } from '../api/fields.ts';
+import type { KubeObject } from '../api/object.ts';
+
+export const INGRESS_MODES = ['off', 'private', 'public'] as const;
+export type IngressMode = (typeof INGRESS_MODES)[number];
+
+export const INGRESS_CLASS = 'gunwale';
+export const INGRESS_CONTROLLER = 'gunwale.dev/ingress';
+/** Of `gunwale start`. The label directly below `localhost` names a cluster. */
+export const LOCAL_INGRESS_DOMAIN = 'ingress.localhost';
+
+/** Relative to a cluster. Takes a POST of an {@link IngressLinkRequest}. */
+export const INGRESS_LINKS_PATH = '/gunwale/ingress/links';
+export const DEFAULT_LINK_SECONDS: number = 24 * 3600;
+export const MAX_LINK_SECONDS: number = 30 * 24 * 3600;
+
+export interface IngressLinkRequest {
+  namespace: string;
+  name: string;
+  expirationSeconds?: number;
+}
+
+export interface IngressLinks {
+  /** One for each name of the Ingress. `host` is the rule's, or empty. */
+  links: { host: string; url: string }[];
+  /** Sooner than requested if the caller's credential expires first. */
+  expiresAt: string;
+}
+
+/** A label of `apiserver/config/ingress-names.ts`, and a domain. */
+const GENERATED = /^[a-z0-9-]{1,24}-[a-z0-9]{12}-(?:[a-z0-9]{25}|default)\.[a-z0-9.-]+$/;
+
+export const isGeneratedHost = (host: string): boolean => GENERATED.test(host);
+
+const withoutPort = (authority: string): string => authority.toLowerCase().replace(/\.?(:\d*)?$/, '');
+
+/** What precedes the domain in a host. Undefined unless the host is below the domain. Both may have a port. */
+export function labelBelow(host: string, domain: string | undefined): string | undefined {
+  if (!domain) return undefined;
+  const [name, suffix] = [withoutPort(host), `.${withoutPort(domain)}`];
+  return name.endsWith(suffix) ? name.slice(0, -suffix.length) : undefined;
+}
+
+/** The class that an Ingress names, or the empty string. */
+export const ingressClassOf = (ingress: KubeObject): string =>
+  text(at(ingress, 'spec', 'ingressClassName') ?? ingress.metadata.annotations?.['kubernetes.io/ingress.class']);
+
+/** The distinct hosts of the rules, each of which gets a name. The empty string stands for any host. */
+export function ruleHostsOf(ingress: KubeObject): string[] {
+  const hosts = new Set(objects(at(ingress, 'spec', 'rules')).map(({ host }) => text(host)));
+  return hosts.size > 0 ? [...hosts] : [''];
+}
+
+/** The URLs in the status of an Ingress, in the order of {@link ruleHostsOf}. Empty unless it is served at the edge. */
+export function ingressUrls(ingress: KubeObject): string[] {
+  return objects(at(ingress, 'status', 'loadBalancer', 'ingress')).flatMap(({ hostname, ports }) => {
+    const port = int(objects(ports)[0]?.port) || 443;
+    return isGeneratedHost(text(hostname)) ? `https://${text(hostname)}${port === 443 ? '' : `:${port}`}/` : [];
+  });
+}
