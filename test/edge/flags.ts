@@ -16,6 +16,7 @@ export function parseRigFlags(args: string[]): RigOptions {
     .option('--regions <NAME,...>', 'regions of Workers and replicas', regions, DEFAULT_REGIONS)
     .option('--isolates <N>', 'Worker isolates (default: one per region, at least 2)', integer(1, 16))
     .option('--isolate-clusters', "run each cluster's API server in an isolate of its own")
+    .option('--ingress-domain <DOMAIN>', 'serve Ingresses below this domain, such as ingress.localhost')
     .optionsGroup('Cluster settings:');
   const settingFlags = declareSettingFlags(command);
   command.parse(args, { from: 'user' });

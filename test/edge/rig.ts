@@ -14,7 +14,7 @@
  * - R2 has no latency or billing.
  */
 
-import { randomUUID } from 'node:crypto';
+import { randomUUID, X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -53,6 +53,8 @@ export interface RigOptions extends PlatformOptions {
   bucket?: boolean;
   /** As `gunwale deploy --isolate-clusters`. Default: whether EDGE_ISOLATE_CLUSTERS is set. */
   isolateClusters?: boolean;
+  /** As `gunwale deploy --ingress-domain`, with the rig's port. The edge's certificate covers `*.DOMAIN`. */
+  ingressDomain?: string;
   /** Bundles by name. Every party starts on the first. Default: this checkout's. */
   versions?: Record<string, Bundle>;
 }
@@ -76,8 +78,9 @@ export class Rig extends Platform {
     resources.defer(() => super.stop());
   }
 
-  /** Sends a request, by default as the administrator. */
-  override fetch(path: string, { token = this.adminToken, ...options }: FetchOptions = {}): Promise<Response> {
+  /** Sends a request, by default as the administrator unless it names a `host`. */
+  override fetch(path: string, options: FetchOptions = {}): Promise<Response> {
+    const { token = options.host === undefined ? this.adminToken : null } = options;
     return super.fetch(path, { ...options, token });
   }
 
@@ -148,14 +151,17 @@ async function start(options: RigOptions, resources: AsyncDisposableStack): Prom
   const data = options.data ?? join(scratch, 'data');
   prepareDataFolder(data);
   resources.use(await lockFolder(data));
-  const keys = await clusterKeys(join(data, 'pki'), ['localhost', '127.0.0.1']);
+  const keys = await edgeKeys(join(data, 'pki'), options.ingressDomain);
   const rig = new Rig(data, keys, options, resources);
   rig.operatorToken = await operatorToken(rig.rootKey);
   await rig.listen(options.port ?? 0);
   const { isolateClusters = Boolean(process.env.EDGE_ISOLATE_CLUSTERS) } = options;
   const versions = options.versions ?? { current: await buildBundle(undefined, isolateClusters) };
+  const ingress = options.ingressDomain && {
+    GUNWALE_INGRESS_DOMAIN: `${options.ingressDomain}:${new URL(rig.url).port}`,
+  };
   if (options.bindings) {
-    await rig.deploy({ versions, bindings: options.bindings });
+    await rig.deploy({ versions, bindings: { ...ingress, ...options.bindings } });
     return rig;
   }
   const [egress, egressKey] = [join(scratch, 'egress.sock'), randomUUID()];
@@ -165,10 +171,19 @@ async function start(options: RigOptions, resources: AsyncDisposableStack): Prom
     versions,
     egress,
     bucket: options.bucket,
-    bindings: { ...clusterBindings(rig, keys, options), EGRESS_KEY: egressKey },
+    bindings: { ...clusterBindings(rig, keys, options), ...ingress, EGRESS_KEY: egressKey },
   });
   if (options.provision !== false) await (options.legacyConfig ? rig.ready() : rig.provision(options.settings, true));
   return rig;
+}
+
+/** Keeps the names of a certificate that was generated beforehand. */
+async function edgeKeys(folder: string, ingressDomain: string | undefined): Promise<ClusterKeys> {
+  const keys = await clusterKeys(folder, ['localhost', '127.0.0.1']);
+  if (ingressDomain === undefined) return keys;
+  const entries = new X509Certificate(keys.server.cert).subjectAltName!.split(', ');
+  const names = entries.map((entry) => entry.slice(entry.indexOf(':') + 1));
+  return clusterKeys(folder, [...new Set([...names, `*.${ingressDomain}`])]);
 }
 
 function clusterBindings(rig: Rig, keys: ClusterKeys, options: RigOptions): Record<string, string> {

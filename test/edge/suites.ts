@@ -57,6 +57,7 @@ const FEATURES = [
   'provider-outage',
   'quota',
   'repair',
+  'rig-hosts',
   'rules',
   'settings',
   'shards',

@@ -9,7 +9,9 @@ export interface ClientOptions {
   method?: string | undefined;
   /** A list is sent as a repeated header. */
   headers?: Record<string, string | string[]>;
-  /** Anything but text and bytes is sent as JSON, with PATCH as a merge patch. */
+  /** For the Host header and TLS. The request still goes to the rig, whose port is added if there is none. */
+  host?: string | undefined;
+  /** Anything but text, bytes and a Readable is sent as JSON, with PATCH as a merge patch. */
   body?: unknown;
   /** `null` sends no credentials. */
   token?: string | null | undefined;
@@ -22,13 +24,16 @@ export interface ClientOptions {
 
 const WITHOUT_BODY = new Set([204, 205, 304]);
 
-/** Like `fetch`, but trusts the agent's CA and can repeat headers. */
+/** Like `fetch`, but trusts the agent's CA and can repeat headers. It follows no redirect and decodes no body. */
 export async function fetchThrough(agent: Agent, url: string, options: ClientOptions): Promise<Response> {
-  const { body, method = body === undefined ? 'GET' : 'POST', token, isolate, cf, signal } = options;
-  const payload = typeof body === 'string' || body instanceof Uint8Array ? body : JSON.stringify(body);
+  const { body, method = body === undefined ? 'GET' : 'POST', host, token, isolate, cf, signal } = options;
+  const isRaw = typeof body === 'string' || body instanceof Uint8Array || body instanceof Readable;
+  const payload = isRaw ? body : JSON.stringify(body);
   const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
   const headers = {
-    ...(body !== undefined && { 'content-type': type, 'content-length': Buffer.byteLength(payload) }),
+    ...(host && { host: host.includes(':') ? host : `${host}:${new URL(url).port}` }),
+    ...(body !== undefined && { 'content-type': type }),
+    ...(body !== undefined && !(payload instanceof Readable) && { 'content-length': Buffer.byteLength(payload) }),
     ...(token && { authorization: `Bearer ${token}` }),
     ...(isolate !== undefined && { [ISOLATE_HEADER]: isolate }),
     ...(cf && { [CF_HEADER]: JSON.stringify(cf) }),
@@ -36,8 +41,13 @@ export async function fetchThrough(agent: Agent, url: string, options: ClientOpt
   };
   // Errors after the response has begun surface in its body.
   const outgoing = request(url, { agent, method, headers, signal }).on('error', () => {});
-  const [reply] = (await once(outgoing.end(payload), 'response')) as [IncomingMessage];
+  if (payload instanceof Readable) payload.on('error', (error) => outgoing.destroy(error)).pipe(outgoing);
+  else outgoing.end(payload);
+  const [reply] = (await once(outgoing, 'response')) as [IncomingMessage];
   const status = reply.statusCode!;
   const stream = Readable.toWeb(reply) as unknown as ReadableStream;
-  return new Response(WITHOUT_BODY.has(status) ? null : stream, { status, headers: reply.headers as HeadersInit });
+  const lines = Object.entries(reply.headers).flatMap(([name, values = []]) =>
+    [values].flat().map((value): [string, string] => [name, value]),
+  );
+  return new Response(WITHOUT_BODY.has(status) ? null : stream, { status, headers: lines });
 }
