@@ -20,6 +20,8 @@ export interface Limits {
   snapshotsPerDay: number;
   /** Per Worker isolate, for the operator's log and again for the webhook's durable queue. */
   auditBytesPerHour: number;
+  /** Per Worker isolate. */
+  ingressRequestsPerSecond: number;
 }
 
 export interface Restrictions {
@@ -30,6 +32,8 @@ export interface Restrictions {
   owner?: string | undefined;
   /** Set in a copy of a live cluster: see `StoredSettings`. */
   protections?: Protection[];
+  /** The deployment's, as `DOMAIN[:PORT]`. */
+  ingressDomain?: string;
   /** Absent: every destination is allowed. */
   egress?: EgressPolicy;
   /** Set from the cluster's first join token on. */

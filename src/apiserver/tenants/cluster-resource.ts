@@ -85,6 +85,7 @@ export interface ClusterLimits {
   snapshotsPerDay?: number;
   /** A quantity. */
   auditBytesPerHour?: string;
+  ingressRequestsPerSecond?: number;
 }
 
 export interface ClusterSpec extends Partial<Placement> {

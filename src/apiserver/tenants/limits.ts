@@ -27,6 +27,7 @@ export const DEFAULTS: Limits = {
   snapshotStorage: SNAPSHOT_STORAGE_FACTOR * 2 ** 30,
   snapshotsPerDay: 288,
   auditBytesPerHour: 256 << 20,
+  ingressRequestsPerSecond: 500,
 };
 export const LIMIT_NAMES = Object.keys(DEFAULTS) as (keyof Limits)[];
 const UNLIMITED: Limits = { ...DEFAULTS, ...Object.fromEntries(LIMIT_NAMES.map((name) => [name, Infinity])) };
@@ -40,6 +41,7 @@ const RANGES: Record<keyof Limits, [least: number, most: number, expected: strin
   snapshotStorage: [1 << 20, 16 * 2 ** 40, 'a quantity from 1Mi to 16Ti'],
   snapshotsPerDay: [0, 86_400, 'an integer from 0 to 86400'],
   auditBytesPerHour: [64 << 10, 2 ** 40, 'a quantity from 64Ki to 1Ti'],
+  ingressRequestsPerSecond: [1, 1_000_000, 'an integer from 1 to 1000000'],
 };
 /** The rules travel in a header of every outbound call. */
 const MAX_EGRESS_RULES = 64;

@@ -27,6 +27,7 @@ interface SpecFlags extends Partial<Placement> {
   snapshotStorageLimit?: string;
   snapshotRateLimit?: number;
   auditLimit?: string;
+  ingressRateLimit?: number;
   allowEgress?: string[] | false;
   snapshotInterval?: string | false;
   snapshotRetain?: number;
@@ -77,6 +78,7 @@ export function declareSpecFlags(command: Command): SpecChange {
       countOrZero,
     )
     .option('--audit-limit <size>', "audit output to the operator's log per hour")
+    .option('--ingress-rate-limit <n>', 'requests to Ingresses per second', count)
     .option(
       '--allow-egress <list>',
       "all destinations it may call in the operator's network: host, *.domain, IP or CIDR, with an optional :port",
@@ -149,6 +151,7 @@ function limitsOf({ limits = {} }: ClusterSpec, flags: SpecFlags): object {
     snapshotStorage: flags.snapshotStorageLimit,
     snapshotsPerDay: flags.snapshotRateLimit,
     auditBytesPerHour: flags.auditLimit,
+    ingressRequestsPerSecond: flags.ingressRateLimit,
   });
 }
 

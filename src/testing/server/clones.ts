@@ -39,6 +39,7 @@ const UNRESTRICTED: ClusterSpec = {
     controllerWritesPerHour: 1_000_000_000,
     simulatedNodes: MAX_SIMULATED_NODES,
     auditBytesPerHour: '1Ti',
+    ingressRequestsPerSecond: 1_000_000,
   },
   egress: { allow: ['0.0.0.0/0', '::/0'] },
 };

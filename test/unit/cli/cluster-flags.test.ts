@@ -39,8 +39,8 @@ test.each([
   ['--watch-limit 7', { limits: { ...full.limits, watches: 7 } }],
   ['--watch-limit 7 --reset-limits', { limits: { watches: 7 } }],
   [
-    '--reset-limits --controller-write-limit 9 --simulated-node-limit 0 --audit-limit 1Mi',
-    { limits: { controllerWritesPerHour: 9, simulatedNodes: 0, auditBytesPerHour: '1Mi' } },
+    '--reset-limits --controller-write-limit 9 --simulated-node-limit 0 --audit-limit 1Mi --ingress-rate-limit 7',
+    { limits: { controllerWritesPerHour: 9, simulatedNodes: 0, auditBytesPerHour: '1Mi', ingressRequestsPerSecond: 7 } },
   ],
   [
     '--snapshot-storage-limit 2Gi --snapshot-rate-limit 4',

@@ -5,7 +5,7 @@ import { SECRET_FORMATS, TENANCY_GROUP } from '../../tenants/cluster-resource.ts
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 7;
+export const DEFINITION_VERSION = 8;
 
 const field =
   (type: string) =>
@@ -46,6 +46,7 @@ export const limitProperties: JsonObject = {
       'restores, moves, re-encryptions and version checks together, but never below 4.',
   ),
   auditBytesPerHour: string("Audit output to the operator's log in each Worker isolate, for example 64Mi."),
+  ingressRequestsPerSecond: integer('Rate of requests to Ingresses in each Worker isolate.'),
 };
 
 const spec = object('The desired state. Every field is optional.', {

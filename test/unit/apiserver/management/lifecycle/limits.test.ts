@@ -44,6 +44,7 @@ test.each([
   { limits: { snapshotStorage: '11Gi' } },
   { limits: { snapshotsPerDay: 289 } },
   { limits: { auditBytesPerHour: '257Mi' } },
+  { limits: { ingressRequestsPerSecond: 501 } },
   { snapshots: { interval: '1s', retain: 1000 } },
   { settings: { simulatedNodes: 101 } },
   { settings: { auditLogOptions: { format: 'legacy' } } },
