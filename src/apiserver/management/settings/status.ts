@@ -30,6 +30,7 @@ const SHOWN: JsonObject = {
   endpointReconcilerType: true,
   featureGates: true,
   hstsDirectives: true,
+  ingress: true,
   runtimeConfig: true,
   serviceClusterIPRange: true,
   serviceNodePortRange: true,

@@ -39,10 +39,11 @@ test('a clone keeps what its own settings do not name, and shows the result', as
 });
 
 test('the status hides what may be secret', async () => {
-  await m.create('hidden', { from: 'source' });
+  await m.create('hidden', { from: 'source', settings: { ingress: 'private' } });
   const [clone, { status }] = [await m.get('hidden'), await m.get('source')];
   expect(JSON.stringify([clone, status])).not.toContain('SECRET');
   expect(status.settings.staticTokens).toBe('(hidden)');
+  expect(clone.status.settings.ingress).toBe('private');
   expect(clone.status.settings.authorization.authorizers).toEqual([
     { type: 'Webhook', name: 'hook', webhook: '(hidden)' },
   ]);
