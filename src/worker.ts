@@ -7,6 +7,7 @@ import { controlLoopsClass } from '../durable-objects/control-loops/entry.ts';
 import { requiringName } from '../durable-objects/named.ts';
 import { Replica as ReplicaObject } from '../durable-objects/replica.ts';
 import { TelemetryObject } from '../durable-objects/telemetry/index.ts';
+import { serveAsset } from './deployment/assets.ts';
 import type { Bindings } from './protocol/bindings.ts';
 import { ledgerClient } from './protocol/usage.ts';
 
@@ -40,6 +41,8 @@ let deployment: typeof import('./deployment/index.ts') | undefined;
 
 export default {
   async fetch(request, env): Promise<Response> {
+    const asset = serveAsset(request, env);
+    if (asset !== undefined) return asset;
     deployment ??= await import('./deployment/index.ts');
     return deployment.serve(request, env);
   },

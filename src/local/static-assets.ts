@@ -1,4 +1,4 @@
-/** Serves the console and the standalone client as Cloudflare serves the static assets of wrangler.toml. */
+/** Serves the console and the standalone client as a deployed Worker serves the static assets of wrangler.toml. */
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -12,7 +12,7 @@ export interface WranglerConfig {
   main: string;
   account_id?: string;
   build?: object;
-  assets?: { directory: string };
+  assets?: { directory: string; binding?: string; run_worker_first?: string[] | boolean };
   dev?: { ip?: string; port?: number };
   vars?: Record<string, unknown>;
   routes?: unknown[];

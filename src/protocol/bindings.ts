@@ -12,6 +12,8 @@ export interface Bindings {
   GUNWALE_INGRESS_DOMAIN?: string;
   /** The deployment's origin, for the URLs of its clusters. */
   GUNWALE_URL?: string;
+  /** The console and the standalone client. Absent where they are served before the Worker runs. */
+  ASSETS?: Fetcher;
   /** Receives scheduled snapshots. */
   SNAPSHOTS?: R2Bucket;
   /** Places whose replicas this process owns, as JSON list; absent: all of them (one process, or production). */

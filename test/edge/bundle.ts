@@ -29,7 +29,7 @@ export interface Bundle {
   logs: LogSettings;
   /** Name of the binding that describes the version. */
   versionMetadata: string | undefined;
-  assets: { directory: string; run_worker_first: string[] | boolean } | undefined;
+  assets: { directory: string; binding?: string | undefined; run_worker_first: string[] | boolean } | undefined;
 }
 
 interface UploadMetadata {
@@ -80,8 +80,11 @@ export async function buildBundle(project = CHECKOUT, isolatesClusters = false):
 
 /** A dry run leaves the assets out of its upload. */
 function assetsOf(project: string): Bundle['assets'] {
-  const rules = /^run_worker_first = (.*)$/m.exec(readFileSync(join(project, 'wrangler.toml'), 'utf8'))?.[1];
-  return rules === undefined ? undefined : { directory: join(project, ASSETS), run_worker_first: JSON.parse(rules) };
+  const config = readFileSync(join(project, 'wrangler.toml'), 'utf8');
+  const rules = /^run_worker_first = (.*)$/m.exec(config)?.[1];
+  if (rules === undefined) return undefined;
+  const binding = /^binding = "(ASSETS)"$/m.exec(config)?.[1];
+  return { directory: join(project, ASSETS), binding, run_worker_first: JSON.parse(rules) };
 }
 
 function logSettingsOf({ observability = {} }: UploadMetadata): LogSettings {
@@ -111,7 +114,11 @@ export async function bundleOfUpload(form: FormData): Promise<Bundle> {
     limits: { ...(cpuMs && { cpuMs }), ...(subrequests && { subrequests }) },
     logs: logSettingsOf(metadata),
     versionMetadata: Object.keys(bindings('version_metadata', 'name'))[0],
-    assets: assets && { directory: join(CHECKOUT, ASSETS), run_worker_first: assets.config.run_worker_first ?? false },
+    assets: assets && {
+      directory: join(CHECKOUT, ASSETS),
+      binding: Object.keys(bindings('assets', 'name'))[0],
+      run_worker_first: assets.config.run_worker_first ?? false,
+    },
   };
 }
 

@@ -160,7 +160,7 @@ test('the console, with its headers, and the client are the only static assets, 
   expect(cloudflare.assets.get(cloudflare.manifest['/console/index.html']!.hash)).toContain('Raft group');
   expect(cloudflare.uploads.at(-1)!.assets!.config).toMatchObject({
     _headers: expect.stringContaining("Content-Security-Policy: default-src 'none'"),
-    run_worker_first: ['/*', '!/console/', '!/client/gunwale.cjs', '!/client/gunwale.cjs.sha256'],
+    run_worker_first: true,
   });
   for (const { contents } of (await buildBundle()).modules)
     expect(Buffer.from(contents).includes('u-cursor')).toBe(false);

@@ -17,7 +17,9 @@ export async function probeBundle(version: string, changes: Partial<Bundle> = {}
   });
   const modules = [{ name: 'probe.js', type: 'ESModule' as const, contents: outputFiles[0]!.text }];
   const own = { main: 'probe.js', modules, durableObjects: { PROBE: 'Probe' }, vars: {}, versionMetadata: undefined };
-  return { ...(await buildBundle()), ...own, ...changes };
+  const bundle = await buildBundle();
+  const assets = { directory: bundle.assets!.directory, run_worker_first: ['/*', '!/console/', '!/client/*'] };
+  return { ...bundle, ...own, assets, ...changes };
 }
 
 /** Runs an action of the probe in `worker-0`, which is in wnam. */

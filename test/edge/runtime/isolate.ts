@@ -28,6 +28,7 @@ interface RigBindings {
   FLAGS: string[];
   LOGS: LogSettings;
   PLATFORM: Fetcher;
+  ASSETS?: Fetcher;
   EGRESS?: Fetcher;
   SNAPSHOTS?: R2Bucket;
   /** One namespace for each isolate that runs objects. */

@@ -44,13 +44,14 @@ const placed = new Map<string, PlacedObject>();
 export const objectSockets = new WeakMap<WebSocket, PassedSocket>();
 
 export function environmentOf(caller: Caller): object {
-  const { VERSIONS, EGRESS, SNAPSHOTS } = bindings;
+  const { VERSIONS, ASSETS, EGRESS, SNAPSHOTS } = bindings;
   const namespaces = Object.values(VERSIONS)
     .flatMap(({ durableObjects }) => Object.entries(durableObjects))
     .map(([binding, className]) => [binding, namespaceOf(caller, className)]);
   return {
     ...VERSIONS[caller.version]!.variables,
     ...Object.fromEntries(namespaces),
+    ...(ASSETS && { ASSETS }),
     ...(EGRESS && { EGRESS: limitedService(EGRESS) }),
     ...(SNAPSHOTS && { SNAPSHOTS: limitedBucket(SNAPSHOTS) }),
     ...(bindings.LOADER !== undefined && { CLUSTER_LOADER: loaderOf(caller) }),
