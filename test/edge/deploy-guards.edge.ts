@@ -119,3 +119,25 @@ test('each difference from the plan is named, and a domain that moves during the
   ]);
   expect([code, staging.domains]).toEqual([1, [CUSTOM_HOST]]);
 });
+
+test('an ingress domain is kept from a fresh folder, and is removed only after its route', async () => {
+  const other = { pattern: 'example.test/k8s/*', zone_name: 'example.test' };
+  production.routes = [other];
+  const first = await deploy(`--domain=${CUSTOM_HOST}`, '--ingress-domain=apps.example.test');
+  expect(first.code, first.stderr).toBe(0);
+  expect(first.stderr).toContain('*.apps.example.test needs a proxied DNS record and an edge certificate');
+  expect(first.stderr).toContain('share the domain example.test');
+  await expectSuccess('--data=fresh');
+  expect(production.routes).toEqual([{ pattern: '*.apps.example.test/*' }, other]);
+  expect(production.values.GUNWALE_INGRESS_DOMAIN).toBe('apps.example.test');
+  expect(production.uploads.at(-1)).toMatchObject({
+    assets: { config: { run_worker_first: true } },
+    bindings: expect.arrayContaining([{ name: 'ASSETS', type: 'assets' }]),
+  });
+
+  expect((await deploy('--no-ingress-domain')).stderr).toContain('*.apps.example.test/* would serve the API');
+  expect(production.uploads).toHaveLength(2);
+  production.routes = [other];
+  await expectSuccess('--no-ingress-domain');
+  expect([production.routes, production.values.GUNWALE_INGRESS_DOMAIN]).toEqual([[other], undefined]);
+});

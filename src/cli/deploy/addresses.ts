@@ -1,7 +1,7 @@
 /** Decides where the Worker is reachable: workers.dev, preview URLs, custom domains and routes. */
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
-import type { Dashboard, Route } from './dashboard.ts';
+import { type Dashboard, type Route, routesIn } from './dashboard.ts';
 import type { DeployFlags } from './flags.ts';
 import type { DeploymentRecord } from './state.ts';
 
@@ -10,6 +10,7 @@ export interface Chosen {
   domain?: string | undefined;
   server?: string | undefined;
   wildcardZone?: string | undefined;
+  ingressDomain?: string | undefined;
 }
 
 export interface AddressInputs {
@@ -74,17 +75,24 @@ function chosenRoutes({ domain, wildcardZone }: Chosen): Route[] {
 
 /** wrangler replaces all custom domains if it is given one, and likewise all routes. So the dashboard's are repeated. */
 function routesOf({ config, dashboard }: AddressInputs, chosen: Chosen, before: Chosen): WranglerConfig['routes'] {
-  const { domain, wildcardZone } = chosen;
+  const { domain, wildcardZone, ingressDomain } = chosen;
   if (wildcardZone && !`.${domain}`.endsWith(`.${wildcardZone}`))
     throw new UsageError(
       `--wildcard-zone ${wildcardZone} needs a --domain in that zone: give one, or pass --no-wildcard-zone.`,
     );
-  if (!domain) return config.routes;
-  const published = [...((config.routes ?? []) as (Route | string)[]), ...chosenRoutes(chosen)];
-  const managed = [...published, ...chosenRoutes(before)].map((each) =>
-    typeof each === 'string' ? each : each.pattern,
-  );
-  const { domains = [], routes = [] } = dashboard?.worker ?? {};
-  const replaced = [...domains, ...(wildcardZone ? routes : [])];
-  return [...published, ...replaced.filter(({ pattern }) => !managed.includes(pattern))];
+  const own = routesIn(config);
+  const { worker } = dashboard ?? {};
+  const ingress = ingressDomain && `*.${ingressDomain}/*`;
+  // It is in place if the routes are unreadable, and publishing it alone would delete the others.
+  const isSafe = worker === undefined || worker.routes || wildcardZone || own.some((route) => !route.custom_domain);
+  const hasIngress = Boolean(ingress && isSafe);
+  if (!domain && !hasIngress) return config.routes;
+  // Cloudflare finds the zone of a bare pattern.
+  const added = hasIngress && !own.some(({ pattern }) => pattern === ingress) ? [ingress] : [];
+  const published = { ...config, routes: [...(config.routes ?? []), ...chosenRoutes(chosen), ...added] };
+  const earlier = chosenRoutes(wildcardZone ? before : { domain: before.domain });
+  const managed = [...routesIn(published), ...earlier].map(({ pattern }) => pattern);
+  const { domains = [], routes = [] } = worker ?? {};
+  const replaced = [...(domain ? domains : []), ...(wildcardZone || hasIngress ? routes : [])];
+  return [...published.routes, ...replaced.filter(({ pattern }) => !managed.includes(pattern))];
 }

@@ -31,6 +31,9 @@ export interface Route {
   previews_enabled?: boolean;
 }
 
+export const routesIn = ({ routes = [] }: WranglerConfig): Route[] =>
+  routes.map((route) => (typeof route === 'string' ? { pattern: route } : (route as Route)));
+
 /** Of an existing Worker. The last three are undefined if the login may not read them. */
 export interface WorkerState {
   workersDev: boolean;
@@ -86,7 +89,7 @@ export function withDashboardSettings(config: WranglerConfig, settings: WorkerSe
 /** What the upload changes, or may change, although no flag asks for it. */
 export function dashboardNotes(config: WranglerConfig, worker: WorkerState | undefined): string[] {
   if (worker === undefined) return [];
-  const published = (config.routes ?? []) as Route[];
+  const published = routesIn(config);
   const unread = [
     worker.settings === undefined && 'Logpush, Tail Workers, placement and log settings',
     worker.domains === undefined && published.some((route) => route.custom_domain) && 'custom domains',

@@ -2,12 +2,9 @@
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
 import type { Account } from '../cloudflare-api.ts';
-import type { Route } from './dashboard.ts';
+import { type Route, routesIn } from './dashboard.ts';
 import { domainOwner } from './look-up.ts';
 import { type Inputs, storedMetadata } from './plan.ts';
-
-export const routesIn = ({ routes = [] }: WranglerConfig): Route[] =>
-  routes.map((route) => (typeof route === 'string' ? { pattern: route } : (route as Route)));
 
 const domainsIn = (config: WranglerConfig): string[] =>
   routesIn(config).flatMap(({ pattern, custom_domain }) => (custom_domain ? pattern : []));

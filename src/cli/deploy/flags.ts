@@ -21,6 +21,7 @@ export interface DeployFlags extends Partial<Placement> {
   workersDev?: boolean;
   previewUrls?: boolean;
   wildcardZone?: string | false;
+  ingressDomain?: string | false;
   snapshotBucket?: string | false;
   enableClusters?: true;
   isolateClusters?: boolean;
@@ -78,6 +79,9 @@ export function declareDeployFlags(command: Command): () => DeployFlags {
     .option('--isolate-clusters', "run each cluster's API server in an isolate of its own (Dynamic Workers, in beta)")
     .option('--no-isolate-clusters', 'let the clusters share isolates again')
     .option('--enable-clusters', 'add a root key to a Worker that is configured by GUNWALE_CONFIG')
+    .optionsGroup('Ingresses (kept until given again):')
+    .option('--ingress-domain <domain>', 'serve Ingresses below this domain, by the route *.DOMAIN/*', ingressDomain)
+    .option('--no-ingress-domain', 'stop serving them; first delete that route in the dashboard')
     .optionsGroup('Egress service:')
     .addOption(new Option('--egress-url <url>', 'its public URL').argParser(httpsUrl).conflicts('egressVpcService'))
     .option('--egress-vpc-service <id>', 'its Workers VPC service')
@@ -106,6 +110,17 @@ function hostName(text: string): string {
   if (host.endsWith('.workers.dev')) throw new InvalidArgumentError('workers.dev is the default: omit --domain.');
   if (/^([a-z0-9-]{1,63}\.)+[a-z][a-z0-9-]+$/.test(host)) return host;
   throw new InvalidArgumentError('Give a host name such as k8s.example.com, without scheme, port or path.');
+}
+
+/** A host name has up to 253 characters, and an application's label up to 63. */
+const MAX_INGRESS_DOMAIN = 253 - 64;
+
+function ingressDomain(text: string): string {
+  if (/(^|\.)workers\.dev\.?$/.test(domainToASCII(text.trim())))
+    throw new InvalidArgumentError('workers.dev has no wildcard routes: give a domain in one of your zones.');
+  const domain = hostName(text);
+  if (domain.length <= MAX_INGRESS_DOMAIN) return domain;
+  throw new InvalidArgumentError(`Use up to ${MAX_INGRESS_DOMAIN} characters, to leave room for a label below it.`);
 }
 
 export function httpsUrl(text: string): string {

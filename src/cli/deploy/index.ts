@@ -27,6 +27,7 @@ import { awaitVersion, confirmVersion, defersUpdates } from './code-update.ts';
 import { dashboardNotes } from './dashboard.ts';
 import { withCheckedDomains } from './domains.ts';
 import type { DeployFlags } from './flags.ts';
+import { sharedParentWarning } from './ingress.ts';
 import { lookUpWorker } from './look-up.ts';
 import { locationWarning } from './placement.ts';
 import { type Inputs, type Plan, planDeploy } from './plan.ts';
@@ -93,17 +94,21 @@ async function versionOf({ flags, record, rootKey, deployed }: Inputs, plan: Pla
   return dependsOnRelease(flags.cluster) ? deployedVersion(record.url ?? plan.url, rootKey) : { existing: 'unknown' };
 }
 
-function warn({ flags, deployed = [], dashboard, egressKey }: Inputs, { config }: Plan, settings: Settings): void {
+function warn(inputs: Inputs, { config }: Plan, settings: Settings): void {
+  const { flags, deployed = [], dashboard, egressKey } = inputs;
   const hasEgress = egressKey !== undefined || deployed.some(({ name }) => name.startsWith('EGRESS'));
   const warnings = [
     ...warningsOf(settings, hasEgress),
     clearTextEgressWarning(config, deployed),
     locationWarning(flags.locations),
+    sharedParentWarning(inputs, config),
   ];
+  const wildcards = [flags.wildcardZone && config.vars?.GUNWALE_HOST, flags.ingressDomain].filter(Boolean);
   const notes = [
     ...dashboardNotes(config, dashboard?.worker),
-    flags.wildcardZone &&
-      `*.${config.vars?.GUNWALE_HOST} needs a proxied DNS record and an edge certificate, which deploy does not create.`,
+    ...wildcards.map(
+      (host) => `*.${host} needs a proxied DNS record and an edge certificate, which deploy does not create.`,
+    ),
     flags.workersDev === false &&
       dashboard?.worker?.workersDev &&
       'kubeconfigs and nodes that use the workers.dev address stop working.',
@@ -125,6 +130,9 @@ async function dryRun(
     `Worker:    ${config.name}`,
     `Address:   ${url ?? (flags.workersDev === false ? 'that of an earlier --domain or --server' : 'unchanged, or workers.dev')}`,
     ...(flags.workersDev === undefined ? [] : [`           workers.dev is ${flags.workersDev ? 'on' : 'off'}`]),
+    ...(flags.ingressDomain === undefined
+      ? []
+      : [`Ingresses: ${flags.ingressDomain ? `*.${flags.ingressDomain}` : 'none'}`]),
     `Version:   ${version}`,
     `Placement: ${JSON.stringify(cluster?.placement) ?? 'unchanged'}`,
     ...(config.worker_loaders ? ['Isolates:  one per cluster'] : []),

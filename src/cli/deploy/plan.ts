@@ -9,6 +9,7 @@ import { withBindings } from './bindings.ts';
 import { lostKeyError } from './ci.ts';
 import { withDashboardSettings } from './dashboard.ts';
 import type { DeployFlags } from './flags.ts';
+import { withIngress } from './ingress.ts';
 import { choosePlacement, PLACEMENT_FLAGS } from './placement.ts';
 import { rootKeyFile } from './state.ts';
 import type { Binding } from './wrangler.ts';
@@ -21,6 +22,7 @@ const metadataSchema = v.looseObject({
   server: v.optional(v.string()),
   /** The zone of the route `*.domain`. */
   wildcardZone: v.optional(v.string()),
+  ingressDomain: v.optional(v.string()),
 });
 
 type Metadata = v.InferOutput<typeof metadataSchema>;
@@ -67,7 +69,8 @@ export async function planDeploy(inputs: Inputs): Promise<Plan> {
     // An upload keeps the variables that it omits, so an outdated one is emptied.
     ...((url ?? bindingOf(inputs, 'GUNWALE_URL')) && { GUNWALE_URL: url ?? '' }),
   };
-  const base = withDashboardSettings({ ...config, ...addresses, vars }, dashboard?.worker?.settings);
+  const routed = withIngress(inputs, { ...config, ...addresses, vars }, metadata.ingressDomain);
+  const base = withDashboardSettings(routed, dashboard?.worker?.settings);
   return {
     config: withBindings(base, flags, deployed ?? [], cluster?.placement.jurisdiction),
     secrets: { ...(newKey && { GUNWALE_ROOT_KEY: newKey }), ...(egressKey && { EGRESS_KEY: egressKey }) },
@@ -94,11 +97,12 @@ export function storedMetadata(inputs: Inputs): Metadata {
 export function metadataOf(inputs: Inputs): Metadata {
   const stored = storedMetadata(inputs);
   const { domain, server, wildcardZone = domain !== false && stored.wildcardZone } = inputs.flags;
+  const { ingressDomain = stored.ingressDomain } = inputs.flags;
   const address =
     domain === undefined
       ? server && { server: server.replace(/\/$/, '') }
       : { domain: domain || undefined, server: undefined };
-  return { ...stored, ...address, wildcardZone: wildcardZone || undefined };
+  return { ...stored, ...address, wildcardZone: wildcardZone || undefined, ingressDomain: ingressDomain || undefined };
 }
 
 async function planCluster(inputs: Inputs, { keyId, domain, server }: Metadata): Promise<Plan['cluster']> {

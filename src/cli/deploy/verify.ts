@@ -5,8 +5,7 @@ import type { WranglerConfig } from '../../local/wrangler.ts';
 import { type Account, LookupError } from '../cloudflare-api.ts';
 import { say } from '../output.ts';
 import type { Addresses } from './addresses.ts';
-import { pick, type WorkerSettings, type WorkerState } from './dashboard.ts';
-import { routesIn } from './domains.ts';
+import { pick, routesIn, type WorkerSettings, type WorkerState } from './dashboard.ts';
 import { readWorker, versionBindings } from './look-up.ts';
 import type { Binding } from './wrangler.ts';
 
@@ -91,6 +90,7 @@ function plannedBindings({ config, secrets, deployed = [] }: Expected): Map<stri
     ...named(config.r2_buckets, 'bucket_name'),
     ...named(config.vpc_services, 'service_id'),
     ...named(config.services),
+    ...(config.assets?.binding ? [{ name: config.assets.binding }] : []),
     ...named(config.worker_loaders),
     ...named(config.version_metadata && [config.version_metadata]),
   ];

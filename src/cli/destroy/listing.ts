@@ -17,8 +17,10 @@ export function formatRows(title: string, rows: Row[]): string {
 
 const domainsOf = ({ domains, metadata: { domain } }: Worker): string[] => domains ?? (domain ? [domain] : []);
 
-const routesOf = ({ routes, metadata: { domain, wildcardZone } }: Worker): string[] =>
-  routes ?? (wildcardZone ? [`*.${domain}/*`] : []);
+const wildcardsOf = ({ metadata: { domain, wildcardZone, ingressDomain } }: Worker): string[] =>
+  [wildcardZone && domain, ingressDomain].flatMap((host) => (host ? `*.${host}` : []));
+
+const routesOf = (worker: Worker): string[] => worker.routes ?? wildcardsOf(worker).map((host) => `${host}/*`);
 
 const joined = (values: string[]): string[] => (values.length > 0 ? [values.join(', ')] : []);
 
@@ -52,7 +54,7 @@ export function leftRows(worker: Worker | undefined): Row[] {
   const bound = (type: string): Worker['bindings'] => bindings.filter((binding) => binding.type === type);
   const egressUrl = bindingOf(worker, 'EGRESS_URL')?.text;
   const hasEgress = bindings.some(({ name }) => name.startsWith('EGRESS'));
-  const wildcard = metadata.wildcardZone ? [`*.${metadata.domain}`] : [];
+  const wildcard = wildcardsOf(worker);
   const hosts = [...domainsOf(worker), ...wildcard];
   const other = bindings.filter(({ name, type }) => name === 'AUDIT_LOG' && !DATA_BINDINGS.includes(type));
   return [

@@ -13,7 +13,13 @@ const optionalText = v.fallback(v.optional(v.string()), undefined);
 const metadataSchema = v.pipe(
   v.string(),
   v.parseJson(),
-  v.object({ keyId: optionalText, domain: optionalText, server: optionalText, wildcardZone: optionalText }),
+  v.object({
+    keyId: optionalText,
+    domain: optionalText,
+    server: optionalText,
+    wildcardZone: optionalText,
+    ingressDomain: optionalText,
+  }),
 );
 const subdomainSchema = v.object({ subdomain: v.object({ enabled: v.nullish(v.boolean()), url: optionalText }) });
 const domainsSchema = v.array(v.object({ hostname: v.string(), service: optionalText }));
