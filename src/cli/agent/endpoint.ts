@@ -22,11 +22,12 @@ export interface ApiEndpoint {
 /** Longer than Go's clients keep an idle connection, so that they close it first. */
 const IDLE_MS = 120_000;
 
-/** Throws UsageError if the port cannot be opened. */
+/** `onForwarded` is called when a request has ended. Throws UsageError if the port cannot be opened. */
 export async function openEndpoint(
   { address, port }: Endpoint,
   upstream: Upstream,
   identity: NodeIdentity,
+  onForwarded?: (method: string, url: string) => void,
 ): Promise<ApiEndpoint> {
   const forKubelet = createSecureContext(await identity.servingForKubelet());
   const server = createSecureServer({
@@ -45,6 +46,8 @@ export async function openEndpoint(
     socket.on('close', () => sockets.delete(socket));
   });
   server.on('request', (request, response) => forwardRequest(request, response, upstream));
+  if (onForwarded)
+    server.on('request', ({ method, url }, response) => response.once('close', () => onForwarded(method, url)));
   server.on('upgrade', (request, socket, early) => forwardUpgrade(request, socket, early, upstream));
   await once(server.listen(port, address), 'listening').catch(({ message }: Error) => {
     throw new UsageError(`The agent cannot listen on ${hostPort(address, port)}: ${message}`);

@@ -6,5 +6,7 @@ export interface AgentFlags {
   nodeName?: string;
   stateDir: string;
   listen?: string;
+  /** Undefined keeps the choice of the last run. */
+  podNetwork?: boolean;
   systemd?: true;
 }

@@ -13,12 +13,15 @@ import { say } from '../output.ts';
 import { addToLoopback, parseListen } from './address.ts';
 import { backoffMs } from './backoff.ts';
 import { Calls } from './calls.ts';
+import { CNI_CONFIG_DIR } from './cni-config.ts';
 import { openEndpoint } from './endpoint.ts';
 import type { AgentFlags } from './flags.ts';
 import { NodeIdentity } from './identity.ts';
-import { joinOrResume } from './join.ts';
+import { clientOf, joinOrResume } from './join.ts';
 import { writeKubeletFiles } from './kubelet-files.ts';
-import { createStateDir, writeState } from './state.ts';
+import { PodNetwork, watchRanges } from './pod-network.ts';
+import { checkPrerequisites } from './prerequisites.ts';
+import { type AgentState, createStateDir, writeState } from './state.ts';
 import { keepTunnel, type TunnelOptions } from './tunnel.ts';
 import { Upstream } from './upstream.ts';
 
@@ -27,6 +30,7 @@ export async function agent(flags: AgentFlags): Promise<void> {
   const stop = new AbortController();
   onStopSignal(() => stop.abort());
   const listen = flags.listen === undefined ? undefined : parseListen(flags.listen);
+  checkPrerequisites(flags);
   createStateDir(stateDir);
   const lock = await lockFolder(stateDir);
   try {
@@ -40,8 +44,8 @@ export async function agent(flags: AgentFlags): Promise<void> {
   process.exit(0);
 }
 
-/** Joins, or checks the stored credential. Returns the node's name. */
-export async function joinOnly(flags: AgentFlags): Promise<string> {
+/** Joins, or checks the stored credential. */
+export async function joinOnly(flags: AgentFlags): Promise<AgentState> {
   const stateDir = resolve(flags.stateDir);
   createStateDir(stateDir);
   const lock = await lockFolder(stateDir);
@@ -49,7 +53,7 @@ export async function joinOnly(flags: AgentFlags): Promise<string> {
     const identity = new NodeIdentity(stateDir, await joinOrResume({ ...flags, stateDir }));
     await identity.refresh();
     writeState(stateDir, identity.state);
-    return identity.state.node;
+    return identity.state;
   } finally {
     lock.close();
   }
@@ -67,7 +71,8 @@ async function run(
   writeState(dir, identity.state);
   if (listen === undefined) addToLoopback(settings.address);
   const upstream = new Upstream(identity.state);
-  const endpoint = await openEndpoint(listen ?? settings, upstream, identity);
+  const network = identity.state.podNetwork ? podNetworkOf(identity) : undefined;
+  const endpoint = await openEndpoint(listen ?? settings, upstream, identity, network?.observe.bind(network));
   const url = localUrl((listen ?? settings).address, endpoint.port);
   const calls = new Calls(identity, upstream);
   let isReady = false;
@@ -95,13 +100,20 @@ async function run(
   try {
     await calls.start();
     writeKubeletFiles(dir, identity.state, url, settings.clusterDNS);
-    await Promise.all([keepTunnel(tunnel, signal), keepCurrent()]);
+    await Promise.all([keepTunnel(tunnel, signal), keepCurrent(), network?.keep(signal)]);
   } finally {
     stop.abort();
     endpoint.close();
     calls.close();
     upstream.reset();
   }
+}
+
+function podNetworkOf(identity: NodeIdentity): PodNetwork {
+  const { node } = identity.state;
+  return new PodNetwork(node, CNI_CONFIG_DIR, (signal) =>
+    watchRanges(clientOf(identity.state, identity.state.credential.token), node, signal),
+  );
 }
 
 function announce(dir: string, node: string, url: string): void {

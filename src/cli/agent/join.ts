@@ -32,13 +32,14 @@ export async function joinOrResume(flags: AgentFlags): Promise<AgentState> {
   const joinedWith = token === undefined ? stored?.joinedWith : createHash('sha256').update(token).digest('hex');
   if (joinedWith === undefined) throw new UsageError(`This node has not joined a cluster: ${NEW_TOKEN}.`);
   const server = serverOf(flags, stored);
+  const podNetwork = flags.podNetwork ?? stored?.podNetwork;
   if (stored?.joinedWith === joinedWith) {
     if (stored.node !== node) throw new UsageError(`${stateDir} belongs to node ${stored.node}: ${NEW_TOKEN}.`);
-    return { ...stored, ...server };
+    return { ...stored, ...server, podNetwork };
   }
   const nodeCA = stored?.nodeCA ?? (await makeAuthority('gunwale-node-ca'));
   const credential = await exchange(server, token!, node);
-  const state: AgentState = { version: 1, ...server, node, joinedWith, credential, nodeCA };
+  const state: AgentState = { version: 1, ...server, node, joinedWith, credential, nodeCA, podNetwork };
   writeState(stateDir, state);
   say(`Joined ${server.server} as node ${node}.`);
   return state;

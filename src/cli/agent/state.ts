@@ -18,6 +18,7 @@ const schema = v.object({
   credential: v.object({ token: v.string(), issuedAt: v.string(), expiresAt: v.string() }),
   /** Signs what only this node's kubelet and agent show each other. */
   nodeCA: v.object({ cert: v.string(), key: v.string() }),
+  podNetwork: v.optional(v.boolean()),
 });
 
 export type AgentState = v.InferOutput<typeof schema>;

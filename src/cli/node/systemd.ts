@@ -1,9 +1,13 @@
 /** Installs and starts the systemd units of the agent and the kubelet. */
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { delimiter, dirname, join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { programFile } from '../../local/project.ts';
 import { UsageError } from '../../local/usage.ts';
+import { CNI_CONFIG_DIR } from '../agent/cni-config.ts';
+import type { AgentFlags } from '../agent/flags.ts';
+import { checkPrerequisites, findProgram } from '../agent/prerequisites.ts';
+import type { AgentState } from '../agent/state.ts';
 import { say } from '../output.ts';
 import { exampleFile } from './example-files.ts';
 
@@ -15,13 +19,7 @@ const KUBEADM_KUBECONFIG = '/etc/kubernetes/kubelet.conf';
 interface JoinedNode {
   name: string;
   stateDir: string;
-}
-
-function findKubelet(): string {
-  const candidates = (process.env.PATH ?? '').split(delimiter).map((folder) => resolve(folder, 'kubelet'));
-  const found = candidates.find((path) => existsSync(path));
-  if (found === undefined) throw new UsageError('There is no kubelet on PATH. docs/nodes.md says how to install it.');
-  return found;
+  podNetwork?: boolean;
 }
 
 function checkMachine(): void {
@@ -39,16 +37,21 @@ const word = (text: string): string =>
 const commandLine = (program: string, ...args: string[]): string =>
   [program, ...args.map((argument) => argument.split('$').join('$$'))].map(word).join(' ');
 
-export function unitsOf({ name, stateDir }: JoinedNode, kubeletPath: string): { agent: string; kubelet: string } {
+export function unitsOf(
+  { name, stateDir, podNetwork }: JoinedNode,
+  kubeletPath: string,
+): { agent: string; kubelet: string } {
   const state = resolve(stateDir);
   // Not the launcher, which would try to rebuild a checkout that the unit makes read-only.
   const agent = commandLine(process.execPath, programFile, 'agent', '--state-dir', state);
   const files = ['--config', join(state, 'kubelet.yaml'), '--kubeconfig', join(state, 'kubelet.kubeconfig')];
   const kubelet = commandLine(kubeletPath, '--hostname-override', name, ...files);
+  // With `-`, the agent still starts if the folder was removed.
+  const writable = podNetwork ? `${word(state)} -${CNI_CONFIG_DIR}` : word(state);
   return {
     agent: exampleFile(AGENT_UNIT)
       .replace(/(?<=^ExecStart=).*/m, () => agent)
-      .replace(/(?<=^ReadWritePaths=).*/m, () => word(state)),
+      .replace(/(?<=^ReadWritePaths=).*/m, () => writable),
     kubelet: exampleFile(KUBELET_UNIT).replace(/(?<=^ExecStart=).+(?= --config-dir)/m, () => kubelet),
   };
 }
@@ -70,22 +73,26 @@ function install(name: string, content: string): void {
   }
 }
 
-/** `joinCluster` returns the node's name. It uses up the token, so the machine is checked first. */
-export async function installServices(stateDir: string, joinCluster: () => Promise<string>): Promise<void> {
+/** `joinCluster` uses up the token, so the machine is checked first. */
+export async function installServices(flags: AgentFlags, joinCluster: () => Promise<AgentState>): Promise<void> {
   checkMachine();
-  const kubeletPath = findKubelet();
+  checkPrerequisites(flags);
+  const kubeletPath = findProgram('kubelet')!;
   // A running agent holds the lock of the state folder.
   const wasInstalled = hasUnit(AGENT_UNIT);
   if (wasInstalled) systemctl('stop', AGENT_UNIT);
-  const name = await joinCluster().catch((error: unknown) => {
+  const { node: name, podNetwork } = await joinCluster().catch((error: unknown) => {
     if (wasInstalled) systemctl('start', AGENT_UNIT);
     throw error;
   });
-  const { agent, kubelet } = unitsOf({ name, stateDir }, kubeletPath);
+  const { agent, kubelet } = unitsOf({ name, stateDir: flags.stateDir, podNetwork }, kubeletPath);
+  // The unit cannot create it.
+  if (podNetwork) mkdirSync(CNI_CONFIG_DIR, { recursive: true });
   install(AGENT_UNIT, agent);
   install(hasUnit(KUBELET_UNIT) ? `${KUBELET_UNIT}.d/50-gunwale.conf` : KUBELET_UNIT, kubelet);
   systemctl('daemon-reload');
   systemctl('enable', AGENT_UNIT, KUBELET_UNIT);
   systemctl('restart', AGENT_UNIT, KUBELET_UNIT);
-  say(`Started ${AGENT_UNIT} and ${KUBELET_UNIT}. Node ${name} becomes Ready once it has a pod network.`);
+  const condition = podNetwork ? 'the cluster has given it a pod range' : 'it has a pod network: see --pod-network';
+  say(`Started ${AGENT_UNIT} and ${KUBELET_UNIT}. Node ${name} becomes Ready once ${condition}.`);
 }

@@ -14,6 +14,11 @@ test('the units name the node, its state folder and the programs', () => {
   ]);
 });
 
+test('with a pod network, the agent may also write the CNI configuration', () => {
+  const { agent } = unitsOf({ name: 'a', stateDir: '/srv/state', podNetwork: true }, '/opt/kubelet');
+  expect(valuesOf(agent, 'ReadWritePaths')).toEqual(['/srv/state -/etc/cni/net.d']);
+});
+
 test('systemd expands nothing in a path', () => {
   const { agent } = unitsOf({ name: 'a', stateDir: '/a b/%h/$HOME/$&/"\nUser=x' }, '/opt/kubelet');
   expect(agent).toContain(' --state-dir "/a b/%%h/$$HOME/$$&/\\"\\nUser=x"\n');
