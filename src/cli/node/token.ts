@@ -1,7 +1,7 @@
 /** `gunwale node token`: prints the command that joins one node. */
 
 import { type Command, Option } from 'commander';
-import type { JoinToken, JoinTokenRequest } from '../../apiserver/tenants/nodes.ts';
+import type { JoinToken, JoinTokenRequest, NodeList } from '../../apiserver/tenants/nodes.ts';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
 import { CLIENT_CHECKSUM_PATH, installCommand, parseChecksum } from '../../util/client-download.ts';
@@ -16,6 +16,7 @@ interface Flags extends TargetFlags {
   expires: string;
   credentialLifetime: string;
   serviceTraffic?: true;
+  podNetwork?: true;
   server?: string;
   kubeadm?: true;
 }
@@ -29,12 +30,14 @@ export function declareNodeToken(parent: Command): void {
     .option('--expires <duration>', 'how long the token can be used', '1h')
     .option('--credential-lifetime <duration>', "of the node's credential, which renews itself", '720h')
     .option('--service-traffic', 'trust the node with calls to webhooks, aggregated APIs and Services')
+    .option('--pod-network', "let the node's agent write its pod network")
     .option('--server <url>', "the deployment's URL as the node reaches it")
     .addOption(
       new Option('--kubeadm', 'print "kubeadm join" instead, for any number of nodes without an agent').conflicts([
         'node',
         'credentialLifetime',
         'serviceTraffic',
+        'podNetwork',
         'server',
       ]),
     )
@@ -69,7 +72,8 @@ async function printJoinCommand(cluster: string, flags: Flags): Promise<void> {
     });
   const own = system.target.server;
   const server = clusterUrl(flags.server ?? (isLoopback(own) ? issued.advertisedUrl : undefined) ?? own, cluster);
-  process.stdout.write(`${commandOf(server, system.target, issued.token, flags.node)}\n`);
+  const command = commandOf(server, system.target, issued.token, flags.node);
+  process.stdout.write(`${command}${flags.podNetwork ? ' --pod-network' : ''}\n`);
   say(`Run this as root on one node before ${issued.expiresAt}.`);
   await sayHowToInstall(system, new URL(server).origin);
   if (isLoopback(server))
@@ -77,6 +81,17 @@ async function printJoinCommand(cluster: string, flags: Flags): Promise<void> {
       'Warning: only this machine reaches that URL. Start the server with --bind-address and --advertise-address, or pass --server.',
     );
   for (const warning of issued.warnings) say(`Warning: ${warning}.`);
+  if (flags.podNetwork) await warnOfOtherNodes(system, cluster, flags.node);
+}
+
+/** The agent cannot do this: a node may read no Node but its own. */
+async function warnOfOtherNodes(system: Client, cluster: string, node: string | undefined): Promise<void> {
+  // The token is issued, so a failure here must not fail the command.
+  const list = await system.json<NodeList>('GET', clusterPath(cluster, 'nodes')).catch(() => undefined);
+  if (list?.items.some(({ name }) => name !== node))
+    say(
+      `Warning: ${cluster} has other nodes, and --pod-network does not connect the pods of different nodes. Route each node's pod range to it, or install a network plugin instead: see docs/nodes.md.`,
+    );
 }
 
 /** An older deployment serves no client. */
