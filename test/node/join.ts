@@ -11,7 +11,7 @@ import type { ControlPlane } from './servers.ts';
 
 export type Kubectl = (args: string[], input?: string) => Promise<string>;
 
-const GUNWALE: Command = [process.execPath, join(CHECKOUT, 'src/cli/gunwale.mjs')];
+export const GUNWALE: Command = [process.execPath, join(CHECKOUT, 'src/cli/gunwale.mjs')];
 const AGENT_STATE = '/var/lib/gunwale';
 const KUBELET_CONFIGURATION = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
 
@@ -36,9 +36,9 @@ export function writeKubeletOverrides(machine: Machine): Promise<void> {
   return machine.write('/etc/kubernetes/kubelet.conf.d/50-test-node.conf', JSON.stringify(overrides()));
 }
 
-function startKubelet(machine: Machine, kubelet: string, flags: string[]): void {
+function startKubelet(machine: Machine, kubelet: string, flags: string[]): Daemon {
   const common = ['--config-dir=/etc/kubernetes/kubelet.conf.d', `--node-ip=${machine.address}`, '--v=2'];
-  machine.start('kubelet', [kubelet, ...common, ...flags]);
+  return machine.start('kubelet', [kubelet, ...common, ...flags]);
 }
 
 /** Returns a bootstrap token whose holders get client certificates without further approval. */
@@ -80,16 +80,36 @@ export async function joinByBootstrap(machine: Machine, kubelet: string, ca: str
   ]);
 }
 
-/** Runs the command that `gunwale node token` prints. Returns the agent. */
-export async function joinByAgent(machine: Machine, kubelet: string, { data }: ControlPlane): Promise<Daemon> {
+/** The arguments of the command that `gunwale node token --pod-network` prints. */
+export async function agentArguments({ data }: ControlPlane, cluster = 'default'): Promise<string[]> {
   const target = [`--kubeconfig=${data}/operator.kubeconfig`, `--server=${SERVER_URL}`];
-  const printed = await run([...GUNWALE, 'node', 'token', 'default', '--service-traffic', ...target]);
-  const args = /^gunwale (agent .*)/m.exec(printed)![1]!.split(' ');
+  const printed = await run([...GUNWALE, 'node', 'token', cluster, '--service-traffic', '--pod-network', ...target]);
+  return /^gunwale (agent .*)/m.exec(printed)![1]!.split(' ');
+}
+
+export async function startAgent(machine: Machine, args: readonly string[]): Promise<Daemon> {
   const agent = machine.start('agent', [...GUNWALE, ...args]);
-  await eventually(`the agent of ${machine.name}`, () => /^Ready/m.test(agent.output()));
-  startKubelet(machine, kubelet, [
-    `--config=${AGENT_STATE}/kubelet.yaml`,
-    `--kubeconfig=${AGENT_STATE}/kubelet.kubeconfig`,
-  ]);
+  // The log also has the output of earlier runs.
+  const start = agent.output().length;
+  const [outcome] = await eventually(
+    `the agent of ${machine.name}`,
+    () => /^(Ready|gunwale:)/m.exec(agent.output().slice(start)) ?? false,
+  );
+  if (outcome !== 'Ready') throw new Error(`The agent of ${machine.name} did not start:\n${agent.output()}`);
   return agent;
+}
+
+export function startKubeletOfAgent(machine: Machine, kubelet = 'kubelet'): Daemon {
+  const files = [`--config=${AGENT_STATE}/kubelet.yaml`, `--kubeconfig=${AGENT_STATE}/kubelet.kubeconfig`];
+  return startKubelet(machine, kubelet, files);
+}
+
+export async function joinByAgent(
+  machine: Machine,
+  kubelet: string,
+  server: ControlPlane,
+  cluster?: string,
+): Promise<{ agent: Daemon; kubelet: Daemon }> {
+  const agent = await startAgent(machine, await agentArguments(server, cluster));
+  return { agent, kubelet: startKubeletOfAgent(machine, kubelet) };
 }

@@ -1,4 +1,4 @@
-/** A Linux machine for a node, made of namespaces: containerd, runc and a pod network, but no kubelet yet. */
+/** A Linux machine for a node, made of namespaces: containerd and runc, but no kubelet yet. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -41,7 +41,8 @@ export interface Daemon {
 export class Machine {
   readonly name: string;
   readonly address: string;
-  readonly podRange: string;
+  /** Of `writePodNetwork`, until the cluster gives the node a range. */
+  podRange: string;
   /** Holds the logs of its programs, and its /etc, /var/lib (`lib`) and /var/log (`log`). */
   readonly folder: string;
   /** Its process 1. */
@@ -56,7 +57,8 @@ export class Machine {
     this.folder = join(parent, this.name);
   }
 
-  async boot(): Promise<void> {
+  /** `programs`: a folder to add to its PATH. */
+  async boot(programs: string): Promise<void> {
     mkdirSync(this.folder);
     process.on('exit', this.stop);
     this.#cgroups = createCgroups(`gunwale-${process.pid}-${this.name}`);
@@ -67,7 +69,7 @@ export class Machine {
     lines('cgroups', this.#cgroups);
     lines(
       'environment',
-      Object.entries(ENVIRONMENT).map((entry) => entry.join('=')),
+      Object.entries({ ...ENVIRONMENT, PATH: `${ENVIRONMENT.PATH}:${programs}` }).map((entry) => entry.join('=')),
     );
     const child = spawn(
       'sh',
@@ -85,9 +87,13 @@ export class Machine {
     lines('pid', [this.pid]);
   }
 
+  /** For a node whose agent does not write one. */
+  writePodNetwork(): Promise<void> {
+    return this.write('/etc/cni/net.d/00-pods.conflist', JSON.stringify(podNetwork(this.podRange)));
+  }
+
   async startContainerd(archives: readonly string[]): Promise<void> {
     await this.write('/etc/containerd/config.toml', CONTAINERD);
-    await this.write('/etc/cni/net.d/00-pods.conflist', JSON.stringify(podNetwork(this.podRange)));
     this.start('containerd', ['containerd']);
     await eventually(`containerd on ${this.name}`, () => this.run(['ctr', 'version']));
     for (const archive of archives) await this.importImages(archive);

@@ -48,7 +48,7 @@ if (isIsolated()) {
   console.error(`Ready after ${process.uptime().toFixed(0)} s. Logs: ${testbed.folder}`);
   await runAttached(program.args, {
     ...kubectlEnvironment(),
-    KUBECONFIG: testbed.server.kubeconfig,
+    KUBECONFIG: testbed.kubeconfig,
     TESTBED: testbed.folder,
   });
 } else {

@@ -29,8 +29,8 @@ export async function createNetwork(): Promise<AsyncDisposable> {
   return { [Symbol.asyncDispose]: async () => void (await ip(`link delete ${BRIDGE}`)) };
 }
 
-/** Links a machine to the server and routes the pod ranges of its peers. */
-export async function connect(machine: Machine, all: readonly Machine[]): Promise<void> {
+/** Links a machine to the server. */
+export async function connect(machine: Machine): Promise<void> {
   const { name, pid, address } = machine;
   await ip(`link add ${name} type veth peer name eth0 netns ${pid}`, `link set ${name} master ${BRIDGE} up`);
   const lines = [
@@ -38,12 +38,19 @@ export async function connect(machine: Machine, all: readonly Machine[]): Promis
     'link set eth0 up',
     `address add ${address}/24 dev eth0`,
     `route add default via ${SERVER_ADDRESS}`,
-    ...all.filter((peer) => peer !== machine).map((peer) => `route add ${peer.podRange} via ${peer.address}`),
   ];
   await machine.run(['ip', '-batch', '-'], `${lines.join('\n')}\n`);
+  await machine.run(['sh', '-c', 'echo 1 >/proc/sys/net/ipv4/ip_forward']);
   await machine.write('/etc/hosts', `127.0.0.1 localhost\n${address} ${name}\n`);
   // Nothing listens there, so a lookup of an outside name fails at once.
   await machine.write('/etc/resolv.conf', `nameserver ${SERVER_ADDRESS}\n`);
+}
+
+/** Routes each machine's pod range on the others. */
+export async function routeBetween(machines: readonly Machine[]): Promise<void> {
+  for (const machine of machines)
+    for (const { podRange, address } of machines.filter((peer) => peer !== machine))
+      await machine.run(['ip', 'route', 'add', podRange, 'via', address]);
 }
 
 /** Lets the server dial pods and Services. */

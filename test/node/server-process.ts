@@ -8,13 +8,15 @@ import { eventually } from './run.ts';
 export class ServerProcess {
   readonly #args: string[];
   readonly #log: string;
+  readonly #env: NodeJS.ProcessEnv;
   #child: ChildProcess | undefined;
   #starts = 0;
 
-  /** `args` are those of Node.js. */
-  constructor(args: string[], log: string) {
+  /** `args` are those of Node.js. `env` is added to the environment of this process. */
+  constructor(args: string[], log: string, env: NodeJS.ProcessEnv = {}) {
     this.#args = args;
     this.#log = log;
+    this.#env = env;
   }
 
   get pid(): number {
@@ -23,7 +25,11 @@ export class ServerProcess {
 
   async start(): Promise<void> {
     const output = openSync(this.#log, 'a');
-    const child = spawn(process.execPath, this.#args, { cwd: CHECKOUT, stdio: ['ignore', output, output] });
+    const child = spawn(process.execPath, this.#args, {
+      cwd: CHECKOUT,
+      env: { ...process.env, ...this.#env },
+      stdio: ['ignore', output, output],
+    });
     closeSync(output);
     const end = (): boolean => child.kill();
     process.once('exit', end);

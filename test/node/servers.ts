@@ -20,7 +20,12 @@ export interface ControlPlane {
   process?: ServerProcess;
 }
 
-type Start = (folder: string, flags: readonly string[], resources: AsyncDisposableStack) => Promise<ControlPlane>;
+type Start = (
+  folder: string,
+  flags: readonly string[],
+  resources: AsyncDisposableStack,
+  env?: NodeJS.ProcessEnv,
+) => Promise<ControlPlane>;
 
 const COMMON_FLAGS = [
   `--service-cluster-ip-range=${SERVICE_RANGE}`,
@@ -57,7 +62,10 @@ const reference: Start = async (folder, flags, resources) => {
   return { kubeconfig: server.kubeconfig, data };
 };
 
-async function startGunwale(entry: string[], ...[folder, flags, resources]: Parameters<Start>): Promise<ControlPlane> {
+async function startGunwale(
+  entry: string[],
+  ...[folder, flags, resources, env]: Parameters<Start>
+): Promise<ControlPlane> {
   const data = join(folder, 'data');
   const args = [
     ...entry,
@@ -67,25 +75,29 @@ async function startGunwale(entry: string[], ...[folder, flags, resources]: Para
     ...COMMON_FLAGS,
     ...flags,
   ];
-  const process = resources.use(new ServerProcess(args, join(folder, 'server.log')));
+  const process = resources.use(new ServerProcess(args, join(folder, 'server.log'), env));
   await process.start();
   return { kubeconfig: join(data, 'kubeconfig'), data, process };
 }
 
-const local: Start = (folder, flags, resources) =>
-  startGunwale([join(CHECKOUT, 'src/local/start.mjs'), 'start'], folder, [...LISTEN_FLAGS, ...flags], resources);
+const local: Start = (folder, flags, resources, env) =>
+  startGunwale([join(CHECKOUT, 'src/local/start.mjs'), 'start'], folder, [...LISTEN_FLAGS, ...flags], resources, env);
 
-const edge: Start = async (folder, flags, resources) => {
+const edge: Start = async (folder, flags, resources, env) => {
   await generateKeys(join(folder, 'data'));
   writePrivately(join(folder, 'data/edge-root-key'), generateRootKey());
   resources.use(await forwardToLoopback());
-  return startGunwale([join(CHECKOUT, 'test/edge/main.ts')], folder, flags, resources);
+  return startGunwale([join(CHECKOUT, 'test/edge/main.ts')], folder, flags, resources, env);
 };
 
 export const SERVERS = { reference, local, edge };
 
-/** Starts kube-controller-manager and kube-scheduler. */
-export async function startRealControllers({ kubeconfig, data }: ControlPlane, folder: string): Promise<Processes> {
+/** Starts kube-controller-manager and kube-scheduler. `flags` are for the former. */
+export async function startRealControllers(
+  { kubeconfig, data }: ControlPlane,
+  folder: string,
+  flags: readonly string[],
+): Promise<Processes> {
   mkdirSync(folder);
   const processes = new Processes(folder);
   const common = [`--kubeconfig=${kubeconfig}`, '--leader-elect=false', '--secure-port=0', '--kube-api-qps=100'];
@@ -97,6 +109,7 @@ export async function startRealControllers({ kubeconfig, data }: ControlPlane, f
     `--cluster-signing-cert-file=${data}/pki/ca.crt`,
     `--cluster-signing-key-file=${data}/pki/ca.key`,
     `--flex-volume-plugin-dir=${folder}/volume-plugins`,
+    ...flags,
   ]);
   const api = new Api(kubeconfig);
   await processes.waitFor(() => api.get('/api/v1/namespaces/default/serviceaccounts/default'));

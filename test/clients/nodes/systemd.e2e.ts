@@ -7,7 +7,7 @@ import { projectFile } from '../../../src/local/project.ts';
 import { gunwale, outputOf } from '../../e2e/cli/run.ts';
 import { BUSYBOX } from '../../node/images.ts';
 import type { Machine } from '../../node/machine.ts';
-import { KUBELETS } from '../../node/programs.ts';
+import { ENVIRONMENT, KUBELETS } from '../../node/programs.ts';
 import { eventually } from '../../node/run.ts';
 import { startTestbed, type Testbed } from '../../node/testbed.ts';
 
@@ -26,7 +26,7 @@ const setting = async (unit: string, name: string): Promise<string> =>
   (await shell(`sed -n 's/^${name}=//p' ${UNITS}/${unit}.service`)).trim();
 
 function install(...flags: string[]): Promise<string> {
-  const path = `PATH=/run/bin:${KUBELETS['1.34']}:/usr/bin:/bin`;
+  const path = `PATH=/run/bin:${KUBELETS['1.34']}:${ENVIRONMENT.PATH}`;
   return machine.run([
     'env',
     path,
@@ -54,9 +54,15 @@ test('without systemd it fails before it uses the token', async () => {
   await shell('test ! -e /var/lib/gunwale');
 });
 
-test('it joins, and installs valid units without the token', async () => {
+test('--pod-network refuses another configuration before it uses the token', async () => {
   await shell('mkdir -p /run/systemd/system');
-  await install(...joinFlags);
+  await expect(install(...joinFlags, '--pod-network')).rejects.toThrow('mv /etc/cni/net.d/00-pods.conflist');
+  await shell('test ! -e /var/lib/gunwale; test ! -e /run/calls');
+});
+
+test('it joins, and installs valid units without the token', async () => {
+  await shell('rm /etc/cni/net.d/00-pods.conflist');
+  await install(...joinFlags, '--pod-network');
   const both = 'gunwale-agent.service kubelet.service';
   expect(await takeCalls()).toEqual(['daemon-reload', `enable ${both}`, `restart ${both}`]);
   expect(await shell(`cd ${UNITS}; cat ${both}`)).not.toContain(joinFlags[joinFlags.indexOf('--token') + 1]);
@@ -75,7 +81,9 @@ test('a second run keeps the unit of the kubelet, and a failed one starts the ag
 
 test('the commands of the units make a working node', async () => {
   const capabilities = (await setting('gunwale-agent', 'CapabilityBoundingSet')).toLowerCase().replaceAll('cap_', ',+');
-  const confined = `mount -o remount,bind,ro /; mount -o remount,bind,ro /etc; mount -t tmpfs tmpfs /run; export TMPDIR=/run
+  const writable = (await setting('gunwale-agent', 'ReadWritePaths')).replace(' -', ' ');
+  const confined = `for path in ${writable}; do mount --bind $path $path; done
+    mount -o remount,bind,ro /; mount -o remount,bind,ro /etc; mount -t tmpfs tmpfs /run; export TMPDIR=/run
     exec setpriv --no-new-privs --bounding-set=-all${capabilities.replaceAll(' ', '')} ${await setting('gunwale-agent', 'ExecStart')}`;
   const agent = machine.start('agent', ['unshare', '--mount', 'sh', '-ec', confined]);
   await eventually('the agent', () => /^Ready|^gunwale:|rror/m.test(agent.output()));
