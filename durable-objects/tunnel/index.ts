@@ -5,18 +5,18 @@
 import { DurableObject } from 'cloudflare:workers';
 import type { Stream } from '../../src/protocol/multiplexer.ts';
 import {
-  type AgentIdentity,
   type CallHead,
+  callOptionsOf,
+  MAX_CALLS,
   PING,
   PONG,
+  TOO_MANY_CALLS,
   TUNNEL_PROTOCOL,
   type TunnelStatus,
 } from '../../src/protocol/tunnel.ts';
 import { AgentConnection } from './connection.ts';
 import { broken, notConnected, responseOf } from './response.ts';
 
-/** Each may hold a window of unread data. */
-const MAX_CALLS = 250;
 const REVOKED = 'the credential of its agent was revoked';
 
 export class Tunnel extends DurableObject<unknown> {
@@ -99,16 +99,10 @@ export class Tunnel extends DurableObject<unknown> {
   async #call(request: Request, query: URLSearchParams): Promise<Response> {
     const connection = this.#live;
     if (connection === undefined) return notConnected();
-    if (connection.calls >= MAX_CALLS) return broken(`its tunnel has the maximum of ${MAX_CALLS} calls in progress`);
+    if (connection.calls >= MAX_CALLS) return broken(TOO_MANY_CALLS);
     const { method, headers, body, signal } = request;
     const ticket = headers.has('upgrade') ? crypto.randomUUID() : undefined;
-    const head: CallHead = {
-      method,
-      headers: [...headers],
-      hasBody: body !== null,
-      identity: (query.get('identity') ?? undefined) as AgentIdentity | undefined,
-      ticket,
-    };
+    const head: CallHead = { ...callOptionsOf(query), method, headers: [...headers], hasBody: body !== null, ticket };
     const stream = connection.open(head);
     signal.addEventListener('abort', () => stream.reset('context canceled'));
     void stream.sendBody(body);

@@ -1,4 +1,4 @@
-import { Agent as HttpAgent } from 'node:http';
+import { type AgentOptions, Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { isIP } from 'node:net';
 import { checkServerIdentity, type PeerCertificate, type TLSSocket } from 'node:tls';
@@ -20,8 +20,14 @@ export class EgressAgents {
     dispose: (agent, _, reason) => (reason === 'evict' ? drain(agent) : agent.destroy()),
   });
 
+  readonly #options: AgentOptions;
+
+  constructor(options?: Pick<AgentOptions, 'keepAlive'>) {
+    this.#options = { ...OPTIONS, ...options };
+  }
+
   plain({ policy }: EgressTarget): HttpAgent {
-    return this.#pool([policy], () => new HttpAgent(OPTIONS));
+    return this.#pool([policy], () => new HttpAgent(this.#options));
   }
 
   /** The pool for a peer whose certificate must be for `name`. */
@@ -30,7 +36,7 @@ export class EgressAgents {
       [policy, name, authority, identity, insecure],
       () =>
         new SecureAgent({
-          ...OPTIONS,
+          ...this.#options,
           servername: isIP(name) === 0 ? name : '',
           rejectUnauthorized: insecure !== true,
           checkServerIdentity: (_, certificate) => identityFault(name, certificate),

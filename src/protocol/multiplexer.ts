@@ -3,6 +3,8 @@
  * as many bytes unread as the receiver has granted, so a stalled stream blocks no other and holds bounded memory.
  */
 
+import type { CallOptions } from './tunnel.ts';
+
 const TYPES = ['open', 'head', 'data', 'end', 'reset', 'credit', 'ack'] as const;
 type FrameType = (typeof TYPES)[number];
 
@@ -14,6 +16,8 @@ export const INITIAL_WINDOW = 32 << 10;
 const MAX_WINDOW = 1 << 20;
 /** What the windows of all streams in an isolate or process may grow by together. */
 const MAX_GROWTH = 8 << 20;
+/** The streams of applications leave the other half to logs and webhooks. */
+const APPLICATION_GROWTH = MAX_GROWTH / 2;
 let growth = 0;
 
 const encoder = new TextEncoder();
@@ -32,6 +36,7 @@ export class Stream {
   readonly body: ReadableStream<Uint8Array>;
   readonly #send: Send;
   readonly #onFinish: () => void;
+  readonly #maxGrowth: number;
   readonly #head = Promise.withResolvers<unknown>();
   readonly #abort = new AbortController();
   readonly #received: Uint8Array[] = [];
@@ -49,7 +54,8 @@ export class Stream {
   #wakeReader: (() => void) | undefined;
   #wakeWriter: (() => void) | undefined;
 
-  constructor(send: Send, onFinish: () => void) {
+  constructor(send: Send, onFinish: () => void, maxGrowth: number) {
+    this.#maxGrowth = maxGrowth;
     this.#send = send;
     this.#onFinish = onFinish;
     this.head = this.#head.promise;
@@ -146,7 +152,7 @@ export class Stream {
   #grant(bytes: number): void {
     this.#consumed += bytes;
     if (this.#consumed < this.#window / 2 || this.#receivedEnd || this.#finished) return;
-    const grows = this.#received.length === 0 && this.#window < MAX_WINDOW && growth + this.#window <= MAX_GROWTH;
+    const grows = this.#received.length === 0 && this.#window < MAX_WINDOW && growth + this.#window <= this.#maxGrowth;
     const extra = grows ? this.#window : 0;
     const payload = new Uint8Array(4);
     new DataView(payload.buffer).setUint32(0, this.#consumed + extra);
@@ -183,7 +189,7 @@ export class Multiplexer {
 
   open(head: object): Stream {
     this.#nextId = (this.#nextId + 1) >>> 0;
-    const stream = this.#add(this.#nextId);
+    const stream = this.#add(this.#nextId, head);
     this.#send(this.#nextId, 'open', encoder.encode(JSON.stringify(head)));
     return stream;
   }
@@ -192,19 +198,25 @@ export class Multiplexer {
   receive(frame: Uint8Array): void {
     const [id, type, payload] = [uint32(frame, 1), TYPES[frame[0]!], frame.subarray(HEADER_BYTES)];
     if (type === undefined) throw new ProtocolError(`unknown frame type ${frame[0]}`);
-    if (type !== 'open') this.#streams.get(id)?.receive(type, payload);
-    else if (this.#accept === undefined || this.#streams.has(id)) throw new ProtocolError('unexpected stream');
-    else this.#accept(this.#add(id), parseHead(payload));
+    if (type === 'open') this.#opened(id, payload);
+    else this.#streams.get(id)?.receive(type, payload);
+  }
+
+  #opened(id: number, payload: Uint8Array): void {
+    if (this.#accept === undefined || this.#streams.has(id)) throw new ProtocolError('unexpected stream');
+    const head = parseHead(payload);
+    this.#accept(this.#add(id, head), head);
   }
 
   close(reason: string): void {
     for (const stream of [...this.#streams.values()]) stream.fail(reason);
   }
 
-  #add(id: number): Stream {
+  #add(id: number, head: unknown): Stream {
     const stream = new Stream(
       (type, payload) => this.#send(id, type, payload),
       () => this.#streams.delete(id),
+      (head as CallOptions | null)?.application ? APPLICATION_GROWTH : MAX_GROWTH,
     );
     this.#streams.set(id, stream);
     return stream;

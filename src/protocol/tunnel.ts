@@ -24,12 +24,51 @@ export const BROKEN_HEADER = 'x-tunnel-failure';
 /** Which of its own certificates the agent presents. No private key travels through a tunnel. */
 export type AgentIdentity = 'kubelet' | 'front-proxy';
 
+/** Calls in progress on one tunnel. Each may hold a window of unread data. */
+export const MAX_CALLS = 250;
+/** The reason of a call beyond that, which no agent has received either. */
+export const TOO_MANY_CALLS: string = `its tunnel has the maximum of ${MAX_CALLS} calls in progress`;
+
+/** A query parameter of the agent's routes: the connection belongs to its application tunnel. */
+export const APPLICATIONS_PARAMETER = 'applications';
+
+export const isIdempotent = (method: string): boolean => ['GET', 'HEAD', 'OPTIONS', 'PUT', 'DELETE'].includes(method);
+
+/** One of the two calls that carry a request with a streamed body. */
+export interface Upload {
+  id: string;
+  part: 'head' | 'body';
+  /** With the head, if it is known. */
+  length?: number | undefined;
+}
+
+export interface CallOptions {
+  identity?: AgentIdentity | undefined;
+  /**
+   * Instead of a request: the agent connects its application tunnel, and responds with 204 or 503. The value changes when
+   * the node gets other Tunnel objects.
+   */
+  opensApplications?: string;
+  /** The request is a visitor's of an Ingress. */
+  application?: true;
+  upload?: Upload | undefined;
+}
+
+/** Of the Tunnel object. `identity` stands apart, where the previous release reads it. */
+export function callPath({ identity, ...options }: CallOptions): string {
+  return `call?${new URLSearchParams({ ...(identity && { identity }), options: JSON.stringify(options) })}`;
+}
+
+export const callOptionsOf = (query: URLSearchParams): CallOptions => ({
+  ...(JSON.parse(query.get('options') ?? '{}') as CallOptions),
+  identity: (query.get('identity') ?? undefined) as AgentIdentity | undefined,
+});
+
 /** A request of the egress protocol, for the agent to make. */
-export interface CallHead {
+export interface CallHead extends CallOptions {
   method: string;
   headers: [string, string][];
   hasBody: boolean;
-  identity?: AgentIdentity;
   /** For a WebSocket: the agent opens a second connection with this secret once the peer has accepted. */
   ticket?: string;
 }

@@ -5,7 +5,7 @@ import { serviceUnavailable } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { Store } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { type AgentIdentity, BROKEN_HEADER, NOT_CONNECTED, NOT_CONNECTED_HEADER } from '../../protocol/tunnel.ts';
+import { type AgentIdentity, type CallOptions, callPath, NOT_CONNECTED } from '../../protocol/tunnel.ts';
 import type { Config } from '../config/index.ts';
 import { egressOutbound } from '../outbound/egress.ts';
 import { NO_EGRESS, outboundOf } from '../outbound/index.ts';
@@ -13,7 +13,7 @@ import { CANCELED, OFFLINE, type Outbound, OutboundError, type OutboundRequest }
 import { type PolicyBundle, policyFor } from '../policy/bundle.ts';
 import { nodeCredentials } from '../policy/issued-credentials.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
-import { Tunnels } from './tunnel.ts';
+import { Tunnels, tunnelFailure } from './tunnel.ts';
 
 interface RoutingDeps {
   config: Config;
@@ -24,7 +24,7 @@ interface RoutingDeps {
 }
 
 /** The call failed between the Worker and the agent. */
-class TunnelError extends OutboundError {}
+export class TunnelError extends OutboundError {}
 
 /** The way out for all of a cluster's calls. */
 export function clusterOutbound(env: Bindings, config: Config, keyspace: () => Store): Outbound {
@@ -45,7 +45,7 @@ export function clusterOutbound(env: Bindings, config: Config, keyspace: () => S
 const agentsOf = ({ config, keyspace }: RoutingDeps): Promise<PolicyBundle> | undefined =>
   config.agents && policyFor(config.tenant.uid as TenantUid, keyspace());
 
-const isAuthorized = (bundle: PolicyBundle, { name }: NodeAgent): boolean =>
+export const isAuthorized = (bundle: PolicyBundle, { name }: NodeAgent): boolean =>
   nodeCredentials(bundle.credentials, name, new Date()).length > 0;
 
 /** Throws 503 if the node has no working agent and no other path leads to it. */
@@ -64,7 +64,7 @@ async function toNode(
       throw isUnroutable ? unavailable('it has no agent, and the deployment has no egress service') : error;
     });
   if (!isAuthorized(bundle, agent)) throw unavailable('the credential of its agent was revoked or has expired');
-  return throughAgent(deps, agent, request, isKubelet && 'kubelet').catch((error: unknown) => {
+  return throughAgent(deps.tunnels, agent, request, { identity: isKubelet && 'kubelet' }).catch((error: unknown) => {
     throw error instanceof TunnelError ? unavailable(error.reason) : error;
   });
 }
@@ -83,7 +83,7 @@ async function toService(deps: RoutingDeps, request: OutboundRequest): Promise<R
     const probes = request.body instanceof ReadableStream && marked.length > 1;
     if (probes && !(await deps.tunnels.status(agent))?.connected) continue;
     try {
-      return await throughAgent(deps, agent, request, identity);
+      return await throughAgent(deps.tunnels, agent, request, { identity });
     } catch (error) {
       if (!(error instanceof TunnelError)) throw error;
       if (error.reason !== NOT_CONNECTED || probes)
@@ -108,21 +108,19 @@ function directly({ direct }: RoutingDeps, request: OutboundRequest, why: string
   });
 }
 
-function throughAgent(
-  { tunnels }: RoutingDeps,
+export function throughAgent(
+  tunnels: Tunnels,
   agent: NodeAgent,
   { identity: _privateKey, ...request }: OutboundRequest,
-  identity: AgentIdentity | undefined,
+  options: CallOptions,
 ): Promise<Response> {
-  const query = new URLSearchParams(identity && { identity });
   async function fetch(_: unknown, init?: RequestInit): Promise<Response> {
-    const response = await tunnels.fetch(agent, `call?${query}`, init).catch((error: unknown) => {
+    const response = await tunnels.fetch(agent, callPath(options), init).catch((error: unknown) => {
       if (!init?.signal?.aborted) logPlatformError('calling a tunnel', error);
       throw new TunnelError(request, 'its tunnel was interrupted');
     });
-    if (response.headers.has(NOT_CONNECTED_HEADER)) throw new TunnelError(request, NOT_CONNECTED);
-    const failure = response.headers.get(BROKEN_HEADER);
-    if (failure !== null) throw new TunnelError(request, decodeURIComponent(failure));
+    const failure = tunnelFailure(response);
+    if (failure !== undefined) throw new TunnelError(request, failure);
     return response;
   }
   return egressOutbound({ fetch })(request);

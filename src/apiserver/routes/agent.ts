@@ -3,14 +3,14 @@
 import * as v from 'valibot';
 import { badRequest, forbiddenPath, noSuchResource, StatusError, unauthorized } from '../../machinery/status/status.ts';
 import { logPlatformError, repeatIfRetryable } from '../../protocol/platform-errors.ts';
-import { TUNNEL_PROTOCOL } from '../../protocol/tunnel.ts';
+import { APPLICATIONS_PARAMETER, TUNNEL_PROTOCOL } from '../../protocol/tunnel.ts';
 import { within } from '../../protocol/within.ts';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { readJson, respondJson } from '../management/json.ts';
 import { join, listNodes, renew, replaceTunnel } from '../management/nodes/store.ts';
 import { nodeName } from '../management/nodes/subresource.ts';
-import type { Tunnels } from '../nodes/tunnel.ts';
+import { applicationTunnelOf, type Tunnels } from '../nodes/tunnel.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
 import { isWebSocket } from '../proxy/backend.ts';
@@ -39,6 +39,9 @@ function agentOf(policy: RequestPolicy): NodeAgent {
   return agent;
 }
 
+const tunnelNamedBy = ({ searchParams }: URL, agent: NodeAgent): NodeAgent =>
+  searchParams.has(APPLICATIONS_PARAMETER) ? applicationTunnelOf(agent) : agent;
+
 export const serveJoin: PathHandler = async (ctx, policy, deps) => {
   const { issued } = policy;
   if (issued?.join === undefined) throw forbiddenPath('this is not a join token: create one with "gunwale node token"');
@@ -63,7 +66,7 @@ export const serveTunnel: PathHandler = async (ctx, policy, deps) => {
   if (!isWebSocket(request)) throw badRequest('Upgrade request required');
   if (!offeredProtocols(request.headers).includes(TUNNEL_PROTOCOL))
     throw badRequest(`this server speaks ${TUNNEL_PROTOCOL}: run the agent of the same release`);
-  const connect = (to: NodeAgent): Promise<Response> => upgrade(tunnelsOf(deps), to, 'connect');
+  const connect = (to: NodeAgent): Promise<Response> => upgrade(tunnelsOf(deps), tunnelNamedBy(ctx.url, to), 'connect');
   try {
     return await within(
       CONNECT_MS,
@@ -81,7 +84,7 @@ export const serveAgentStream: PathHandler = async ({ request, url }, policy, de
   const agent = agentOf(policy);
   if (!isWebSocket(request)) throw badRequest('Upgrade request required');
   const ticket = url.searchParams.get('ticket') ?? '';
-  return upgrade(tunnelsOf(deps), agent, `stream?${new URLSearchParams({ ticket })}`);
+  return upgrade(tunnelsOf(deps), tunnelNamedBy(url, agent), `stream?${new URLSearchParams({ ticket })}`);
 };
 
 /** `/gunwale/nodes`, which any user with a rule for it may read. */

@@ -20,7 +20,8 @@ import { handshakeHeaders } from '../../egress/streams/websocket.ts';
 import { ipcPath } from '../../local/platform/files.ts';
 import { fieldsOf } from '../../local/tls-proxy/request-head.ts';
 import type { Stream } from '../../protocol/multiplexer.ts';
-import { AGENT_PATH, type CallHead, type ResponseHead } from '../../protocol/tunnel.ts';
+import { AGENT_PATH, APPLICATIONS_PARAMETER, type CallHead, type ResponseHead } from '../../protocol/tunnel.ts';
+import { Applications } from './applications.ts';
 import type { NodeIdentity } from './identity.ts';
 import { credentialHeaders, HANDSHAKE_MS, type Upstream } from './upstream.ts';
 import { handshake, joinWebSockets } from './websockets.ts';
@@ -29,6 +30,8 @@ import { handshake, joinWebSockets } from './websockets.ts';
 const ACK_AFTER_MS = 1_000;
 /** The egress service closes a connection that was idle for 5 s. */
 const IDLE_MS = 3_000;
+/** Each takes four file descriptors, which the kubelet's requests and exec need too. */
+const MAX_APPLICATION_SOCKETS = 2_000;
 const PER_HOP =
   /^(connection|keep-alive|transfer-encoding|upgrade|host|sec-websocket-(key|accept|version|extensions))$/;
 
@@ -49,6 +52,8 @@ export class Calls {
   readonly #socketPath = ipcPath(this.#folder, 'egress.sock');
   readonly #key = randomUUID();
   readonly #agent = new Agent({ keepAlive: true });
+  readonly #applications = new Applications();
+  #applicationSockets = 0;
   #egress: Egress | undefined;
 
   constructor(identity: NodeIdentity, upstream: Upstream) {
@@ -64,17 +69,22 @@ export class Calls {
   async serve(stream: Stream, head: CallHead): Promise<void> {
     const acknowledgement = setTimeout(() => stream.acknowledge(), ACK_AFTER_MS);
     try {
+      if (head.application && head.ticket === undefined) return await this.#applications.serve(stream, head);
+      if (head.application && this.#applicationSockets >= MAX_APPLICATION_SOCKETS)
+        throw new Error('its node has too many open WebSockets');
       const headers = await this.#headersOf(head);
       const { response, socket } = await (head.ticket === undefined
         ? this.#request(stream, head, headers)
         : this.#upgrade(stream, headers));
       stream.sendHead(headOf(response));
       if (socket === undefined) void stream.sendBody(response);
-      else void this.#dialBack(stream, head.ticket!, socket);
+      else void this.#dialBack(stream, head, socket);
     } catch (error) {
       const reason = encodeURIComponent((error as Error).message.toWellFormed());
       stream.sendHead({ status: 502, headers: [[FAILURE_HEADER, reason]] } satisfies ResponseHead);
       await stream.sendBody(null);
+      // Nothing will read the rest of an upload.
+      if (head.hasBody) stream.reset('the call has failed');
     } finally {
       clearTimeout(acknowledgement);
     }
@@ -82,6 +92,7 @@ export class Calls {
 
   close(): void {
     this.#agent.destroy();
+    this.#applications.close();
     this.#egress?.close();
     rmSync(this.#folder, { recursive: true, force: true });
   }
@@ -123,8 +134,13 @@ export class Calls {
   }
 
   /** A WebSocket gets a connection of its own, because only then can the server apply backpressure to it. */
-  async #dialBack(stream: Stream, ticket: string, peer: Duplex): Promise<void> {
-    const path = `${this.#upstream.prefix}${AGENT_PATH}/stream?${new URLSearchParams({ ticket })}`;
+  async #dialBack(stream: Stream, { ticket = '', application }: CallHead, peer: Duplex): Promise<void> {
+    if (application) {
+      this.#applicationSockets++;
+      peer.once('close', () => this.#applicationSockets--);
+    }
+    const query = new URLSearchParams({ ticket, ...(application && { [APPLICATIONS_PARAMETER]: '' }) });
+    const path = `${this.#upstream.prefix}${AGENT_PATH}/stream?${query}`;
     const headers = { ...credentialHeaders(this.#identity.state.credential.token), ...handshakeHeaders() };
     const outgoing = this.#upstream.request('GET', path, headers);
     const timer = setTimeout(() => outgoing.destroy(new Error('no response')), HANDSHAKE_MS);

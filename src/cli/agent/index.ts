@@ -78,7 +78,7 @@ async function run(
   let isReady = false;
   let refreshNow = new AbortController();
   const tunnel: TunnelOptions = {
-    dial: () => upstream.dialTunnel(identity.state.credential.token),
+    dial: (query) => upstream.dialTunnel(identity.state.credential.token, query),
     serve: (stream, head) => void calls.serve(stream, head),
     onConnect() {
       if (isReady) say('The tunnel is up.');

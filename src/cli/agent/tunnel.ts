@@ -2,7 +2,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WebSocket } from 'ws';
 import { Multiplexer, ProtocolError, type Stream } from '../../protocol/multiplexer.ts';
-import { type CallHead, PING, PING_INTERVAL_MS, SILENCE_MS } from '../../protocol/tunnel.ts';
+import {
+  APPLICATIONS_PARAMETER,
+  type CallHead,
+  PING,
+  PING_INTERVAL_MS,
+  type ResponseHead,
+  SILENCE_MS,
+} from '../../protocol/tunnel.ts';
 import { say } from '../output.ts';
 import { backoffMs } from './backoff.ts';
 
@@ -10,7 +17,8 @@ import { backoffMs } from './backoff.ts';
 const STABLE_MS = 10_000;
 
 export interface TunnelOptions {
-  dial(): WebSocket;
+  /** `query`: of the application tunnel. */
+  dial(query?: string): WebSocket;
   serve(stream: Stream, head: CallHead): void;
   onConnect(): void;
   /** The server does not accept the credential. */
@@ -21,14 +29,37 @@ export interface TunnelOptions {
 
 /** Runs until the signal is aborted. */
 export async function keepTunnel(options: TunnelOptions, signal: AbortSignal): Promise<void> {
+  const serveOpening = applicationTunnel(options, signal);
+  const serve: TunnelOptions['serve'] = (stream, head) =>
+    head.opensApplications ? void serveOpening(stream, head.opensApplications) : options.serve(stream, head);
   for (let failures = 0; !signal.aborted; failures++) {
-    const { reason, openMs } = await connect(options, signal);
+    const { reason, openMs } = await connect({ ...options, serve }, signal);
     if (signal.aborted) return;
     if (openMs > STABLE_MS) failures = 0;
     const delay = backoffMs(failures);
     say(`The tunnel is down (${reason}); connecting again in ${delay} ms.`);
     await sleep(delay, undefined, { signal }).catch(() => undefined);
   }
+}
+
+/** Returns the handler of the server's call to connect it. It is not dialled again unasked, so it costs nothing unused. */
+function applicationTunnel(options: TunnelOptions, signal: AbortSignal): (stream: Stream, id: string) => Promise<void> {
+  const connections = new Map<string, Promise<boolean>>();
+  const dial = (): WebSocket => options.dial(`?${APPLICATIONS_PARAMETER}`);
+  const open = (id: string): Promise<boolean> =>
+    new Promise((resolve) => {
+      const onConnect = (): void => resolve(true);
+      void connect({ ...options, dial, onConnect, onSilence: () => undefined }, signal).then(() => {
+        connections.delete(id);
+        resolve(false);
+      });
+    });
+  return async (stream, id) => {
+    stream.acknowledge();
+    if (!connections.has(id)) connections.set(id, open(id));
+    stream.sendHead({ status: (await connections.get(id)) ? 204 : 503, headers: [] } satisfies ResponseHead);
+    await stream.sendBody(null);
+  };
 }
 
 function connect(options: TunnelOptions, signal: AbortSignal): Promise<{ reason: string; openMs: number }> {

@@ -54,8 +54,8 @@ export class Upstream {
     });
   }
 
-  dialTunnel(token: string): WebSocket {
-    return new WebSocket(`wss://${this.#url.host}${this.prefix}${AGENT_PATH}/tunnel`, TUNNEL_PROTOCOL, {
+  dialTunnel(token: string, query = ''): WebSocket {
+    return new WebSocket(`wss://${this.#url.host}${this.prefix}${AGENT_PATH}/tunnel${query}`, TUNNEL_PROTOCOL, {
       agent: this.#agent,
       headers: credentialHeaders(token),
       handshakeTimeout: HANDSHAKE_MS,

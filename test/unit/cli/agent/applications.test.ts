@@ -1,0 +1,66 @@
+import { once } from 'node:events';
+import { createServer, type RequestListener } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { encodeTarget, TARGET_HEADER } from '../../../../src/apiserver/outbound/egress-protocol.ts';
+import { Applications } from '../../../../src/cli/agent/applications.ts';
+import { Multiplexer } from '../../../../src/protocol/multiplexer.ts';
+import type { CallHead } from '../../../../src/protocol/tunnel.ts';
+
+/** The server's end of a tunnel to a pod. */
+async function tunnelTo(handle: RequestListener, idleMs?: number) {
+  const pod = createServer(handle);
+  const applications = new Applications(idleMs);
+  onTestFinished(() => {
+    applications.close();
+    pod.close().closeAllConnections();
+  });
+  await once(pod.listen(0, '127.0.0.1'), 'listening');
+  const server: Multiplexer = new Multiplexer((frame) => queueMicrotask(() => agent.receive(frame)));
+  const agent = new Multiplexer(
+    (frame) => queueMicrotask(() => server.receive(frame)),
+    (stream, head) => applications.serve(stream, head as CallHead).catch((error) => stream.reset(error.message)),
+  );
+  const dial = { host: '127.0.0.1', port: (pod.address() as AddressInfo).port };
+  function call(method: string, headers: [string, string][] = []) {
+    const target = encodeTarget({ url: 'http://web.example.net/', dial });
+    const stream = server.open({ method, headers: [[TARGET_HEADER, target], ...headers], hasBody: false });
+    void stream.sendBody(null);
+    return stream;
+  }
+  const fetch = async (method: string) => {
+    const stream = call(method);
+    await stream.head;
+    return new Response(stream.body as ReadableStream).text();
+  };
+  return { server, call, fetch };
+}
+
+test('a pod that hangs and a visitor who does not read lose their places', async () => {
+  const { server, call } = await tunnelTo((request, response) => {
+    if (request.method === 'GET') response.write(Buffer.alloc(32 << 20));
+  }, 300);
+  const unread = call('GET');
+  await expect(call('POST').head).rejects.toThrow('timeout awaiting the response');
+  expect(await unread.head).toMatchObject({ status: 200 });
+  await vi.waitUntil(() => server.size === 0, 5_000);
+});
+
+test('a GET is repeated if its idle connection was closed, and a POST never uses one', async () => {
+  const used = new Set<unknown>();
+  const seen: string[] = [];
+  const { fetch } = await tunnelTo(({ socket, method }, response) => {
+    seen.push(`${method} ${used.has(socket) ? 'reused' : 'new'}`);
+    if (used.has(socket)) socket.destroy();
+    else response.end('served');
+    used.add(socket);
+  });
+  for (const method of ['GET', 'POST', 'GET']) expect(await fetch(method)).toBe('served');
+  expect(seen).toEqual(['GET new', 'POST new', 'GET reused', 'GET new']);
+});
+
+test('header values keep their UTF-8', async () => {
+  const { call } = await tunnelTo(({ headers }, response) => response.setHeader('x-name', headers['x-name']!).end());
+  const { headers } = (await call('GET', [['x-name', 'résumé ✓']]).head) as { headers: string[][] };
+  expect(headers).toContainEqual(['x-name', 'résumé ✓']);
+});
