@@ -10,6 +10,7 @@ import { Auditor } from './audit/index.ts';
 import { auditSinks } from './audit/sinks.ts';
 import { parseAuditPolicy } from './config/audit/policy.ts';
 import { FlowControl } from './flowcontrol/index.ts';
+import type { IngressProxy } from './ingress/index.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { type Reporters, reportersOf } from './metrics/reporters.ts';
 import { metricSources } from './metrics/sources.ts';
@@ -36,6 +37,8 @@ export interface Server extends Pick<AppDeps, 'config' | 'stored'> {
   fetch: Fetch;
   /** Serves calls of the process itself, past authentication. */
   loopback: Fetch;
+  /** Serves the visitors of Ingresses. */
+  ingress: Fetch;
 }
 
 /** A cluster's metrics in one isolate. They outlast changes of its settings. */
@@ -79,7 +82,14 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
     auditor: auditorOf(env, options, outbound),
   };
   const loopback = lazyApp(() => createLoopbackApp(deps, SERVER_USER));
-  return { config, stored, fetch: lazyApp(() => createApp({ ...deps, fanOut, loopbackFetch: loopback })), loopback };
+  const fetch = lazyApp(() => createApp({ ...deps, fanOut, loopbackFetch: loopback }));
+  let proxy: IngressProxy | undefined;
+  const ingress: Fetch = async (request) => {
+    const loaded = proxy ? undefined : await import('./ingress/index.ts');
+    proxy ??= new loaded!.IngressProxy({ ...options, tunnels });
+    return proxy.serve(request);
+  };
+  return { config, stored, fetch, loopback, ingress };
 }
 
 /** Most isolates use only one of a server's two apps. */

@@ -22,6 +22,7 @@ import { settleDefinition } from './custom-resource-definition.ts';
 import { createEphemeralClaims } from './ephemeral-volumes.ts';
 import { markDangling } from './flow-schemas.ts';
 import { collectGarbage } from './garbage-collector.ts';
+import { publishIngress } from './ingresses.ts';
 import { cleanLegacyTokens } from './legacy-token-cleaner.ts';
 import { syncMigrations } from './migrations/index.ts';
 import { terminateNamespace } from './namespace.ts';
@@ -53,6 +54,7 @@ export const controllers: Record<ControlLoop['name'], Controller> = {
   'server-objects': { ...SERVER, run: (cluster) => repairServerObjects(cluster, 'edit') },
   resync: { ...SERVER, run: resync },
   'ipaddress-repair': { ...SERVER, run: repairAddress },
+  ingress: { ...SERVER, run: publishIngress },
   namespace: { run: terminateNamespace },
   serviceaccount: { run: (cluster, item) => fillNamespace(cluster, item, 'serviceaccount') },
   'root-ca-cert-publisher': { run: (cluster, item) => fillNamespace(cluster, item, 'root-ca-cert-publisher') },

@@ -66,6 +66,7 @@ export async function resync(cluster: Cluster): Promise<Outcome> {
   if (outcome !== 'done') return outcome;
   await cluster.enqueue(startupWork(config));
   if (isSynced(before, config)) return 'done';
+  if (before?.ingress !== undefined && now.ingress === undefined) await cluster.enqueue([controllerWork('ingress')]);
   await catchUp(cluster, loopsBehind(before, now));
   if (now.workloads !== undefined && (before?.workloads !== now.workloads || before.apis !== now.apis))
     await catchUpWorkloads(cluster);

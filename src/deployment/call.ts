@@ -3,8 +3,11 @@ import type { ReplayableRequest } from '../apiserver/request/replayable.ts';
 
 /** A request from the network, which the router has classified. */
 export interface ClientCall {
-  /** `operator` skips authentication. `unbootstrapped` is for a cluster whose creation by this request failed. */
-  access: 'client' | 'operator' | 'unbootstrapped';
+  /**
+   * `operator` skips authentication. `unbootstrapped` is for a cluster whose creation by this request failed. `ingress` is
+   * for an application, and does not reach the API.
+   */
+  access: 'client' | 'operator' | 'unbootstrapped' | 'ingress';
   request: ReplayableRequest;
 }
 

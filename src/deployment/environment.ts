@@ -59,6 +59,7 @@ export interface Environment {
   /** Undefined only with `GUNWALE_CONFIG`. */
   rootKey: string | undefined;
   baseHost: string;
+  ingressDomain: string | undefined;
   defaultRef: TenantRef;
   systemRef: TenantRef;
 }
@@ -66,6 +67,9 @@ export interface Environment {
 /** `text`: of `GUNWALE_CONFIG`. Throws 503 if it is invalid. */
 export const settingsSourceOf = (text: string | undefined): SettingsSource =>
   text ? bindingSource(text) : storedSource;
+
+export const ingressDomainOf = (env: Bindings): string | undefined =>
+  env.GUNWALE_INGRESS_DOMAIN?.trim().toLowerCase() || undefined;
 
 /** Throws 503 if it is missing or invalid. */
 export function requireRootKey(env: Bindings): string {
@@ -113,6 +117,7 @@ export function readEnvironment(env: Bindings): Environment {
     source,
     rootKey,
     baseHost: env.GUNWALE_HOST?.toLowerCase() || 'localhost',
+    ingressDomain: ingressDomainOf(env),
     defaultRef: { name: 'default', uid: uid as TenantUid, placement, members: replicas ?? members },
     systemRef: { name: 'system', uid: SYSTEM_TENANT, placement, members: local.members ?? members },
   };

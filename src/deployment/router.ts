@@ -21,6 +21,7 @@ import { MAIN } from '../keyspace/shards.ts';
 import { passiveOf } from '../keyspace/view.ts';
 import type { RequestInfo } from '../machinery/api/identity.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../machinery/api/releases.ts';
+import { labelBelow } from '../machinery/meta/ingress.ts';
 import {
   badRequest,
   conflict,
@@ -75,7 +76,10 @@ export class Router {
 
   /** Throws status errors. */
   route(original: ClientRequest): Promise<Response> {
-    const { baseHost } = this.deployment.environment;
+    const { baseHost, ingressDomain } = this.deployment.environment;
+    const label = labelBelow(original.url.split('/', 3)[2] ?? '', ingressDomain);
+    if (label !== undefined)
+      return import('./ingress.ts').then(({ serveIngress }) => serveIngress(this.deployment, original, label));
     const name = clusterNameOf(original.url, baseHost);
     const info = ownInfo(original);
     // The host names one cluster, and the path another.

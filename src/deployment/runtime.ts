@@ -8,6 +8,7 @@ import { isSameRef } from '../apiserver/tenants/directory.ts';
 import { DataKeys } from '../apiserver/tenants/encryption/data-keys.ts';
 import { encryptingKeyspace } from '../apiserver/tenants/encryption/keyspace.ts';
 import { PacedReads } from '../apiserver/tenants/paced-reads.ts';
+import { RecentValue } from '../apiserver/tenants/recent-value.ts';
 import {
   decodeVersionOnly,
   decryptSettings,
@@ -72,6 +73,7 @@ export class TenantRuntime {
   readonly #searches = unauthenticatedBudget();
   readonly #rereads = new PacedReads<void, Server | undefined>(async () => [await this.server(currentPolicy)]);
   readonly #whileSuspended = whileSuspended();
+  #recentPolicy: RecentValue<void> | undefined;
   #ref: TenantRef;
   #connection: (() => KeyspaceView) | undefined;
   /** From the settings of the latest server. */
@@ -228,7 +230,9 @@ export class TenantRuntime {
     if (this.#latest === undefined || this.#latest.revision < revision) {
       if (!this.#isMappedBy(shardsOf(this.source, stored))) this.#connection = undefined;
       this.#storedShards = stored?.shards;
-      if (source.changesWithoutWrite && stored?.state === undefined) this.#checkSynced(config, source);
+      // The ingress domain is a binding.
+      const followsBindings = source.changesWithoutWrite || config.ingress !== 'off';
+      if (followsBindings && stored?.state === undefined) this.#checkSynced(config, source);
       this.#latest = { revision, source, server: this.#build(config, stored, revision) };
       this.#memory.moved(stored?.moved, config.tenant.shards);
       this.deleted ||= stored?.state === 'deleted';
@@ -280,6 +284,16 @@ export class TenantRuntime {
     if (this.deleted || !(credentials || this.#searches.take(Date.now()))) return undefined;
     const current = await this.#rereads.read();
     return isServing(current) ? current : undefined;
+  }
+
+  /** The server as of a recent passive read, or the last one while reads fail. Throws if the tenant is not serving. */
+  async recentServer(): Promise<Server> {
+    this.#recentPolicy ??= new RecentValue();
+    const read = async (): Promise<void> => void (await this.server(passivePolicy));
+    if (!this.deleted) await this.#recentPolicy.get({ read, keep: (work) => this.#deps.platform.keep(work) });
+    const server = this.#latest?.server;
+    if (this.deleted || server === undefined || !isServing(server)) throw this.notServing();
+    return server;
   }
 
   /** The error for a tenant that is not serving. */

@@ -1,3 +1,4 @@
+import { errorPage } from '../apiserver/ingress/page.ts';
 import { currentPolicy } from '../apiserver/policy/bundle.ts';
 import type { Call } from './call.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -11,6 +12,11 @@ export function serveCall(runtime: TenantRuntime, { access, request }: Call): Pr
       return runtime.fetch(request, 'loopback');
     case 'unbootstrapped':
       return runtime.serverFor(undefined).then((server) => server.fetch(request));
+    case 'ingress':
+      return runtime
+        .recentServer()
+        .then((server) => server.ingress(request))
+        .catch((error: unknown) => errorPage(error, request));
     case 'controller':
       return runtime.call(request, () => runtime.servingServer());
     case 'management':

@@ -58,6 +58,7 @@ export const CONTROL_LOOPS = [
   server('server-objects'),
   server('resync'),
   server('ipaddress-repair'),
+  server('ingress'),
 
   optional('namespace', ['namespaces']),
   optional('serviceaccount', ['namespaces'], 'namespace'),

@@ -52,6 +52,7 @@ const FEATURES = [
   'controller-limits',
   'credentials',
   'encryption',
+  'ingress',
   'limit-rules',
   'placement',
   'provider-outage',
@@ -120,6 +121,7 @@ export function edgeFull(): Suite[] {
     isolated('edge-isolated-streams', [
       AGENT,
       'credentials.edge',
+      'ingress.edge',
       'revocation.edge',
       'shards.edge',
       'suspension.edge',

@@ -1,5 +1,6 @@
 import { unauthenticatedBudget } from '../../keyspace/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
+import { INGRESS_LINKS_PATH } from '../../machinery/meta/ingress.ts';
 import { EPOCH_HEADER } from '../../protocol/epoch.ts';
 import { GENERATION_HEADER } from '../../protocol/loops-generation.ts';
 import { isAgentPath } from '../../protocol/tunnel.ts';
@@ -69,6 +70,10 @@ export const authorization: Filter<{ deployment?: Deployment }> =
     }
     if (issued !== undefined && isSignInPath(info.route)) {
       told({ decision: 'allow', reason: 'an issued credential may sign in to the console' });
+      return next();
+    }
+    if (info.route === INGRESS_LINKS_PATH && user.name !== ANONYMOUS) {
+      told({ decision: 'allow', reason: 'the handler authorizes it, by the namespace in its body' });
       return next();
     }
     const authorize = deployment !== undefined && isClusterRequest(info) ? authorizeClusterRequest : requireAllowed;

@@ -9,6 +9,7 @@ import { rootCA } from '../config/agents.ts';
 import { apisDigest, digest, MARKER } from '../config/bootstrap-marker.ts';
 import { runsWorkloads, workloadFields } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';
+import { servedDomain } from '../config/ingress-names.ts';
 import { authenticationData } from './objects.ts';
 
 /** Raised whenever the objects change: tenants of an older version get what they miss. */
@@ -22,6 +23,8 @@ export interface Synced {
   loops: LoopName[];
   /** Absent while the workload controllers are off. Covers their names, so that a new one sees the existing objects. */
   workloads?: string;
+  /** Absent while `ingress` is off. */
+  ingress?: string;
 }
 
 interface Marker {
@@ -63,6 +66,7 @@ export function syncedFor(config: Config): Synced {
         WORKLOAD_QUEUES,
       ),
     }),
+    ...(config.ingress !== 'off' && { ingress: digest(servedDomain(config)) }),
   };
 }
 

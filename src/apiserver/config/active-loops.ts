@@ -24,7 +24,9 @@ export function runsLoop(config: Config, loop: LoopName): boolean {
 }
 
 /** Work that follows from the settings, and that no object would trigger. */
-export const startupWork = (config: Config): WorkItem[] =>
-  runsLoop(config, 'clustertrustbundle-publisher') && rootCA(config) !== ''
+export const startupWork = (config: Config): WorkItem[] => [
+  ...(runsLoop(config, 'clustertrustbundle-publisher') && rootCA(config) !== ''
     ? [controllerWork('clustertrustbundle-publisher')]
-    : [];
+    : []),
+  ...(config.ingress === 'off' ? [] : [controllerWork('ingress')]),
+];

@@ -28,7 +28,7 @@ export class SimulatedServiceError extends ServiceError {
 const NODES = '/registry/minions/';
 const SERVICES = '/registry/services/specs/';
 const SLICES = '/registry/endpointslices/';
-const SERVICE_LABEL = 'kubernetes.io/service-name';
+export const SERVICE_LABEL = 'kubernetes.io/service-name';
 
 /**
  * Where to connect to for a port of a Service: a ready endpoint, as nobody translates cluster addresses on the way from

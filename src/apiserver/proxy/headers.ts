@@ -25,6 +25,9 @@ const WEBSOCKET = 'sec-websocket-';
 const GATEWAY_HEADER = 'cf-access-';
 const GATEWAY_COOKIE = /^\s*CF_(Authorization|Binding|AppSession|Session|Device)\s*=/i;
 
+export const cookiesWithoutGateway = ({ headers }: ClientRequest): string[] =>
+  (headers.get('cookie') ?? '').split(';').filter((one) => !GATEWAY_COOKIE.test(one));
+
 /** The headers of a request that its backend gets. Cookies belong to the host, which all clusters share. */
 export function forwardedHeaders(request: ClientRequest, user?: UserInfo): Record<string, string> {
   const { headers } = request;
@@ -41,11 +44,7 @@ export function forwardedHeaders(request: ClientRequest, user?: UserInfo): Recor
   const out = Object.fromEntries(
     [...headers].filter(([name]) => !isWithheld(name)).map(([name, value]) => [name, asSent(value)]),
   );
-  const cookies = isThroughKubectlProxy(request, user) ? (headers.get('cookie') ?? '').split(';') : [];
-  const cookie = cookies
-    .filter((one) => !GATEWAY_COOKIE.test(one))
-    .join(';')
-    .trim();
+  const cookie = isThroughKubectlProxy(request, user) ? cookiesWithoutGateway(request).join(';').trim() : '';
   return cookie === '' ? out : { ...out, cookie };
 }
 

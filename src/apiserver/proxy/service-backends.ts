@@ -47,13 +47,12 @@ async function fromEndpoints(ctx: RequestContext, name: string, portName: string
   return { backends, shownName: subsets.length === 0 ? name : id };
 }
 
-/** Slices of the cluster's primary IP family come first. */
-async function fromSlices(ctx: RequestContext, name: string, portName: string): Promise<Backends> {
-  const slices = await endpointSlicesOf(ctx.keyspace, { namespace: ctx.info.namespace, name }, { type: 'leader' });
-  const [primaryRange = ''] = (ctx.config?.serviceClusterIPRange ?? '').split(',');
+/** In random order, but those of the cluster's primary IP family first. */
+export function readyBackends(slices: readonly JsonObject[], portName: string, serviceRange = ''): Backend[] {
+  const [primaryRange = ''] = serviceRange.split(',');
   const primary = primaryRange.includes(':') ? 'IPv6' : 'IPv4';
   const rank = ({ addressType }: JsonObject) => (addressType === primary ? 0 : 1);
-  const backends = shuffled(slices)
+  return shuffled(slices)
     .sort((a, b) => rank(a) - rank(b))
     .flatMap((slice) => {
       const port = portNamed(slice, portName);
@@ -62,7 +61,11 @@ async function fromSlices(ctx: RequestContext, name: string, portName: string): 
         .filter((one) => objectAt(one, 'conditions').ready !== false)
         .map((one) => ({ address: texts(one.addresses)[0] ?? '', port, target: objectAt(one, 'targetRef') }));
     });
-  return { backends, shownName: name };
+}
+
+async function fromSlices(ctx: RequestContext, name: string, portName: string): Promise<Backends> {
+  const slices = await endpointSlicesOf(ctx.keyspace, { namespace: ctx.info.namespace, name }, { type: 'leader' });
+  return { backends: readyBackends(slices, portName, ctx.config?.serviceClusterIPRange), shownName: name };
 }
 
 /** `id` is the Service as the request names it, with scheme and port. Throws 404 where Endpoints are read and missing. */

@@ -13,6 +13,7 @@ const EXACT = [
   '/openapi/v3',
   '/gunwale/overview',
   '/gunwale/nodes',
+  '/gunwale/ingress/links',
   '/gunwale/console/links',
   '/gunwale/console/session',
   '/gunwale/v1/agent/join',

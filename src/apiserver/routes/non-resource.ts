@@ -29,6 +29,7 @@ const lazy =
     (await load())[name](...args);
 
 const agent = lazy(() => import('./agent.ts'));
+const ingressLinks = lazy(() => import('./ingress-links.ts'));
 const signIn = lazy(() => import('./sign-in.ts'));
 const serveMetrics: PathHandler = async (...args) => (await import('./metrics.ts')).serveMetrics(...args);
 const serveOverview: PathHandler = async (ctx, _policy, deps) =>
@@ -79,6 +80,7 @@ const ROUTES: Readonly<Record<NonResourceRoute, Route>> = {
   '/gunwale/overview': { confirm: passively, serve: { GET: serveOverview } },
   '/gunwale/nodes': { confirm: passively, serve: { GET: agent('serveNodes') } },
   '/gunwale/shards/{shard}/replicas': { confirm: passively, serve: { GET: showReplicas, POST: changeReplicas } },
+  '/gunwale/ingress/links': { serve: { POST: ingressLinks('serveIngressLinks') } },
   '/gunwale/console/links': { serve: { POST: signIn('serveLink') } },
   '/gunwale/console/session': { serve: { POST: signIn('serveSignIn'), DELETE: signIn('serveSignOut') } },
   '/gunwale/v1/agent/join': { serve: { POST: agent('serveJoin') } },

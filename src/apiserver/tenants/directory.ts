@@ -41,6 +41,9 @@ export class Directory {
   readonly #entries = new LRUCache<string, TenantRef>({ max: MAX_ENTRIES });
   readonly #unknown = new ExpiringCache<true>(500, UNKNOWN_MS, 256);
   readonly #reads = new PacedReads((names: string[]) => this.#readPassively(names));
+  /** A uid never changes its name. */
+  readonly #names = new LRUCache<string, string>({ max: MAX_ENTRIES });
+  readonly #readsByUid = new PacedReads((uids: TenantUid[]) => readRefs(passiveOf(this.#keyspace()), uids.map(uidKey)));
   /** A quorum read wakes `system`, so misses cause one only rarely. */
   readonly #confirmations = new TokenBucket(2, CONFIRM_INTERVAL_MS);
   /** The error of the last such read, which stands for further misses until it is repeated. */
@@ -63,6 +66,18 @@ export class Directory {
     if (ref === undefined) this.#unknown.set(name, true, Date.now());
     else if (!isSameRef(ref, this.cached(name))) this.#reads.refund();
     this.#entries.set(name, ref);
+    return ref;
+  }
+
+  /** For requests that anyone can make, so not even a miss needs a quorum. Updates the cache. */
+  async lookUpByUid(uid: TenantUid): Promise<TenantRef | undefined> {
+    const cached = this.cached(this.#names.get(uid) ?? '');
+    if (cached?.uid === uid) return cached;
+    const ref = await this.#readsByUid.read(uid);
+    if (ref === undefined) return undefined;
+    this.#readsByUid.refund();
+    this.#names.set(uid, ref.name);
+    this.#entries.set(ref.name, ref);
     return ref;
   }
 

@@ -13,6 +13,7 @@ import type { TenantRef } from './tenant.ts';
 export interface DeploymentConfig {
   source: SettingsSource;
   rootKey: string | undefined;
+  ingressDomain?: string | undefined;
   /** In a cluster's own isolate, in place of the root key. */
   delegated?: TenantSecrets | undefined;
 }
@@ -53,5 +54,6 @@ export async function configOf(
   const staticTokens = [config.staticTokens, await operatorLines(ref, deployment)].filter(Boolean).join('\n');
   const agents = stored?.nodeAgents && { agents: agentsOf(ref, config, stored) };
   const tenant = stored?.shards ? { ...config.tenant, shards: stored.shards } : config.tenant;
-  return restrict({ ...config, tenant, staticTokens, ...agents }, stored ?? {}, traitsOfName(ref.name));
+  const domain = deployment.ingressDomain && { ingressDomain: deployment.ingressDomain };
+  return restrict({ ...config, tenant, staticTokens, ...agents, ...domain }, stored ?? {}, traitsOfName(ref.name));
 }

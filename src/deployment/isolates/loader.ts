@@ -64,8 +64,9 @@ export class ClusterIsolates implements Isolates {
     // With the local proxy's offer, a response could claim the events of another cluster's watch.
     const cf = request.cf && { ...request.cf, fanOut: undefined };
     const props: CallProps = { ref, grant, access, url: request.url, cf };
-    const info = peekRequestInfo(request);
-    const cpuMs = cpuLimitOf(request.method, info);
+    // An application's paths are not the API's, and its streams have no end.
+    const info = access === 'ingress' ? undefined : peekRequestInfo(request);
+    const cpuMs = access === 'ingress' ? undefined : cpuLimitOf(request.method, info);
     const stop = new AbortController();
     const signal = AbortSignal.any([request.signal, stop.signal]);
     const init = { method: request.method, headers, body: await bodyOf(call), signal };
@@ -90,7 +91,7 @@ export class ClusterIsolates implements Isolates {
     const passed = new Response(body, response);
     passed.headers.delete(SIGNALS_HEADER);
     if (access === 'management') restrictManagementHeaders(passed.headers);
-    else if (access !== 'controller') restrictClientHeaders(passed.headers, request, ref.name);
+    else if (access !== 'controller' && access !== 'ingress') restrictClientHeaders(passed.headers, request, ref.name);
     return passed;
   }
 
@@ -153,8 +154,8 @@ export class ClusterIsolates implements Isolates {
 }
 
 function variablesOf(env: Bindings & SharedVariables): SharedVariables {
-  const { GUNWALE_PLACEMENT, GUNWALE_REPLICA_SLOTS, GUNWALE_LOCAL_FETCH } = env;
-  return { GUNWALE_PLACEMENT, GUNWALE_REPLICA_SLOTS, GUNWALE_LOCAL_FETCH };
+  const { GUNWALE_PLACEMENT, GUNWALE_REPLICA_SLOTS, GUNWALE_LOCAL_FETCH, GUNWALE_INGRESS_DOMAIN } = env;
+  return { GUNWALE_PLACEMENT, GUNWALE_REPLICA_SLOTS, GUNWALE_LOCAL_FETCH, GUNWALE_INGRESS_DOMAIN };
 }
 
 /** The gateway also reaches replicas in other processes, and an egress service by its URL. */
@@ -167,6 +168,7 @@ const targetsOf = (env: Bindings): IsolateBindings['TARGETS'] =>
 /** A small body is read here, as the API would, so that the router can send it again. */
 async function bodyOf({ access, request }: Call): Promise<BodyInit | null> {
   if (request.method === 'GET' || request.method === 'HEAD') return null;
+  if (access === 'ingress') return request.body;
   const declared = Number(request.headers.get('content-length') ?? Number.NaN);
   return isServerAccess(access) || declared <= LARGE_BYTES ? request.arrayBuffer() : request.body;
 }

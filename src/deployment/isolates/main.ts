@@ -12,7 +12,7 @@ import { creationRecord } from '../../protocol/creation.ts';
 import { type ShutdownMessage, shutdown } from '../../util/shutdown.ts';
 import { watchQuota } from '../../util/watch-quota.ts';
 import { type Call, isServerAccess } from '../call.ts';
-import { settingsSourceOf } from '../environment.ts';
+import { ingressDomainOf, settingsSourceOf } from '../environment.ts';
 import { RunningCluster } from '../running.ts';
 import { type RuntimeDeps, TenantRuntime } from '../runtime.ts';
 import { serveCall } from '../serve-call.ts';
@@ -33,7 +33,11 @@ const platform: RuntimeDeps['platform'] = {
   keep: waitUntil,
   connect: (tenant) => keyspaceClient(bindings, tenant, waitUntil),
 };
-const environment: DeploymentConfig = { source: settingsSourceOf(undefined), rootKey: undefined };
+const environment: DeploymentConfig = {
+  source: settingsSourceOf(undefined),
+  rootKey: undefined,
+  ingressDomain: ingressDomainOf(bindings),
+};
 const creations = creationRecord(bindings);
 let runtime: TenantRuntime | undefined;
 let granted: Grant | undefined;

@@ -60,7 +60,10 @@ export interface GatewayCalls extends Pick<Fetcher, 'fetch'> {
 }
 
 /** None of these holds a secret or describes another cluster. */
-export type SharedVariables = Pick<Bindings, 'GUNWALE_PLACEMENT' | 'GUNWALE_REPLICA_SLOTS'> & {
+export type SharedVariables = Pick<
+  Bindings,
+  'GUNWALE_PLACEMENT' | 'GUNWALE_REPLICA_SLOTS' | 'GUNWALE_INGRESS_DOMAIN'
+> & {
   GUNWALE_LOCAL_FETCH?: string | undefined;
 };
 

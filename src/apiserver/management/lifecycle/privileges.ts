@@ -93,6 +93,8 @@ export function privilegedChange(
   if (spec.egress?.allow?.some((destination) => !allowed.has(destination))) return 'adding to spec.egress';
   if (traitsOfName(metadata.name).trusted && before.egress?.allow !== undefined && spec.egress?.allow === undefined)
     return 'removing spec.egress of a built-in cluster';
+  if (spec.settings?.ingress === 'public' && before.settings?.ingress !== 'public')
+    return 'making its Ingresses public';
   if (outgrowsBound(cluster, old)) return `a Cluster object of more than ${MAX_OBJECT_BYTES >> 10}Ki`;
   return undefined;
 }

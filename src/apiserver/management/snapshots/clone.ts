@@ -12,6 +12,7 @@ import { requestFields } from '../../config/fields/requests.ts';
 import { runsWorkloads, workloadFields } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
 import { passedProtections } from '../../config/protections.ts';
+import { hasEdgeNames } from '../../resources/workload-triggers/ingresses.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { KEEP_NODES_ANNOTATION } from '../../tenants/cluster-resource.ts';
 import { formatBytes } from '../../tenants/limits.ts';
@@ -53,7 +54,9 @@ const INHERITED: readonly (keyof Config)[] = [
 export async function inheritedSettings(source: Tenant): Promise<Record<string, unknown>> {
   const given = source.source.given(await source.settings());
   const { requestHeader: _proxy, tokenWebhook: _webhook, ...authentication } = given.authentication ?? {};
-  const settings = { ...Object.fromEntries(INHERITED.map((name) => [name, given[name]])), authentication };
+  // Opening a copy to everyone is a decision of its own.
+  const ingress = given.ingress === 'public' ? 'private' : given.ingress;
+  const settings = { ...Object.fromEntries(INHERITED.map((name) => [name, given[name]])), authentication, ingress };
   const withoutCredentials = (name: string, value: unknown): unknown => {
     if (typeof value !== 'object') return value;
     if (name === 'connection') return { ...value, identity: undefined, authorization: '' };
@@ -62,7 +65,7 @@ export async function inheritedSettings(source: Tenant): Promise<Record<string, 
   return JSON.parse(JSON.stringify(settings, withoutCredentials));
 }
 
-/** The token in a service account's Secret would give readers of the clone access to the source. */
+/** The token in a service account's Secret would give access to the source, and an Ingress's names would lead there. */
 function* entriesOf(records: StoredRecord[]): Generator<Entry> {
   for (const record of records) {
     const { key, value, meta } = record;
@@ -71,7 +74,9 @@ function* entriesOf(records: StoredRecord[]): Generator<Entry> {
       const { token: _token, 'ca.crt': _ca, ...data } = mapOf(object.data);
       delete object.metadata.annotations?.['kubectl.kubernetes.io/last-applied-configuration'];
       yield encodeEntry(builtinAt(key)!, { ...object, data });
-    } else yield { key, value, meta, object };
+    } else if (key.startsWith('/registry/ingress/') && hasEdgeNames(object))
+      yield encodeEntry(builtinAt(key)!, { ...object, status: { loadBalancer: {} } });
+    else yield { key, value, meta, object };
   }
 }
 
@@ -175,6 +180,7 @@ function bootstrapped(marker: StoredRecord, config: Config): Operation[] {
   return [
     markerOperation({ ...synced, apis }),
     ...(apis === synced.apis ? [] : [resyncOperation()]),
+    ...(config.ingress === 'off' ? [] : [enqueue([controllerWork('ingress')])]),
     ...(runsWorkloads(config) ? [enqueue([controllerWork('simulated-nodes')])] : []),
   ];
 }

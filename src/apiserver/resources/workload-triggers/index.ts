@@ -8,6 +8,7 @@ import { attachmentTriggers } from './attachments.ts';
 import { autoscalingTriggers, scaleTarget } from './autoscaling.ts';
 import { batchTriggers } from './batch.ts';
 import { deploymentTriggers } from './deployments.ts';
+import { ingressTrigger } from './ingresses.ts';
 import { leaseTriggers } from './leases.ts';
 import { loadBalancerTriggers } from './load-balancers.ts';
 import { networkTriggers } from './network.ts';
@@ -41,10 +42,11 @@ const byKind = Map.groupBy(
 export const wakesWorkloads = (groupKind: string): boolean => byKind.has(groupKind);
 
 export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Config | undefined): WorkItem[] {
-  if (config === undefined || !runsWorkloads(config)) return [];
+  if (config === undefined) return [];
+  if (!runsWorkloads(config)) return ingressTrigger(change, config);
   const triggers = byKind.get(groupKindOf(change.object)) ?? [];
   const items = triggers.flatMap(([, trigger]) => compact(trigger({ ...change, config })));
-  items.push(...compact(referencedObject(change)));
+  items.push(...compact(referencedObject(change)), ...ingressTrigger(change, config));
   if (change.scale !== undefined) items.push(...compact(scaleTarget({ ...change, config })));
   return [...new Map(items.map((work) => [work.item, work])).values()];
 }

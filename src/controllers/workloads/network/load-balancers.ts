@@ -14,8 +14,10 @@ import {
 import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { ingressClassOf } from '../../../machinery/meta/ingress.ts';
 import { Cluster, core } from '../../cluster.ts';
 import { type EventText, inform } from '../../events.ts';
+import { isServedAtEdge } from '../../ingresses.ts';
 import type { Outcome } from '../../outcome.ts';
 import { readView } from '../../views.ts';
 import { tryWrite } from '../../write.ts';
@@ -60,8 +62,8 @@ async function publish(cluster: Cluster, resource: Resource, object: KubeObject,
 
 /** A chart installs its class on simulated nodes too, where its controller does not run. */
 async function hasRealController(cluster: Cluster, ingress: KubeObject): Promise<boolean> {
-  const name = at(ingress, 'spec', 'ingressClassName') ?? ingress.metadata.annotations?.['kubernetes.io/ingress.class'];
-  return (await cluster.get(ingressClasses, '', text(name))) !== undefined && hasRealNode(cluster.connection.keyspace);
+  const installed = await cluster.get(ingressClasses, '', ingressClassOf(ingress));
+  return installed !== undefined && hasRealNode(cluster.connection.keyspace);
 }
 
 /** The role of the Service controller does not cover Ingresses. */
@@ -98,7 +100,7 @@ export async function assignLoadBalancers(cluster: Cluster, item: string): Promi
   if (object !== undefined && awaitsRelease(object)) return release(cluster, object);
   if (object === undefined || !awaitsAddress(object)) return 'done';
   if (kind !== 'service') {
-    if (await hasRealController(cluster, object)) return 'done';
+    if ((await isServedAtEdge(cluster, object)) || (await hasRealController(cluster, object))) return 'done';
     return publish(asServer(cluster), ingresses, object, INGRESS_HOST);
   }
   return withFreeAddress(cluster, { pool: 'load-balancers', free: () => freeHosts(cluster) }, async (host) =>

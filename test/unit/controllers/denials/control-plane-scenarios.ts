@@ -154,6 +154,18 @@ export const controlPlaneScenarios: Record<Exclude<ControlLoop['name'], Workload
       ],
     ],
   },
+  ingress: {
+    settings: { ingress: 'private' },
+    steps: [
+      [(cluster) => cluster.restart({ ingressDomain: 'example.net' })],
+      [
+        remove(`${NETWORKING}/ingressclasses/gunwale`),
+        create(`${NETWORKING}/namespaces/default/ingresses`, 'web', {
+          spec: { ingressClassName: 'gunwale', rules: [{}] },
+        }),
+      ],
+    ],
+  },
   'ipaddress-repair': {
     steps: [
       [

@@ -7,6 +7,8 @@ const VARYING = /^(managedFields|resourceVersion|generation|observedGeneration|c
 const IGNORED = /^\/registry\/(events|quotas-in-force)\//;
 const UID = /[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g;
 const TIME = /\d{4}-\d\d-\d\dT[\d:.]+Z/g;
+/** It follows from the cluster's uid. */
+const INGRESS_HASH = /-\w{12}(?=-default\.)/g;
 const GENERATED = /-[b-df-hj-np-tv-xz24-9]{5}"/g;
 
 function normalize(key: string, value: unknown): unknown {
@@ -27,6 +29,6 @@ export async function stateSince(cluster: Cluster, revision: number): Promise<un
     .filter(({ modRevision }) => modRevision > revision)
     .map(decodeStored)
     .map((object) => JSON.stringify(object.kind === 'IPAddress' ? object.spec : object, normalize))
-    .map((text) => text.replace(UID, 'UID').replace(TIME, 'TIME').replace(GENERATED, '-"'));
+    .map((text) => text.replace(UID, 'UID').replace(TIME, 'TIME').replace(GENERATED, '-"').replace(INGRESS_HASH, ''));
   return [{ objects: records.length }, ...written.sort().map((text) => JSON.parse(text))];
 }

@@ -47,6 +47,7 @@ test.each([
   { limits: { ingressRequestsPerSecond: 501 } },
   { snapshots: { interval: '1s', retain: 1000 } },
   { settings: { simulatedNodes: 101 } },
+  { settings: { ingress: 'public' } },
   { settings: { auditLogOptions: { format: 'legacy' } } },
   { settings: { hstsDirectives: Array(17).fill('preload') } },
   { settings: { admission: { EventRateLimit: { limits: [{ type: 'User', qps: 1, burst: 1, cacheSize: 1e6 }] } } } },

@@ -1,0 +1,69 @@
+/**
+ * The host names of Ingresses: `NAME-HASH-CLUSTER.DOMAIN`. They follow from the cluster's uid, so nothing stores them and no
+ * other cluster can have them. Users bookmark them, so the scheme never changes.
+ */
+import { createHash } from 'node:crypto';
+import { at } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { INGRESS_CLASS, INGRESS_CONTROLLER, isGeneratedHost } from '../../machinery/meta/ingress.ts';
+import { CREATED_UID_PREFIX, traitsOf } from '../../protocol/cluster-traits.ts';
+import { JURISDICTIONS, tenantUidOf } from '../../protocol/placement.ts';
+import { trimRight } from '../../util/go-strings.ts';
+import type { Config } from './index.ts';
+
+const NAME_LENGTH = 24;
+/** The hash begins with the namespace's, which tells where to look for the Ingress. */
+const NAMESPACE_LENGTH = 4;
+const RULE_LENGTH = 8;
+const CLUSTER_LENGTH = 25;
+/** The UUID's version digit is always 4, so its place holds the jurisdiction. */
+const UUID = /^(.{8})(.{4})(.)(.{3})(.{4})(.{12})$/;
+const VERSION_AT = 12;
+
+export const DEFAULT_CLUSTER_ID = 'default';
+
+const base36 = (hex: string, length: number): string =>
+  BigInt(`0x${hex}`).toString(36).padStart(length, '0').slice(-length);
+
+const hashOf = (length: number, ...values: string[]): string =>
+  base36(createHash('sha256').update(JSON.stringify(values)).digest('hex'), length);
+
+function clusterIdOf(uid: string): string {
+  if (!traitsOf(uid).inDirectory) return DEFAULT_CLUSTER_ID;
+  const [uuid = '', jurisdiction] = uid.slice(CREATED_UID_PREFIX.length).split('--');
+  const hex = uuid.replaceAll('-', '');
+  const place = 1 + (JURISDICTIONS as readonly unknown[]).indexOf(jurisdiction);
+  return base36(`${hex.slice(0, VERSION_AT)}${place}${hex.slice(VERSION_AT + 1)}`, CLUSTER_LENGTH);
+}
+
+/** The uid of the created cluster that a label names, if it can have one. */
+export function tenantOfLabel(label: string): string | undefined {
+  const id = clusterIdIn(label) ?? '';
+  const number = [...id].reduce((sum, digit) => sum * 36n + BigInt(Number.parseInt(digit, 36)), 0n);
+  const [, first, second, place, third, ...rest] = UUID.exec(number.toString(16).padStart(32, '0')) ?? [];
+  if (id.length !== CLUSTER_LENGTH || !(Number(place) <= JURISDICTIONS.length)) return undefined;
+  return tenantUidOf([first, second, `4${third}`, ...rest].join('-'), JURISDICTIONS[Number(place) - 1]);
+}
+
+/** Undefined unless the label has the generated form. */
+export const clusterIdIn = (label: string): string | undefined =>
+  !label.includes('.') && isGeneratedHost(`${label}.domain`) ? label.split('-').at(-1) : undefined;
+
+export const namespaceHashIn = (label: string): string => label.split('-').at(-2)!.slice(0, NAMESPACE_LENGTH);
+
+export const namespaceHashOf = (uid: string, namespace: string): string => hashOf(NAMESPACE_LENGTH, uid, namespace);
+
+/** `host`: of a rule, or empty. Two hyphens in a row could make the label invalid Punycode. */
+export function labelOf(uid: string, { metadata: { namespace = '', name = '' } }: KubeObject, host: string): string {
+  const readable = trimRight(name.replace(/[.-]+/g, '-').slice(0, NAME_LENGTH), '-');
+  const hash = namespaceHashOf(uid, namespace) + hashOf(RULE_LENGTH, uid, namespace, name, host);
+  return `${readable}-${hash}-${clusterIdOf(uid)}`;
+}
+
+/** `DOMAIN[:PORT]`. Undefined unless the cluster serves Ingresses. `system` runs no workloads. */
+export const servedDomain = ({ ingress, offline, ingressDomain, tenant }: Config): string | undefined =>
+  ingress === 'off' || offline || tenant.name === 'system' ? undefined : ingressDomain;
+
+/** Whether a class belongs to the edge. `object`: the IngressClass of that name, if there is one. */
+export const isEdgeClass = (name: string, object: KubeObject | undefined): boolean =>
+  object === undefined ? name === INGRESS_CLASS : at(object, 'spec', 'controller') === INGRESS_CONTROLLER;

@@ -1,0 +1,105 @@
+/** Chooses the pod for a request, and another if that one is gone. */
+import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
+import type { Config } from '../config/index.ts';
+import { isAuthorized } from '../nodes/outbound.ts';
+import type { PolicyBundle } from '../policy/bundle.ts';
+import type { NodeAgent } from '../policy/node-agents.ts';
+import { isGlobalUnicast } from '../proxy/target.ts';
+import { pause } from '../request/stage.ts';
+import { DeliveryError, disconnected, wasUnreachable } from './delivery.ts';
+import { Page } from './page.ts';
+import type { NamespaceRoutes, Routes } from './routes.ts';
+import type { Backend } from './rules.ts';
+import { type Endpoint, endpointsOf, noReadyPod } from './services.ts';
+
+/**
+ * The pause before each round of attempts. Later rounds read the endpoints again: a pod can stop before its replacement is
+ * listed, and an agent needs a moment to reconnect after a deploy.
+ */
+const ROUNDS_MS = [0, 0, 750];
+const ATTEMPTS_PER_ROUND = 3;
+/** Endpoints whose pod is looked up, to find those on nodes that can be reached. */
+const CANDIDATES_PER_ROUND = 12;
+const DEADLINE_MS = 10_000;
+/** Bounds the harm of a request that crashes its pod. */
+const MAX_DELIVERIES = 2;
+
+export interface Exchange {
+  config: Config;
+  bundle: PolicyBundle;
+  routes: Routes;
+  backend: Backend;
+  /** Whether a request that a pod may have seen can go to another. */
+  isRepeatable: boolean;
+  send(agent: NodeAgent, endpoint: Endpoint): Promise<Response>;
+}
+
+const simulated = ({ service }: Backend): Page =>
+  new Page(503, `The pods of the Service "${service}" are simulated: no container runs in them.`);
+
+/** Some of the items, in random order. */
+function sample<T>(items: readonly T[], count: number): T[] {
+  const chosen = new Set<T>();
+  while (chosen.size < Math.min(count, items.length)) chosen.add(items[Math.floor(Math.random() * items.length)]!);
+  return [...chosen];
+}
+
+/** Only a node's own agent is used, never the egress service, so no address leads out of the cluster's nodes. */
+async function agentFor(exchange: Exchange, namespace: string, endpoint: Endpoint): Promise<NodeAgent | Page> {
+  const { config, bundle, routes, backend } = exchange;
+  if (isSimulatedAddress(endpoint.address, config.simulatedNodes)) return simulated(backend);
+  const node = isGlobalUnicast(endpoint.address) ? await routes.nodeOf(namespace, endpoint) : undefined;
+  if (node === undefined) return new DeliveryError(503, noReadyPod(backend.service).message);
+  const agent = bundle.agents.get(node);
+  if (agent !== undefined && isAuthorized(bundle, agent)) return agent;
+  if (await routes.isSimulatedNode(node)) return simulated(backend);
+  return new Page(
+    503,
+    disconnected(node, agent ? 'its credential was revoked or has expired' : 'it has no agent').message,
+  );
+}
+
+/** Pods on nodes that have just failed come last. */
+async function* candidates(
+  exchange: Exchange,
+  { namespace, services }: NamespaceRoutes,
+): AsyncGenerator<[NodeAgent, Endpoint] | Page> {
+  const endpoints = endpointsOf(services, exchange.backend);
+  if (endpoints instanceof Page) return yield endpoints;
+  const doubtful: [NodeAgent, Endpoint][] = [];
+  for (const endpoint of sample(endpoints, CANDIDATES_PER_ROUND)) {
+    const agent = await agentFor(exchange, namespace, endpoint);
+    if (agent instanceof Page) yield agent;
+    else if (wasUnreachable(agent)) doubtful.push([agent, endpoint]);
+    else yield [agent, endpoint];
+  }
+  yield* doubtful.slice(0, 1);
+}
+
+/** Throws the page of the last failure. */
+export async function balance(exchange: Exchange, cached: NamespaceRoutes): Promise<Response> {
+  const deadline = Date.now() + DEADLINE_MS;
+  let [deliveries, failure] = [0, noReadyPod(exchange.backend.service)];
+  for (const [round, pauseMs] of ROUNDS_MS.entries()) {
+    if (pauseMs > 0 && !(failure instanceof DeliveryError)) break;
+    if (pauseMs > 0) await pause(pauseMs);
+    const routes = round === 0 ? cached : await exchange.routes.of(cached.namespace, 'fresh');
+    let attempts = 0;
+    for await (const candidate of candidates(exchange, routes)) {
+      if (candidate instanceof Page) {
+        if (attempts === 0) failure = candidate;
+        continue;
+      }
+      try {
+        return await exchange.send(...candidate);
+      } catch (error) {
+        if (!(error instanceof DeliveryError)) throw error;
+        const isFinal = error.mayHaveArrived && (!exchange.isRepeatable || ++deliveries >= MAX_DELIVERIES);
+        if (isFinal || Date.now() > deadline) throw error;
+        failure = error;
+      }
+      if (++attempts === ATTEMPTS_PER_ROUND) break;
+    }
+  }
+  throw failure;
+}

@@ -1,0 +1,89 @@
+/** Sends one request to one pod, through the application tunnel of its node. */
+import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { NOT_CONNECTED, TOO_MANY_CALLS, type Upload } from '../../protocol/tunnel.ts';
+import { ExpiringCache } from '../../util/cache.ts';
+import { TunnelError, throughAgent } from '../nodes/outbound.ts';
+import { applicationTunnelOf, type Tunnels } from '../nodes/tunnel.ts';
+import { OutboundError, type OutboundRequest } from '../outbound/types.ts';
+import type { NodeAgent } from '../policy/node-agents.ts';
+import { Page } from './page.ts';
+
+const OPENED_MS = 3_600_000;
+const UNREACHABLE_MS = 5_000;
+
+/** By tunnel. Asking the agent first also makes it the first caller of the object, which is then created near it. */
+const states = new ExpiringCache<'open' | 'unreachable'>(2_000, OPENED_MS, 128);
+
+export class DeliveryError extends Page {
+  /** If not, the pod has not seen the request, and its body is unread. */
+  readonly mayHaveArrived: boolean;
+
+  constructor(status: number, message: string, mayHaveArrived = false) {
+    super(status, message);
+    this.mayHaveArrived = mayHaveArrived;
+  }
+}
+
+export const disconnected = (node: string, why: string, mayHaveArrived = false): DeliveryError =>
+  new DeliveryError(503, `The node "${node}", which runs this application, cannot be reached: ${why}.`, mayHaveArrived);
+
+function deliveryError(error: unknown, node: string, hasBegun: boolean): unknown {
+  if (!(error instanceof OutboundError)) return error;
+  const { reason } = error;
+  if (error instanceof TunnelError)
+    return disconnected(node, reason, hasBegun || ![NOT_CONNECTED, TOO_MANY_CALLS].includes(reason));
+  // Only the end of the reason is without the pod's address.
+  const message = `The application's pod did not respond: ${reason.split(': ').at(-1)}.`;
+  return new DeliveryError(502, message, hasBegun || !reason.startsWith('dial tcp'));
+}
+
+async function open(tunnels: Tunnels, agent: NodeAgent, signal: AbortSignal | undefined): Promise<void> {
+  const failure = await tunnels.openForApplications(agent, signal).catch((error: unknown) => {
+    signal?.throwIfAborted();
+    logPlatformError('opening an application tunnel', error);
+    return 'its tunnel was interrupted';
+  });
+  if (failure === undefined) return states.set(agent.tunnel, 'open', Date.now());
+  states.set(agent.tunnel, 'unreachable', Date.now(), UNREACHABLE_MS);
+  throw disconnected(agent.name, failure);
+}
+
+export const wasUnreachable = ({ tunnel }: NodeAgent): boolean => states.get(tunnel, Date.now()) === 'unreachable';
+
+/**
+ * A stream can be read once. So the head goes first, and the body only when a pod has taken it: until then another pod can
+ * be tried. `length`: of a streamed body, if known. Throws DeliveryError.
+ */
+export async function deliver(
+  tunnels: Tunnels,
+  agent: NodeAgent,
+  request: OutboundRequest,
+  length: number | undefined,
+): Promise<Response> {
+  const send = (sent: OutboundRequest, upload?: Upload): Promise<Response> =>
+    throughAgent(tunnels, applicationTunnelOf(agent), sent, { application: true, upload }).catch((error: unknown) => {
+      if (error instanceof TunnelError && error.reason !== TOO_MANY_CALLS)
+        states.set(agent.tunnel, 'unreachable', Date.now(), UNREACHABLE_MS);
+      throw deliveryError(error, agent.name, upload?.part === 'body');
+    });
+  const begin = async (sent: OutboundRequest, upload?: Upload): Promise<Response> => {
+    const isOpen = (): boolean => states.get(agent.tunnel, Date.now()) === 'open';
+    if (isOpen())
+      try {
+        return await send(sent, upload);
+      } catch (error) {
+        // The tunnel may have closed since, and the agent opens it only on request.
+        if (isOpen() || !(error instanceof DeliveryError) || error.mayHaveArrived) throw error;
+      }
+    await open(tunnels, agent, request.signal);
+    return send(sent, upload);
+  };
+  const { body, ...head } = request;
+  if (!(body instanceof ReadableStream)) return begin(request);
+  const id = crypto.randomUUID();
+  await begin(head, { id, part: 'head', length }).catch((error: unknown) => {
+    // Without its body, no application has acted on it.
+    throw error instanceof DeliveryError ? new DeliveryError(error.status, error.message) : error;
+  });
+  return send(request, { id, part: 'body' });
+}

@@ -1,0 +1,23 @@
+/** Wakes the controller that publishes the host names of Ingresses. It does not depend on `--workload-controllers`. */
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { ingressUrls } from '../../../machinery/meta/ingress.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
+import type { Config } from '../../config/index.ts';
+import { type Change, edited, groupKindOf, inNamespace, isNew } from '../change.ts';
+
+export const ingressWork = (ingress: KubeObject): WorkItem => controllerWork('ingress', inNamespace(ingress));
+
+export const hasEdgeNames = (ingress: KubeObject): boolean => ingressUrls(ingress).length > 0;
+
+export function ingressTrigger(change: Change, { ingress }: Config): WorkItem[] {
+  const { object, old } = change;
+  if (object.kind === 'IngressClass' && groupKindOf(object) === 'networking.k8s.io/IngressClass')
+    return ingress !== 'off' && old === undefined ? [controllerWork('ingress')] : [];
+  if (object.kind !== 'Ingress' || groupKindOf(object) !== 'networking.k8s.io/Ingress') return [];
+  // A restored object may have the names of another cluster.
+  if (ingress === 'off') return isNew(change) && hasEdgeNames(object) ? [ingressWork(object)] : [];
+  const isEdited = edited(change, 'spec') || edited(change, 'metadata', 'annotations');
+  const lostNames = old !== undefined && hasEdgeNames(old) && edited(change, 'status');
+  return isNew(change) || isEdited || lostNames ? [ingressWork(object)] : [];
+}

@@ -1,0 +1,70 @@
+/**
+ * Publishes the host names of the Ingresses that the edge serves. Routing does not depend on it. Items are `NAMESPACE/NAME`,
+ * or empty for the class and all Ingresses.
+ */
+import { builtinRow } from '../apiserver/admission/lookup.ts';
+import { isEdgeClass, labelOf, servedDomain } from '../apiserver/config/ingress-names.ts';
+import { isServed } from '../apiserver/config/served-apis.ts';
+import { hasEdgeNames, ingressWork } from '../apiserver/resources/workload-triggers/ingresses.ts';
+import { mapOf } from '../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
+import { INGRESS_CLASS, INGRESS_CONTROLLER, ingressClassOf, ruleHostsOf } from '../machinery/meta/ingress.ts';
+import type { Cluster } from './cluster.ts';
+import { pathOf } from './connection.ts';
+import { warn } from './events.ts';
+import { retryLater, tryWrite } from './write.ts';
+
+const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
+const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');
+const COMPONENT = 'gunwale-ingress-controller';
+
+async function hasEdgeClass(cluster: Cluster, ingress: KubeObject): Promise<boolean> {
+  const name = ingressClassOf(ingress);
+  return cluster.connection.config.ingress !== 'off' && isEdgeClass(name, await cluster.get(classes, '', name));
+}
+
+export const isServedAtEdge = async (cluster: Cluster, ingress: KubeObject): Promise<boolean> =>
+  servedDomain(cluster.connection.config) !== undefined && hasEdgeClass(cluster, ingress);
+
+async function syncAll(cluster: Cluster): Promise<void> {
+  const { config } = cluster.connection;
+  if (!isServed(config, ingresses.groupVersion, ingresses.resource)) return;
+  const isOn = config.ingress !== 'off';
+  if (isOn && isServed(config, classes.groupVersion, classes.resource)) await createClass(cluster);
+  await cluster.enqueueFor(ingresses, {}, (each) => (isOn || hasEdgeNames(each) ? [ingressWork(each)] : []));
+}
+
+async function createClass(cluster: Cluster): Promise<void> {
+  if ((await cluster.get(classes, '', INGRESS_CLASS)) !== undefined) return;
+  const { groupVersion: apiVersion, kind } = classes;
+  const object = { apiVersion, kind, metadata: { name: INGRESS_CLASS }, spec: { controller: INGRESS_CONTROLLER } };
+  await cluster.api.create(pathOf(classes, ''), object).catch(retryLater(cluster, `IngressClass ${INGRESS_CLASS}`));
+}
+
+function addressesOf(uid: string, ingress: KubeObject, authority: string): JsonObject[] {
+  const [domain, port = '443'] = authority.split(':');
+  return ruleHostsOf(ingress).map((host) => ({
+    hostname: `${labelOf(uid, ingress, host)}.${domain}`,
+    ports: [{ port: Number(port), protocol: 'TCP' }],
+  }));
+}
+
+export async function publishIngress(cluster: Cluster, item: string): Promise<void> {
+  if (item === '') return syncAll(cluster);
+  const { config } = cluster.connection;
+  const [namespace = '', name = ''] = item.split('/');
+  const ingress = await cluster.get(ingresses, namespace, name);
+  if (ingress === undefined) return;
+  const isOwn = await hasEdgeClass(cluster, ingress);
+  if (isOwn && config.ingressDomain === undefined) {
+    const message =
+      'The deployment has no ingress domain: its operator sets one with "gunwale deploy --ingress-domain"';
+    await warn(cluster, ingress, { component: COMPONENT, reason: 'NoIngressDomain', message });
+  }
+  const domain = isOwn ? servedDomain(config) : undefined;
+  if (domain === undefined && !hasEdgeNames(ingress)) return;
+  const loadBalancer = domain === undefined ? {} : { ingress: addressesOf(config.tenant.uid, ingress, domain) };
+  await tryWrite(cluster, ingress, COMPONENT, () =>
+    cluster.updateStatus(ingresses, ingress, { ...mapOf(ingress.status), loadBalancer }),
+  );
+}

@@ -1,0 +1,39 @@
+/** Routes a request for a host below the ingress domain. No API route is served there. */
+import { clusterIdIn, DEFAULT_CLUSTER_ID, tenantOfLabel } from '../apiserver/config/ingress-names.ts';
+import { confineToHost } from '../apiserver/ingress/headers.ts';
+import { errorPage, unknownHost } from '../apiserver/ingress/page.ts';
+import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import { ReplayableRequest } from '../apiserver/request/replayable.ts';
+import type { TenantUid } from '../machinery/api/identity.ts';
+import type { IsolateDeployment } from './deployment.ts';
+import type { TenantRuntime } from './runtime.ts';
+
+async function runtimeFor(deployment: IsolateDeployment, label: string): Promise<TenantRuntime> {
+  if (clusterIdIn(label) === DEFAULT_CLUSTER_ID) return deployment.defaultRuntime;
+  const uid = deployment.environment.rootKey && tenantOfLabel(label);
+  const ref = uid && (await deployment.directory.lookUpByUid(uid as TenantUid));
+  if (!ref) throw unknownHost();
+  return deployment.runtimeOf(ref);
+}
+
+/** The scheme alone does not tell, because the local proxy passes on its TLS connections as `http:`. */
+const isClearText = ({ url, cf }: ClientRequest): boolean => url.startsWith('http:') && cf?.tlsVersion === '';
+
+export async function serveIngress(
+  deployment: IsolateDeployment,
+  original: ClientRequest,
+  label: string,
+): Promise<Response> {
+  try {
+    if (isClearText(original)) return Response.redirect(original.url.replace('http:', 'https:'), 308);
+    const runtime = await runtimeFor(deployment, label);
+    const { doubts } = runtime;
+    const response = await deployment.serve(runtime, { access: 'ingress', request: new ReplayableRequest(original) });
+    if (runtime.doubts !== doubts && deployment.reserved(runtime.ref.uid) === undefined)
+      deployment.keep(deployment.directory.lookUp(runtime.ref.name, false).catch(() => undefined));
+    confineToHost(response.headers);
+    return response;
+  } catch (error) {
+    return errorPage(error, original);
+  }
+}
