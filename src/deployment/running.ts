@@ -7,6 +7,7 @@ import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import { CLUSTER_NAME } from '../apiserver/tenants/cluster-resource.ts';
 import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
+import { LOCAL_INGRESS_DOMAIN, labelBelow } from '../machinery/meta/ingress.ts';
 import type { Store, WatchStream } from '../protocol/keyspace.ts';
 import { FIRST_RUNNING } from '../protocol/launcher.ts';
 import { observer } from './observer.ts';
@@ -19,6 +20,12 @@ function noting<T>(result: Promise<T>, note: Note): Promise<T> {
   note();
   result.then(note, note);
   return result;
+}
+
+/** An application's path names no cluster, and its host does so only by uid. The first storage call tells the name. */
+function nameOf(url: string): string {
+  if (labelBelow(url.split('/', 3)[2] ?? '', LOCAL_INGRESS_DOMAIN) !== undefined) return '';
+  return clusterNameOf(url, 'localhost') ?? 'default';
 }
 
 export class RunningCluster {
@@ -42,7 +49,7 @@ export class RunningCluster {
   }
 
   serve(request: ClientRequest, serve: Serve): Promise<Response> {
-    const name = clusterNameOf(request.url, 'localhost') ?? 'default';
+    const name = nameOf(request.url);
     if (this.#first === undefined) queueMicrotask(this.#endTurn);
     this.#first ??= name;
     // The requests of one batch would advance in lockstep, and the last would be blamed.

@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { parseAuditPolicy, passedOver } from '../apiserver/config/audit/policy.ts';
 import { operatorToken } from '../apiserver/tenants/root-key.ts';
 import { serveEgress } from '../egress/index.ts';
+import { LOCAL_INGRESS_DOMAIN } from '../machinery/meta/ingress.ts';
 import { auditLogService } from './audit-log.ts';
 import { createdShards, creationsService, SYSTEM } from './creations.ts';
 import { openDataFolder, tenantOf } from './data-folder.ts';
@@ -121,6 +122,7 @@ export async function startCluster(
   const variables = {
     GUNWALE_ROOT_KEY: rootKey,
     GUNWALE_URL: url,
+    GUNWALE_INGRESS_DOMAIN: `${LOCAL_INGRESS_DOMAIN}:${front.port}`,
     GUNWALE_SYSTEM: JSON.stringify({ replicas: record.replicas, members: record.systemMembers }),
     GUNWALE_MARKER: `running-${randomBytes(8).toString('hex')}:`,
     GUNWALE_HOLD: isDryRun ? 'dry-run' : suspend.join(),

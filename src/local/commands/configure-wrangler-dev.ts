@@ -2,6 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
+import { LOCAL_INGRESS_DOMAIN } from '../../machinery/meta/ingress.ts';
 import { DEVELOPMENT, openDataFolder } from '../data-folder.ts';
 import { developmentCluster } from '../development.ts';
 import { readCertificates, writePrivately } from '../files.ts';
@@ -45,7 +46,8 @@ export async function configureWranglerDev(): Promise<number> {
   const options = parseOptions(['--port', port, '--data', projectFile('.gunwale', DEVELOPMENT)]);
   const { token, rootKey, variables } = await developmentCluster(options, openDataFolder(options, 1), { serverCA });
   const url = localUrl((flags.ip ?? dev?.ip ?? 'localhost').replace('*', 'localhost'), options.port);
-  setVariables([...variables, `GUNWALE_URL=${url}`].map((line) => `${HEADER}\n${line}\n`).join('') + own);
+  const addresses = [`GUNWALE_URL=${url}`, `GUNWALE_INGRESS_DOMAIN=${LOCAL_INGRESS_DOMAIN}:${options.port}`];
+  setVariables([...variables, ...addresses].map((line) => `${HEADER}\n${line}\n`).join('') + own);
   const serverName = certificate ? undefined : 'localhost';
   const file = await writeLocalKubeconfigs(options.data, url, { authority: serverCA, serverName }, { token }, rootKey);
   process.stdout.write(`When wrangler is ready:\n${firstCommands(file)}`);

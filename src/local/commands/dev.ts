@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { openEgress } from '../../egress/index.ts';
+import { LOCAL_INGRESS_DOMAIN } from '../../machinery/meta/ingress.ts';
 import { openFront } from '../cluster.ts';
 import { DEVELOPMENT, openDataFolder } from '../data-folder.ts';
 import { developmentCluster } from '../development.ts';
@@ -49,7 +50,8 @@ export async function dev(args: string[]): Promise<number> {
   const egressKey = randomBytes(32).toString('hex');
   const url = localUrl(options.bindAddress, options.port + 1);
   const way = `GUNWALE_URL=${url}\nEGRESS_URL=http://127.0.0.1:${options.port + 2}/\nEGRESS_KEY=${egressKey}\n`;
-  writePrivately(variables, `${lines.join('\n')}\n${way}`);
+  const ingress = `GUNWALE_INGRESS_DOMAIN=${LOCAL_INGRESS_DOMAIN}:${options.port + 1}\n`;
+  writePrivately(variables, `${lines.join('\n')}\n${way}${ingress}`);
   const egress = await openEgress({ host: '127.0.0.1', port: options.port + 2 }, egressKey);
   const upstream = { port: options.port, host: '127.0.0.1' };
   const front = await openFront(

@@ -1,11 +1,14 @@
 /**
  * Chooses the certificate of a connection, and issues those for NAME.localhost: one per name, because OpenSSL and browsers
- * reject the wildcard `*.localhost`.
+ * reject the wildcard `*.localhost`. Applications share a wildcard that has no name of the API, so that browsers do not
+ * use one connection for both.
  */
 import type { SecureContext } from 'node:tls';
 import { LRUCache } from 'lru-cache';
 import { DAY_MS, type KeyPair } from '../../apiserver/tenants/pki.ts';
+import { LOCAL_INGRESS_DOMAIN } from '../../machinery/meta/ingress.ts';
 import type { FrontOptions } from '../tls-proxy/front.ts';
+import { isApplicationHost } from '../tls-proxy/request-head.ts';
 import { makeServer } from './certificates.ts';
 import {
   certificateFor,
@@ -36,7 +39,8 @@ export function serverTls(ca: KeyPair, current: () => ServingCertificates): Fron
     const named = namedCertificate(certificates, host);
     if (named !== undefined) return named.context;
     const { chain, context } = certificates.default;
-    return CLUSTER_HOST.test(host) && !hasName(chain[0]!, host) ? issued.fetch(host) : context;
+    const name = isApplicationHost(host) ? `*.${LOCAL_INGRESS_DOMAIN}` : CLUSTER_HOST.test(host) && host;
+    return name && !hasName(chain[0]!, host) ? issued.fetch(name) : context;
   }
   return {
     forAddress: (address) => certificateFor(current(), address).options,

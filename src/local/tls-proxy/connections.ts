@@ -2,17 +2,20 @@
 import type { Socket } from 'node:net';
 import type { Writable } from 'node:stream';
 import { isLasting, requestInfo } from '../../apiserver/request/info.ts';
-import type { Field, IncomingHead, Refusal } from './request-head.ts';
+import { type Field, type IncomingHead, isApplicationHost, type Refusal } from './request-head.ts';
 
 const CLUSTER_PREFIX = /^\/clusters\/[^/?]+/;
 const MONITORING_PATH = /^\/(readyz|livez|healthz|metrics)/;
 
+/** The headers that identify a client to the Worker. */
+export type ClientFields = Record<'api' | 'application', readonly Field[]>;
+
 export class Connections {
   readonly open = new Set<Connection>();
-  /** Once set, the response to new requests, except health checks and metrics. */
+  /** Once set, the response to new requests, except health checks, metrics and those for applications. */
   rejection: Refusal | undefined;
 
-  add(socket: Socket, client: readonly Field[]): Connection {
+  add(socket: Socket, client: ClientFields): Connection {
     const connection = new Connection(this, socket, client);
     this.open.add(connection);
     socket.on('close', () => this.open.delete(connection));
@@ -30,18 +33,21 @@ export class Connections {
 
 export class Connection {
   readonly socket: Socket;
-  /** The headers that identify the client to the Worker. */
-  readonly client: readonly Field[];
   readonly requests = new Set<IncomingHead>();
   /** Set for HTTP/2, whose session closes itself after GOAWAY. */
   goAway: (() => void) | undefined;
   closing = false;
   readonly #all: Connections;
+  readonly #client: ClientFields;
 
-  constructor(all: Connections, socket: Socket, client: readonly Field[]) {
+  constructor(all: Connections, socket: Socket, client: ClientFields) {
     this.#all = all;
     this.socket = socket;
-    this.client = client;
+    this.#client = client;
+  }
+
+  clientFor({ host }: IncomingHead): readonly Field[] {
+    return isApplicationHost(host) ? this.#client.application : this.#client.api;
   }
 
   /** Tracks a request until `output` closes. Returns why it is rejected, if it is. */
@@ -52,7 +58,8 @@ export class Connection {
       if (this.closing) this.closeWhenIdle();
     });
     const { rejection } = this.#all;
-    if (rejection === undefined || MONITORING_PATH.test(head.path.replace(CLUSTER_PREFIX, ''))) return undefined;
+    if (rejection === undefined || isApplicationHost(head.host)) return undefined;
+    if (MONITORING_PATH.test(head.path.replace(CLUSTER_PREFIX, ''))) return undefined;
     this.closing = true;
     return rejection;
   }
@@ -64,7 +71,9 @@ export class Connection {
   }
 }
 
-function isStream({ method, path }: IncomingHead): boolean {
+function isStream({ method, path, host }: IncomingHead): boolean {
+  // Any response of an application may be endless.
+  if (isApplicationHost(host)) return true;
   try {
     const { pathname, searchParams } = new URL(path.replace(CLUSTER_PREFIX, ''), 'https://localhost');
     return isLasting(requestInfo(method, pathname, searchParams));

@@ -7,7 +7,7 @@ import { type Connection, Connections } from './connections.ts';
 import { Limits } from './deadline.ts';
 import { http1Server } from './http1.ts';
 import { type Http2Options, SUPPORTS_HTTP2, serveHttp2 } from './http2.ts';
-import { clientFields } from './request-head.ts';
+import { clientFields, isApplicationHost } from './request-head.ts';
 import { UpstreamPool } from './upstream.ts';
 
 /** The running front. */
@@ -33,7 +33,7 @@ export interface FrontOptions {
   upstream: Endpoint;
   /** Header in which the Worker's runtime expects `request.cf`. */
   cfBlobHeader: string;
-  /** Replaces the host of every request, so that the port serves one cluster. */
+  /** Replaces the host of every API request, so that the port serves one cluster. */
   fixedHost?: string;
   /** How long it waits for its clients; kube-apiserver's times where left out. */
   limits?: Limits;
@@ -53,6 +53,7 @@ export function startFront(options: FrontOptions): Promise<Front> {
   const connections = new Connections();
   const server = createServer({
     ...tls,
+    SNICallback: withoutCertificateRequest(tls.SNICallback),
     requestCert: true,
     rejectUnauthorized: false,
     ALPNProtocols: SUPPORTS_HTTP2 && http2 ? ['h2', 'http/1.1'] : ['http/1.1'],
@@ -75,14 +76,10 @@ export function startFront(options: FrontOptions): Promise<Front> {
   server.on('secureConnection', (socket) => {
     socket.on('error', () => socket.destroy());
     const offer = { header: pool.fanOut.header };
-    const fields = clientFields(
-      cfBlobHeader,
-      certificatesOf(socket),
-      normalizeAddress(socket.remoteAddress ?? ''),
-      offer,
-    );
+    const address = normalizeAddress(socket.remoteAddress ?? '');
+    const fields = clientFields(cfBlobHeader, certificatesOf(socket), address, offer);
     if (options.fixedHost !== undefined) fields.push({ name: 'host', value: options.fixedHost });
-    const connection = connections.add(socket, fields);
+    const connection = connections.add(socket, { api: fields, application: clientFields(cfBlobHeader, [], address) });
     if (http2 && socket.alpnProtocol === 'h2') {
       serveHttp2(connection, pool, limits, http2);
       return;
@@ -107,6 +104,20 @@ export function startFront(options: FrontOptions): Promise<Front> {
     server.on('error', reject);
     server.listen(port, host, () => resolve({ ...front, port: (server.address() as AddressInfo).port }));
   });
+}
+
+type Handshake = TLSSocket & { _handle?: { setVerifyMode?(request: boolean, reject: boolean): void } };
+
+/**
+ * Asks an application's visitor for no certificate: a browser would prompt for one on each host, and fails a WebSocket to a
+ * host that it has not loaded a page from. Node.js has no public way to decide this by name.
+ */
+function withoutCertificateRequest(choose: TlsOptions['SNICallback']): NonNullable<TlsOptions['SNICallback']> {
+  return function (this: Handshake, name, done): void {
+    if (isApplicationHost(name)) this._handle?.setVerifyMode?.(false, false);
+    if (choose === undefined) done(null);
+    else choose(name, done);
+  };
 }
 
 /** Answers a request without TLS as Go's server does, on the socket below the failed session. */

@@ -18,6 +18,7 @@ import {
   fieldsOf,
   headerLines,
   type IncomingHead,
+  isApplicationHost,
   isHost,
   MAX_HEADER_BYTES,
   passedHead,
@@ -145,7 +146,7 @@ function forward(request: IncomingMessage, response: ServerResponse, pool: Upstr
   });
   const refused = connection.admit(head, response) ?? refusal(head);
   if (refused) sink.fail(refused);
-  else sink.exchange = new UpstreamRequest(pool, passedHead(head, connection.client), request, sink);
+  else sink.exchange = new UpstreamRequest(pool, passedHead(head, connection.clientFor(head)), request, sink);
 }
 
 /** What Go's server says of a request head that it does not take, if so: status line and body. */
@@ -186,14 +187,18 @@ function upgrade(
   const open = (method: string, headers: Record<string, string>): ClientRequest => {
     const added = fieldsOf(Object.entries(headers).flat());
     const fields = head.fields.filter(({ name }) => !Object.hasOwn(headers, name));
-    const exchange = pool.open(passedHead({ ...head, method, fields }, [...connection.client, ...added]), true, sink);
+    const exchange = pool.open(
+      passedHead({ ...head, method, fields }, [...connection.clientFor(head), ...added]),
+      true,
+      sink,
+    );
     sink.exchange = exchange;
     return exchange.request.on('upgrade', () => {
       sink.exchange = undefined;
       socket.off('end', destroyOnEnd);
     });
   };
-  if (needsWrapping(request)) {
+  if (needsWrapping(request) && !isApplicationHost(head.host)) {
     wrapUpgrade(request, socket, early, (headers) => open('GET', headers));
     return;
   }

@@ -92,7 +92,7 @@ function forward(
   const head = { method: headers[':method'] ?? '', path, host: headers[':authority'] ?? headers.host ?? '', fields };
   const refused = connection.admit(head, stream) ?? refusal(head);
   if (refused) response.fail(refused);
-  else response.exchange = new UpstreamRequest(pool, passedHead(head, connection.client), stream, response);
+  else response.exchange = new UpstreamRequest(pool, passedHead(head, connection.clientFor(head)), stream, response);
 }
 
 function respond(stream: ServerHttp2Stream, { status, fields }: ResponseHead): void {

@@ -1,4 +1,5 @@
 import { joinable } from '../../apiserver/request/repeated.ts';
+import { LOCAL_INGRESS_DOMAIN, labelBelow } from '../../machinery/meta/ingress.ts';
 import type { FanOutOffer } from '../../protocol/fan-out.ts';
 import { trim } from '../../util/go-strings.ts';
 
@@ -12,6 +13,8 @@ export interface RequestHead {
   method: string;
   path: string;
   fields: Field[];
+  /** For an Ingress. Nothing that the front does for the API applies to it. */
+  forApplication?: boolean;
 }
 
 /** An answer of the front itself, to a request that the Worker did not take. */
@@ -48,6 +51,8 @@ const FIRST = new Set(['authorization', 'impersonate-user', 'impersonate-uid', '
 const STANDARD = /^((accept|content|if|sec)(-|$)|(audit-id|cache-control|user-agent|x-forwarded-for)$)/;
 /** Whether a value may name a server. */
 export const isHost = (value: string): boolean => HOST.test(value);
+
+export const isApplicationHost = (host: string): boolean => labelBelow(host, LOCAL_INGRESS_DOMAIN) !== undefined;
 
 /** Hop-by-hop headers. */
 export const CONNECTION_HEADERS: ReadonlySet<string> = new Set([
@@ -94,16 +99,23 @@ export function passedHead({ method, path, host, fields }: IncomingHead, client:
   const passed: Field[] = client.some(({ name }) => name === 'host')
     ? []
     : [{ name: 'host', value: host || 'localhost' }];
+  const forApplication = isApplicationHost(host);
   const cookies: string[] = [];
   const seen = new Set<string>();
   for (const { name, value } of fields) {
     if (CONNECTION_HEADERS.has(name) || DROPPED.test(name) || seen.has(name)) continue;
-    if (FIRST.has(name)) seen.add(name);
+    if (FIRST.has(name) && !forApplication) seen.add(name);
     if (name === 'cookie') cookies.push(value);
-    else passed.push({ name, value: STANDARD.test(name) || FIRST.has(name) ? value : joinable(value) });
+    else
+      passed.push({ name, value: forApplication || STANDARD.test(name) || FIRST.has(name) ? value : joinable(value) });
   }
   if (cookies.length > 0) passed.push({ name: 'cookie', value: cookies.join('; ') });
-  return { method: passedMethod(method), path, fields: [...passed, ...client] };
+  return {
+    method: forApplication ? method : passedMethod(method),
+    path,
+    fields: [...passed, ...client],
+    forApplication,
+  };
 }
 
 /**
@@ -139,7 +151,7 @@ export function clientFields(
   cfBlobHeader: string,
   certificates: readonly Buffer[],
   address: string,
-  fanOut: FanOutOffer,
+  fanOut?: FanOutOffer,
 ): Field[] {
   return fieldsOf([cfBlobHeader, cfBlob(certificates, fanOut), 'cf-connecting-ip', address]);
 }

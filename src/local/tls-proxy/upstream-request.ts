@@ -34,6 +34,8 @@ export class UpstreamRequest implements Exchange {
     this.#sink = sink;
     source.on('data', (bytes: Buffer) => this.#data(bytes));
     source.on('end', () => this.#end());
+    // An application may respond to the head alone, or to each part of a body, so its time is never extended.
+    if (head.forApplication) this.#timer = setTimeout(() => this.#stream(), MAX_HELD_MS);
   }
 
   pause(): void {
@@ -59,7 +61,8 @@ export class UpstreamRequest implements Exchange {
     this.#held.push(bytes);
     this.#heldBytes += bytes.length;
     this.#pool.heldBytes += bytes.length;
-    this.#timer = this.#timer?.refresh() ?? setTimeout(() => this.#stream(), MAX_HELD_MS);
+    if (!this.#head.forApplication)
+      this.#timer = this.#timer?.refresh() ?? setTimeout(() => this.#stream(), MAX_HELD_MS);
     if (this.#heldBytes > MAX_HELD_BYTES || this.#pool.heldBytes > MAX_HELD_BYTES_ALTOGETHER) this.#stream();
   }
 

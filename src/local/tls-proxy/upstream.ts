@@ -1,6 +1,7 @@
 import { type Agent, type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { assetPathOf, staticAsset } from '../static-assets.ts';
 import { agentFor, type Endpoint } from '../transport/endpoint.ts';
+import { ignoreWriteErrors } from './early-response.ts';
 import { FanOut } from './fan-out.ts';
 import { Pacer } from './pacer.ts';
 import {
@@ -51,27 +52,29 @@ export class UpstreamPool {
 
   /** Sends a complete request, multiplexed if possible. */
   send(head: RequestHead, body: Buffer, sink: ResponseSink): Exchange {
-    const asset = assetPathOf(head.method, head.path);
-    if (asset !== undefined) return serveAsset(asset, head, sink);
-    const shared = this.#shared.send(
-      `${head.method} ${head.path} HTTP/1.1\r\n${headerLines(head.fields)}\r\n`,
-      body,
-      sink,
-    );
-    if (shared !== undefined) return shared;
+    const shortcut = head.forApplication ? undefined : this.#shortcut(head, body, sink);
+    if (shortcut !== undefined) return shortcut;
     const exchange = this.open(head, body.length > 0, sink);
     exchange.request.end(body);
     return exchange;
+  }
+
+  #shortcut(head: RequestHead, body: Buffer, sink: ResponseSink): Exchange | undefined {
+    const asset = assetPathOf(head.method, head.path);
+    if (asset !== undefined) return serveAsset(asset, head, sink);
+    return this.#shared.send(`${head.method} ${head.path} HTTP/1.1\r\n${headerLines(head.fields)}\r\n`, body, sink);
   }
 
   /**
    * Starts a request; the caller writes its body and ends it. A request with a body gets its own connection, because workerd
    * closes one without notice when the Worker leaves a body unread.
    */
-  open({ method, path, fields }: RequestHead, hasBody: boolean, sink: ResponseSink): HttpExchange {
+  open({ method, path, fields, forApplication }: RequestHead, hasBody: boolean, sink: ResponseSink): HttpExchange {
     const headers = fields.flatMap(({ name, value }) => [name, value]);
     const agent = hasBody ? this.#singleUse : this.#agent;
     const outgoing = request({ method, path, headers, agent, maxHeaderSize: MAX_HEADER_BYTES });
+    // An application's own response must arrive, not the front's guess at the API's.
+    if (forApplication && hasBody) outgoing.once('socket', ignoreWriteErrors);
     return new HttpExchange(outgoing, hasBody, sink, this);
   }
 

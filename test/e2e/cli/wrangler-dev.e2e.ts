@@ -1,6 +1,9 @@
 /** Plain `npx wrangler dev` in a fresh clone. The tests build on each other. */
 
+import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { get } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -22,6 +25,12 @@ function serve(...command: string[]): Promise<string> {
   const running = launch(command, folder, { PATH });
   onTestFinished(async () => void (await running.stop()));
   return running.printed('Ready on');
+}
+
+async function consolePage(port: number, headers: Record<string, string> = {}): Promise<IncomingMessage> {
+  const outgoing = get(`https://localhost:${port}/console/`, { headers, rejectUnauthorized: false });
+  const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
+  return response.resume();
 }
 
 test('the first run names a kubeconfig that works, watches stream, and clusters can be created', async () => {
@@ -53,9 +62,19 @@ test("a run with --port finds the data again and keeps the user's variables", as
     'GUNWALE_ROOT_KEY',
     'GUNWALE_LOCAL_FETCH',
     'GUNWALE_URL',
+    'GUNWALE_INGRESS_DOMAIN',
     'MINE',
   ]);
   expect(await cluster('delete', 'second')).toContain('is deleted');
+});
+
+test("the console has its headers, and is not served on an application's host", async () => {
+  const port = await freePort();
+  await serve('npx', 'wrangler', 'dev', '--port', String(port));
+  const { headers } = await consolePage(port);
+  expect(headers['content-security-policy']).toContain("default-src 'none'");
+  expect((await consolePage(port, { 'if-none-match': headers.etag! })).statusCode).toBe(304);
+  expect((await consolePage(port, { host: `app.ingress.localhost:${port}` })).statusCode).toBe(404);
 });
 
 test('no development key is in an upload or visible to git', async () => {

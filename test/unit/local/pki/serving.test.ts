@@ -50,6 +50,12 @@ test('--tls-san adds names and addresses to the generated certificate', async ()
   expect(trust).toEqual({ authority: ca, serverName: undefined });
 });
 
+test("applications get a wildcard of the cluster's CA, also beside a user's certificate", async () => {
+  const own = await issue('CN=own', { by: corp, names: ['127.0.0.1'] });
+  for (const { port, ca } of [await serve('--tls-san=api.example'), await serve(OWN, { own })])
+    expect(await handshake(port, { ca, servername: 'app.ingress.localhost' })).toMatchObject({ authorized: true });
+});
+
 test.each([
   ['with its CA', ['127.0.0.1'], corp.cert, '', undefined],
   ['with --root-ca-file', ['127.0.0.1'], '', '--root-ca-file=DIR/corp.crt', undefined],
