@@ -8,34 +8,51 @@ import { accessCluster } from './access.ts';
 
 const THROTTLED_MS = 60_000;
 
+interface Flags extends TargetFlags {
+  output?: 'json';
+  urls?: true;
+}
+
 export function declareCheck(parent: Command): void {
   managementCommand(
     parent,
     'check <name>',
-    'list the workloads that are not ready, with their causes; exits with 1 if there are any',
+    'list the URLs of Ingresses, and the workloads that are not ready with their causes; exits with 1 if one is not',
   )
+    .option('--urls', 'print only the URLs, one per line, and do not check the workloads')
     .addOption(outputOption())
     .action(check);
 }
 
 /** A group may be turned off. Pods are missing only if the cluster is. */
-function read(client: Client, path: string): Promise<unknown> {
+function read(client: Client, path: string, mayBeForbidden: boolean): Promise<unknown> {
   return retry(
     THROTTLED_MS,
     () => client.json('GET', path),
     (error) => hasStatus(error, 429),
   ).catch((error: unknown) => {
+    if (mayBeForbidden && hasStatus(error, 403)) return;
     if (!hasStatus(error, 404) || path.startsWith('/api/v1/pods')) throw error;
   });
 }
 
-async function check(name: string, flags: TargetFlags & { output?: 'json' }): Promise<void> {
+async function check(name: string, flags: Flags): Promise<void> {
   const { formatReport, settledReport } = await import('../../local/check/index.ts');
+  const { INGRESSES_PATH } = await import('../../local/check/ingresses.ts');
   const { client, issued } = await accessCluster({ ...flags, cluster: clusterName(name) }, 'gunwale-check');
+  // A user who may not list these still gets the rest.
+  const optional = flags.urls ? '/api/v1/events' : INGRESSES_PATH;
+  const get = (path: string): Promise<unknown> => read(client, path, path.startsWith(optional));
   // A credential that is not revoked expires.
-  const report = await settledReport((path) => read(client, path)).finally(() => issued?.revoke().catch(() => {}));
-  const ready = report.notReady.length === 0;
-  if (flags.output === 'json') printJson({ ready, ...report });
-  else process.stdout.write(formatReport(report));
+  const report = await settledReport(get, flags.urls ? 'ingresses' : 'all').finally(() =>
+    issued?.revoke().catch(() => {}),
+  );
+  const { notReady, warnings, ingresses } = report;
+  const ready = notReady.length === 0;
+  if (flags.output === 'json') printJson(flags.urls ? { warnings, ingresses } : { ready, ...report });
+  else if (flags.urls) {
+    process.stderr.write(formatReport({ ...report, ingresses: [] }));
+    process.stdout.write(ingresses.map(({ url }) => `${url}\n`).join(''));
+  } else process.stdout.write(formatReport(report));
   if (!ready) process.exitCode = 1;
 }

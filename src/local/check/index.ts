@@ -3,32 +3,39 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { lineOf } from '../../apiserver/resources/pod-warnings.ts';
 import { oneLine } from '../terminal.ts';
+import { NO_ADDRESS } from './ingresses.ts';
 import type { Get } from './read.ts';
-import { type Report, readReport, type Subject } from './report.ts';
+import { type Report, readIngressReport, readReport, type Subject } from './report.ts';
 
 const POLL_MS = 250;
-/** How long a report must stay the same: longer if a workload has no cause yet, and so may only be starting. */
+/** How long a report must stay the same: longer if a problem has no cause yet, and so may only be starting. */
 const QUIET_MS = { explained: 1_500, unexplained: 5_000 };
 const MAX_WAIT_MS = 60_000;
 
+export type Scope = 'all' | 'ingresses';
+
+const isExplained = ({ notReady, warnings }: Report): boolean =>
+  notReady.every(({ causes }) => causes.length > 0) && warnings.every(({ reason }) => reason !== NO_ADDRESS.reason);
+
 /** A command may end before the controllers have caught up with it. Once `hurry` is aborted, the last report counts. */
-export async function settledReport(get: Get, hurry?: AbortSignal): Promise<Report> {
+export async function settledReport(get: Get, scope: Scope, hurry?: AbortSignal): Promise<Report> {
   const startedAt = performance.now();
   for (let [last, changedAt] = ['', startedAt]; ; ) {
     const readAt = performance.now();
-    const report = await readReport(get);
+    const report = await (scope === 'all' ? readReport : readIngressReport)(get);
     const [text, now] = [formatReport(report), performance.now()];
     if (text !== last) [last, changedAt] = [text, now];
-    const quiet = report.notReady.every(({ causes }) => causes.length > 0) ? QUIET_MS.explained : QUIET_MS.unexplained;
-    if (text === '' || hurry?.aborted || now - changedAt >= quiet || now - startedAt >= MAX_WAIT_MS) return report;
+    const quiet = isExplained(report) ? QUIET_MS.explained : QUIET_MS.unexplained;
+    const isWell = report.notReady.length + report.warnings.length === 0;
+    if (isWell || hurry?.aborted || now - changedAt >= quiet || now - startedAt >= MAX_WAIT_MS) return report;
     await sleep(Math.max(POLL_MS, now - readAt));
   }
 }
 
 const labelOf = ({ kind, namespace, name }: Subject): string => `${kind} ${namespace}/${name}`;
 
-/** Empty if all is well. */
-export function formatReport({ notReady, warnings }: Report): string {
+/** Empty if all is well and no Ingress is served. The action's summary finds the lines of Ingresses by their form. */
+export function formatReport({ notReady, warnings, ingresses }: Report): string {
   const lines = [
     ...notReady.flatMap((one) => [
       `Not ready: ${labelOf(one)} (${one.status})`,
@@ -38,6 +45,7 @@ export function formatReport({ notReady, warnings }: Report): string {
       `Warning: ${label}`,
       ...all.map((one) => `  ${lineOf(one)}`),
     ]),
+    ...ingresses.map(({ namespace, name, host, url }) => `Ingress ${namespace}/${name}${host && ` (${host})`}: ${url}`),
   ];
   return lines.map((line) => `${oneLine(line)}\n`).join('');
 }

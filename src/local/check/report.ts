@@ -13,6 +13,7 @@ import {
 import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
 import { at, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { type IngressReport, readIngresses } from './ingresses.ts';
 import { type Get, listAll } from './read.ts';
 import {
   describeProblem,
@@ -36,6 +37,7 @@ export interface Subject {
 export interface Report {
   notReady: (Subject & { status: string; causes: string[] })[];
   warnings: (Subject & Problem)[];
+  ingresses: IngressReport['ingresses'];
 }
 
 interface UnreadyPod {
@@ -177,11 +179,14 @@ function warningsOf(groups: Groups, events: Events): Report['warnings'] {
 }
 
 export async function readReport(get: Get): Promise<Report> {
-  const [groups, events] = await Promise.all([readPods(get), readEvents(get)]);
+  const [groups, events, edge] = await Promise.all([readPods(get), readEvents(get), readIngresses(get)]);
   const ofKinds = Object.entries(WORKLOAD_PATHS).map(([kind, path]) => unreadyOfKind(get, kind, path, groups, events));
   const notReady = [...(await Promise.all(ofKinds)).flat(), ...unreadyOthers(groups, events)];
   const unexplained = notReady.filter(({ causes }) => causes.length === 0);
   if (unexplained.length > 0 && (await listAll(get, '/api/v1/nodes').next()).done)
     for (const { causes } of unexplained) causes.push(NO_NODES);
-  return { notReady, warnings: warningsOf(groups, events) };
+  return { notReady, warnings: [...warningsOf(groups, events), ...edge.warnings], ingresses: edge.ingresses };
 }
+
+/** Leaves the workloads out. */
+export const readIngressReport = async (get: Get): Promise<Report> => ({ notReady: [], ...(await readIngresses(get)) });

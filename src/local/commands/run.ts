@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { formatReport, settledReport } from '../check/index.ts';
+import { formatReport, type Scope, settledReport } from '../check/index.ts';
 import { type LocalCluster, startCluster } from '../cluster.ts';
 import { parseFlags } from '../flags/parse.ts';
 import { OPERATOR_KUBECONFIG } from '../kubeconfig.ts';
@@ -34,8 +34,9 @@ export function run(flags: string[], command: readonly string[]): Promise<number
       running = new UserCommand(command, environmentOf(options, cluster.kubeconfig, folder), say);
       const exitCode = await running.exitCode;
       // Without controllers no workload is meant to become ready, unless the command has waited for one.
-      const { 'simulated-nodes': nodes, 'workload-controllers': controllers } = options.values;
-      if (nodes || controllers || exitCode !== 0) await printReport(cluster, signalled.signal);
+      const { 'simulated-nodes': nodes, 'workload-controllers': controllers, ingress = 'off' } = options.values;
+      if (nodes || controllers || exitCode !== 0) await printReport(cluster, 'all', signalled.signal);
+      else if (ingress !== 'off') await printReport(cluster, 'ingresses', signalled.signal);
       stopping.abort();
       await cluster.drain(force.signal);
       return exitCode;
@@ -46,9 +47,9 @@ export function run(flags: string[], command: readonly string[]): Promise<number
   });
 }
 
-async function printReport(cluster: LocalCluster, hurry: AbortSignal): Promise<void> {
+async function printReport(cluster: LocalCluster, scope: Scope, hurry: AbortSignal): Promise<void> {
   try {
-    process.stderr.write(formatReport(await settledReport(cluster.get, hurry)));
+    process.stderr.write(formatReport(await settledReport(cluster.get, scope, hurry)));
   } catch (error) {
     say(`The workloads could not be checked: ${(error as Error).message}`);
   }

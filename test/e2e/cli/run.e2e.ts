@@ -55,6 +55,15 @@ test.each([
   });
 });
 
+test('without the workload controllers, the report has only the URLs of Ingresses', async () => {
+  const script =
+    'kubectl create deployment web --image=app; kubectl create ingress web --class=gunwale --rule=a.test/=web:80';
+  expect(await run('--ingress=public', '--', 'sh', '-ec', script).ended).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^Ingress default\/web \(a\.test\): https:\/\/web-\S+\.localhost:\d+\/\n$/),
+  });
+});
+
 test('the cluster outlasts a command that handles the signal', async () => {
   const cleanUp = 'kubectl get namespace default -o name --kubeconfig "$KUBECONFIG"; exit 5';
   const { printed, stop } = run('--', 'sh', '-c', `trap '${cleanUp}' INT; echo up; sleep 600 & wait`);

@@ -1,5 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { formatReport } from '../../../src/local/check/index.ts';
+import { INGRESSES_PATH } from '../../../src/local/check/ingresses.ts';
 import { readReport } from '../../../src/local/check/report.ts';
 import type { JsonObject } from '../../../src/machinery/api/object.ts';
 import { createPod, NS, PODS } from '../controllers/objects.ts';
@@ -126,4 +127,37 @@ test("a pod's text cannot add a line or control the terminal", async () => {
     status: { phase: 'Failed', reason: 'A', message: 'b\n::error::\u001b[2J' },
   });
   expect(await report()).toBe('Not ready: Pod default/p (failed)\n  A: b ::error::\\u001b[2J\n');
+});
+
+test('Ingresses are listed by host, and those of class gunwale without a URL by their cause', async () => {
+  const hostname = (label: string) => ({ hostname: `${label}-0123456789ab-default.apps.example` });
+  const ingress = (name: string, ingressClassName: string, hosts: string[], addresses: JsonObject[] = []) => ({
+    metadata: { namespace: 'default', name, uid: name },
+    spec: { ingressClassName, rules: hosts.map((host) => ({ host })) },
+    status: { loadBalancer: { ingress: addresses } },
+  });
+  const items = [
+    ingress('web', 'gunwale', ['a.example', 'a.example', ''], [hostname('a'), hostname('b')]),
+    ingress('other', 'nginx', ['a.example'], [{ hostname: 'lb.example' }]),
+    ingress('simulated', 'gunwale', [], [{ ip: '198.18.0.1' }]),
+    ingress('edited', 'gunwale', ['new.example', 'a.example'], [hostname('a')]),
+  ];
+  await cluster.api.create('/api/v1/namespaces/default/events', {
+    metadata: { name: 'edited' },
+    involvedObject: { kind: 'Ingress', ...items[3]!.metadata },
+    type: 'Warning',
+    reason: 'NoIngressDomain',
+    message: 'no domain\nIngress forged\u001b[2J',
+  });
+  const found = await readReport(async (path) => (path.startsWith(INGRESSES_PATH) ? { items } : cluster.find(path)));
+  expect(found.notReady).toEqual([]);
+  expect(formatReport(found).split('\n')).toEqual([
+    'Warning: Ingress default/simulated',
+    expect.stringMatching(/^ {2}NoAddress: .*ingress is off/),
+    'Warning: Ingress default/edited',
+    '  NoIngressDomain: no domain Ingress forged\\u001b[2J',
+    'Ingress default/web (a.example): https://a-0123456789ab-default.apps.example/',
+    'Ingress default/web: https://b-0123456789ab-default.apps.example/',
+    '',
+  ]);
 });
