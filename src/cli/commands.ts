@@ -10,6 +10,7 @@ import { declareCredentials } from './cluster/credentials.ts';
 import { declareDelete } from './cluster/delete.ts';
 import { declareEncrypt } from './cluster/encrypt.ts';
 import { declareKubeconfig } from './cluster/kubeconfig.ts';
+import { declareLink } from './cluster/link.ts';
 import { declareRevoke } from './cluster/revoke.ts';
 import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
@@ -47,6 +48,7 @@ const managementCommands: Declare[] = [
     declareList,
     declareGet,
     declareCheck,
+    declareLink,
     declareUpdate,
     declareSuspend,
     declareResume,

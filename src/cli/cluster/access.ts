@@ -9,7 +9,7 @@ const CREDENTIAL_SECONDS = 1_800;
 export interface ClusterAccess {
   client: Client;
   /** Set if the client has a credential of its own. */
-  issued?: { operator: Client; revoke(): Promise<unknown> };
+  issued?: { id: string; operator: Client; revoke(): Promise<unknown> };
 }
 
 /** Only `default` and `system` accept the operator token. For another cluster, `user` gets a credential. */
@@ -17,14 +17,18 @@ export async function accessCluster(
   flags: TargetFlags & { cluster?: string },
   user: string,
   timeoutMs?: number,
+  expirationSeconds: number = CREDENTIAL_SECONDS,
 ): Promise<ClusterAccess> {
   const { connection, name } = findCluster(flags);
   const client = new Client(connection, timeoutMs);
   if (['default', 'system', clusterAt(findTarget(flags).connection.server)].includes(name)) return { client };
   const system = systemClient(flags, timeoutMs);
-  const request = { user, groups: ['system:masters'], expirationSeconds: CREDENTIAL_SECONDS };
+  const request = { user, groups: ['system:masters'], expirationSeconds };
   const { id, token } = await system.json<NewCredential>('POST', clusterPath(name, 'kubeconfig'), request);
   const revoke = (): Promise<unknown> =>
     system.text('DELETE', `${clusterPath(name, 'credentials')}?id=${encodeURIComponent(id)}`);
-  return { client: client.withCredentials({ authorization: `Bearer ${token}` }), issued: { operator: client, revoke } };
+  return {
+    client: client.withCredentials({ authorization: `Bearer ${token}` }),
+    issued: { id, operator: client, revoke },
+  };
 }

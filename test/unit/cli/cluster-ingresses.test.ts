@@ -1,0 +1,112 @@
+/** `cluster check` and `cluster link`, against a scripted server. */
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:https';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { Command } from 'commander';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { CLUSTERS_PATH } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import { makeAuthority } from '../../../src/apiserver/tenants/pki.ts';
+import { declareCheck } from '../../../src/cli/cluster/check.ts';
+import { declareLink } from '../../../src/cli/cluster/link.ts';
+import { INGRESSES_PATH } from '../../../src/local/check/ingresses.ts';
+import { kubeconfig } from '../../../src/local/kubeconfig.ts';
+import { makeServer } from '../../../src/local/pki/certificates.ts';
+import { INGRESS_LINKS_PATH } from '../../../src/machinery/meta/ingress.ts';
+import { listen } from '../../e2e/cli/run.ts';
+import { temporaryFolder } from '../../support/temporary.ts';
+
+const ca = await makeAuthority();
+const tls = await makeServer(ca, ['127.0.0.1']);
+const SHOP = `/clusters/system${CLUSTERS_PATH}/shop`;
+const [LIST, LINKS] = [`/clusters/shop${INGRESSES_PATH}`, `/clusters/shop${INGRESS_LINKS_PATH}`];
+const HOST = 'web-0123456789ab-default.apps.example';
+const metadata = { namespace: 'default', name: 'web' };
+const pending = { metadata, spec: { ingressClassName: 'gunwale' } };
+const served = { ...pending, status: { loadBalancer: { ingress: [{ hostname: HOST }] } } };
+const ISSUED = { [`${SHOP}/kubeconfig`]: [{ id: 'c1', token: 'issued' }] };
+const links = (expiresAt: string) => ({
+  links: ['a', 'b'].map((host) => ({ host, url: `https://${host}/?t` })),
+  expiresAt,
+});
+
+/** A path gives its responses in turn, and then repeats the last. A number is a status. Other paths give an empty list. */
+async function run(own: string, line: string, script: Record<string, (object | number)[]>) {
+  const requests: { call: string; token: string | undefined; body: unknown }[] = [];
+  const server = createServer(tls, async (request, response) => {
+    const path = request.url!.split('?')[0]!;
+    const body = JSON.parse((await text(request)) || 'null');
+    requests.push({ call: `${request.method} ${path}`, token: request.headers.authorization?.slice(7), body });
+    const steps = script[path] ?? [{}];
+    const step = steps.length > 1 ? steps.shift() : steps[0];
+    if (typeof step === 'number') response.writeHead(step).end('refused');
+    else response.end(JSON.stringify(step));
+  });
+  onTestFinished(() => server.close().closeAllConnections());
+  const file = join(temporaryFolder(), 'kubeconfig');
+  writeFileSync(
+    file,
+    kubeconfig(`https://127.0.0.1:${await listen(server)}/clusters/${own}`, ca.cert, { token: 'own' }),
+  );
+  const program = new Command();
+  for (const declare of [declareCheck, declareLink]) declare(program);
+  // Each command would leave a listener on standard output.
+  const listening = vi.spyOn(process.stdout, 'on').mockReturnThis();
+  const spies = [process.stdout, process.stderr].map((stream) => vi.spyOn(stream, 'write').mockReturnValue(true));
+  const error = await program
+    .parseAsync([...line.split(' '), `--kubeconfig=${file}`], { from: 'user' })
+    .then(() => '', String);
+  const [stdout, stderr] = spies.map(({ mock }) => mock.calls.map(([chunk]) => chunk).join(''));
+  for (const spy of [...spies, listening]) spy.mockRestore();
+  return { stdout: stdout!, stderr, error, requests };
+}
+
+test('check waits for the address of a new Ingress, and reads no more once it has one', async () => {
+  const script = { [LIST]: [{ items: [pending] }, { items: [served] }] };
+  const { stdout, requests } = await run('shop', 'check shop -o json', script);
+  const ingresses = [{ ...metadata, host: '', url: `https://${HOST}/` }];
+  expect(JSON.parse(stdout)).toEqual({ ready: true, notReady: [], warnings: [], ingresses });
+  expect(requests.filter(({ call }) => call === `GET ${LIST}`)).toHaveLength(2);
+});
+
+test.each([403, 404])('check does without Ingresses that give %i', async (status) => {
+  expect(await run('shop', 'check shop', { [LIST]: [status] })).toMatchObject({ stdout: '', error: '' });
+});
+
+test('check --urls reads and prints nothing else, and does not hide a denial', async () => {
+  expect(await run('shop', 'check shop --urls', { [LIST]: [{ items: [served] }] })).toMatchObject({
+    stdout: `https://${HOST}/\n`,
+    requests: [{ call: `GET ${LIST}` }],
+  });
+  expect((await run('shop', 'check shop --urls', { [LIST]: [403] })).error).toContain('403');
+});
+
+test("an operator's link gets a credential that outlasts it, and that stays", async () => {
+  const script = { ...ISSUED, [LINKS]: [links('2999-01-01T00:00:00Z')] };
+  expect(await run('system', 'link shop web -n apps --expires 48h', script)).toMatchObject({
+    stdout: 'https://a/?t\nhttps://b/?t\n',
+    stderr: expect.stringContaining('gunwale cluster revoke shop --id c1'),
+    requests: [
+      { call: `POST ${SHOP}/kubeconfig`, body: { expirationSeconds: 172_860 } },
+      { call: `POST ${LINKS}`, token: 'issued', body: { namespace: 'apps', name: 'web', expirationSeconds: 172_800 } },
+    ],
+  });
+});
+
+test('the credential of a link that is refused is revoked', async () => {
+  const { stdout, error, requests } = await run('system', 'link shop web', { ...ISSUED, [LINKS]: [409] });
+  expect([stdout, error]).toEqual(['', expect.stringContaining('409: refused')]);
+  expect(requests.at(-1)!.call).toBe(`DELETE ${SHOP}/credentials`);
+});
+
+test("the cluster's own kubeconfig creates the link, and learns that it ends sooner", async () => {
+  expect(await run('shop', 'link shop web', { [LINKS]: [links('2000-01-01T00:00:00Z')] })).toMatchObject({
+    stderr: expect.stringContaining('until 2000-01-01T00:00:00Z, when your own credential expires'),
+    requests: [{ token: 'own', body: { ...metadata, expirationSeconds: 86_400 } }],
+  });
+});
+
+test.each(['721h', '0s', 'soon'])('a link for %s is refused before any request', async (expires) => {
+  const result = await run('system', `link shop web --expires ${expires}`, {});
+  expect(result).toMatchObject({ error: expect.stringContaining('--expires'), requests: [] });
+});
