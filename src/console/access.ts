@@ -42,6 +42,17 @@ export class Access {
     return api;
   }
 
+  /**
+   * A client for creating what ends with its credential, which here lasts that long or as long as the session. Signing out
+   * revokes it, and its token is not stored.
+   */
+  async lasting(name: string, seconds: number): Promise<Api> {
+    if (name === this.session.cluster) return this.own;
+    const { token, ...issued } = await this.#credential(name, seconds);
+    shareIssued(this.session, issued);
+    return new Api(name, { token: () => token });
+  }
+
   /** Forgets the session at once, and then revokes what the console has obtained. False if that failed. */
   async signOut(): Promise<boolean> {
     const issued = this.#issued(0);
@@ -63,19 +74,24 @@ export class Access {
   }
 
   async #tokenFor(name: string): Promise<string> {
-    const known = this.#issued(RENEWAL_MS).findLast(({ cluster }) => cluster === name);
-    if (known !== undefined && !this.#rejected.has(known.token)) return known.token;
+    const known = this.#issued(RENEWAL_MS).findLast(({ cluster, token }) => cluster === name && token);
+    if (known?.token !== undefined && !this.#rejected.has(known.token)) return known.token;
     const pending = this.#pending.get(name) ?? this.#issue(name).finally(() => this.#pending.delete(name));
     this.#pending.set(name, pending);
     return pending;
   }
 
   async #issue(cluster: string): Promise<string> {
+    const issued = await this.#credential(cluster, CREDENTIAL_SECONDS);
+    shareIssued(this.session, issued);
+    return issued.token;
+  }
+
+  async #credential(cluster: string, expirationSeconds: number): Promise<Required<Issued>> {
     const user = `console:${this.session.user}`.slice(0, 200).trim();
-    const body: CredentialRequest = { user, groups: ['system:masters'], expirationSeconds: CREDENTIAL_SECONDS };
+    const body: CredentialRequest = { user, groups: ['system:masters'], expirationSeconds };
     const path = clusterPath(cluster, 'kubeconfig');
     const { id, token, expiresAt } = await this.own.json<NewCredential>(path, { method: 'POST', body });
-    shareIssued(this.session, { cluster, id, token, expiresAt });
-    return token;
+    return { cluster, id, token, expiresAt };
   }
 }

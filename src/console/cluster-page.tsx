@@ -15,6 +15,7 @@ import { ServedVersion } from './clusters/version.tsx';
 import { Loaded, Notice } from './components/states.tsx';
 import { type Tab, Tabs } from './components/tabs.tsx';
 import { EventsPage } from './contents/events.tsx';
+import { INGRESSES, isIngresses } from './contents/ingresses.tsx';
 import { Nodes } from './contents/nodes.tsx';
 import { ResourceIndex } from './contents/resource-index.tsx';
 import { ResourcePage } from './contents/resource-page.tsx';
@@ -111,13 +112,15 @@ function Sections({ access, name, path }: Props): VNode {
     { id: 'overview', label: 'Overview', href: href(['clusters', name]) },
     tab('workloads', 'Workloads'),
     { id: 'pods', label: 'Pods', href: listHref(api, core('pods'), query) },
+    { id: 'ingresses', label: 'Ingresses', href: listHref(api, INGRESSES, query) },
     tab('events', 'Events'),
     tab('resources', 'Resources'),
     tab('nodes', 'Nodes'),
     ...(access.system ? [tab('credentials', 'Credentials')] : []),
   ];
   const isWorkload = object !== undefined && WORKLOADS.some((one) => one.group === group && one.resource === resource);
-  const current = group === 'core' && resource === 'pods' ? 'pods' : isWorkload ? 'workloads' : section;
+  const hasOwnTab = (group === 'core' && resource === 'pods') || isIngresses({ group, resource });
+  const current = hasOwnTab ? resource! : isWorkload ? 'workloads' : section;
   const content = (): VNode => {
     if (section === 'overview') return <OverviewPage access={access} name={name} />;
     if (section === 'workloads') return <Workloads api={api} />;
@@ -128,6 +131,7 @@ function Sections({ access, name, path }: Props): VNode {
     if (!group || !version || !resource) return <ResourceIndex api={api} />;
     return (
       <ResourcePage
+        access={access}
         api={api}
         group={group === 'core' ? '' : group}
         version={version}

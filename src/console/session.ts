@@ -13,8 +13,10 @@ const KEY = 'gunwale-session';
 const ANSWER_MS = 200;
 
 /** A credential that the console has issued itself in another cluster. */
-export interface Issued extends Pick<NewCredential, 'id' | 'token' | 'expiresAt'> {
+export interface Issued extends Pick<NewCredential, 'id' | 'expiresAt'> {
   cluster: string;
+  /** Absent if it is recorded only to be revoked. */
+  token?: string;
 }
 
 export interface Session {

@@ -1,5 +1,6 @@
 /** The list of a resource, or one of its objects. */
 import type { VNode } from 'preact';
+import type { Access } from '../access.ts';
 import type { Api } from '../api/client.ts';
 import { apiVersionOf, describe, qualifiedName, type ResourceRef } from '../api/resources.ts';
 import { once, useSource } from '../api/subscription.ts';
@@ -7,11 +8,18 @@ import { Command, commandLine } from '../components/command.tsx';
 import { Search } from '../components/search.tsx';
 import { Loaded } from '../components/states.tsx';
 import { param } from '../route.ts';
+import { IngressTable, isIngresses } from './ingresses.tsx';
 import { NamespacePicker, namespaceFlags } from './namespace.tsx';
 import { ObjectPage } from './object-page.tsx';
 import { ResourceTable } from './resource-table.tsx';
 
-export function ResourcePage({ api, name, ...ref }: ResourceRef & { api: Api; name: string | undefined }): VNode {
+interface Props extends ResourceRef {
+  access: Access;
+  api: Api;
+  name: string | undefined;
+}
+
+export function ResourcePage({ access, api, name, ...ref }: Props): VNode {
   const { group, version, resource } = ref;
   const state = useSource(() => once((signal) => describe(api, ref, signal)), [api, group, version, resource]);
   return (
@@ -33,7 +41,11 @@ export function ResourcePage({ api, name, ...ref }: ResourceRef & { api: Api; na
               {type.namespaced && <NamespacePicker api={api} />}
               <Search label={`Search ${resource}`} />
             </div>
-            <ResourceTable key={key} api={api} type={type} namespace={namespace} />
+            {isIngresses(type) ? (
+              <IngressTable key={key} access={access} api={api} type={type} namespace={namespace} />
+            ) : (
+              <ResourceTable key={key} api={api} type={type} namespace={namespace} />
+            )}
           </>
         );
       }}

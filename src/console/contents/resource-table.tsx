@@ -15,6 +15,8 @@ interface Props {
   type: ResourceRef & { namespaced: boolean };
   namespace: string;
   labelSelector?: string;
+  /** They precede the server's. */
+  extraColumns?: TableColumn<Row>[];
 }
 
 const textOf = (cell: unknown): string =>
@@ -61,7 +63,7 @@ function serverColumns(columns: Column[], type: ResourceRef): TableColumn<Row>[]
   });
 }
 
-export function ResourceTable({ api, type, namespace, labelSelector }: Props): VNode {
+export function ResourceTable({ api, type, namespace, labelSelector, extraColumns = [] }: Props): VNode {
   const { group, version, resource } = type;
   const state = useSource(
     () => liveList<Row>(api, collectionPath(type, namespace), { table: true, query: { labelSelector } }),
@@ -84,7 +86,12 @@ export function ResourceTable({ api, type, namespace, labelSelector }: Props): V
           They appear here as soon as they are created, with kubectl apply for example.
         </Notice>
       );
-    const all = [name, ...scope, ...(columns.length > 0 ? serverColumns(columns, type) : [AGE_COLUMN])];
+    const all = [
+      name,
+      ...scope,
+      ...extraColumns,
+      ...(columns.length > 0 ? serverColumns(columns, type) : [AGE_COLUMN]),
+    ];
     return (
       <>
         {truncated && <Truncated />}
