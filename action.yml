@@ -23,6 +23,10 @@ outputs:
     description: The cluster's name.
   url:
     description: The address of the cluster's API server.
+  ingress-url:
+    description: The URL of the first Ingress that the cluster serves when this step ends, as a clone may. Else empty.
+  ingress-urls:
+    description: All of them, as a JSON array of objects with namespace, name, host and url.
 runs:
   using: node24
   main: src/action/main.ts

@@ -17,6 +17,8 @@ export interface Cluster {
   kubeconfig: string;
   /** For management commands. */
   systemKubeconfig: string;
+  /** Set if it may start with Ingresses that are served. Other clusters are not asked, which saves time. */
+  mayHaveUrls?: boolean;
 }
 
 /** Caches would otherwise outlive the job in the home folder of a self-hosted runner. */

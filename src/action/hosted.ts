@@ -13,6 +13,11 @@ interface Identity {
 
 type Metadata = Identity & { annotations?: Record<string, string> };
 
+interface Settled {
+  spec: { from?: string };
+  status?: { settings?: { ingress?: string } };
+}
+
 const systemKubeconfig = (folder: string): string => join(folder, 'system.kubeconfig');
 
 const manage = (folder: string, verb: string, ...args: string[]): string =>
@@ -31,11 +36,12 @@ export function startHosted(folder: string, inputs: HostedInputs, plan: Plan): C
   const created = manage(folder, 'create', name, '--no-wait', '--output=json', ...flags);
   const { uid } = (JSON.parse(created) as { metadata: Identity }).metadata;
   saveState('cluster', JSON.stringify({ name, uid }));
-  manage(folder, 'update', name);
+  const { spec, status } = JSON.parse(manage(folder, 'update', name, '--output=json')) as Settled;
+  const mayHaveUrls = spec.from !== undefined && (status?.settings?.ingress ?? 'off') !== 'off';
   const kubeconfig = join(folder, 'kubeconfig');
   writeFileSync(kubeconfig, manage(folder, 'kubeconfig', name, '--exec'), { mode: 0o600 });
   if (plan.keep) saveState('cluster', '');
-  return { name, kubeconfig, systemKubeconfig: systemKubeconfig(folder) };
+  return { name, kubeconfig, systemKubeconfig: systemKubeconfig(folder), mayHaveUrls };
 }
 
 /** Deletes the cluster that the main step saved, but not a later one of the same name. */

@@ -33,7 +33,9 @@ export async function startLocal(folder: string, flags: readonly string[]): Prom
       throw new Error(`The cluster did not start.\n${lastLines(folder)}`);
     await sleep(POLL_MS);
   }
-  return JSON.parse(readFileSync(readyFile(folder), 'utf8')) as Cluster;
+  const cluster = JSON.parse(readFileSync(readyFile(folder), 'utf8')) as Cluster;
+  // Without a data folder, it starts empty.
+  return { ...cluster, mayHaveUrls: flags.some((flag) => /^--data(=|$)/.test(flag)) };
 }
 
 export async function stopLocal(folder: string, pid: number): Promise<void> {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { isWindows } from '../local/platform/system.mjs';
 import { type Cluster, install } from './command.ts';
 import { startHosted } from './hosted.ts';
+import { publishIngresses } from './ingresses.ts';
 import { readInputs } from './inputs.ts';
 import { startLocal } from './local.ts';
 import { planPreview } from './plan.ts';
@@ -18,7 +19,7 @@ async function prepare(what: 'client' | 'package'): Promise<string> {
   return folder;
 }
 
-function publish(cluster: Cluster): void {
+function publish(folder: string, cluster: Cluster): void {
   const { name, kubeconfig, systemKubeconfig } = cluster;
   saveState('published', JSON.stringify(cluster));
   const { clusters } = JSON.parse(readFileSync(kubeconfig, 'utf8')) as { clusters: [{ cluster: { server: string } }] };
@@ -26,14 +27,19 @@ function publish(cluster: Cluster): void {
   exportVariable('KUBECONFIG', kubeconfig);
   exportVariable('GUNWALE_KUBECONFIG', systemKubeconfig);
   for (const [output, value] of Object.entries({ kubeconfig, name, url })) setOutput(output, value);
+  publishIngresses(folder, cluster);
   log(`Cluster ${name} is ready on ${url}`);
 }
 
 await runStep(async () => {
   if (isWindows) throw new Error('This action needs a Linux or macOS runner. On Windows, use "gunwale run".');
   const inputs = readInputs();
-  if (inputs.server === undefined) return publish(await startLocal(await prepare('package'), inputs.flags));
+  if (inputs.server === undefined) {
+    const folder = await prepare('package');
+    return publish(folder, await startLocal(folder, inputs.flags));
+  }
   const plan = planPreview(inputs);
-  const cluster = startHosted(await prepare('client'), inputs, plan);
-  if (cluster) publish(cluster);
+  const folder = await prepare('client');
+  const cluster = startHosted(folder, inputs, plan);
+  if (cluster) publish(folder, cluster);
 });

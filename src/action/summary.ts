@@ -5,6 +5,26 @@ import { log } from './runner.ts';
 
 /** GitHub drops a summary of more than 1 MiB. */
 const MAX_LENGTH = 100_000;
+/** A line of the report. None of these characters ends a code span or a link, and any other line stays in the fence. */
+const INGRESS_LINE = /(?<=^|\n)Ingress ([a-z0-9./*() -]{1,600}): (https:\/\/[a-z0-9.:-]{1,300}\/)\n/g;
+const MAX_URLS = 200;
+const REST = "The step's log has the rest.\n";
+
+function urlsOf(name: string, report: string): string {
+  const items = [...report.matchAll(INGRESS_LINE)].map(([, label, url]) => `- \`${label}\`: <${url}>\n`);
+  if (items.length === 0) return '';
+  const rest = items.length > MAX_URLS ? `\n${REST}` : '';
+  return `### Ingresses of cluster ${name}\n\n${items.slice(0, MAX_URLS).join('')}${rest}`;
+}
+
+function problemsOf(name: string, report: string): string {
+  const all = report.replace(INGRESS_LINE, '');
+  if (all === '') return '';
+  const text = all.length > MAX_LENGTH ? `${all.slice(0, MAX_LENGTH)}\n${REST}` : all;
+  // No run of backticks in the text can close this fence.
+  const fence = '`'.repeat((text.match(/`+/g) ?? []).reduce((longest, { length }) => Math.max(longest, length + 1), 3));
+  return `### Workloads of cluster ${name}\n\n${fence}text\n${text}${fence}\n`;
+}
 
 /** It never fails the job, and the cleanup follows in any case. */
 export function summarize(folder: string, { name, systemKubeconfig }: Cluster): void {
@@ -12,12 +32,9 @@ export function summarize(folder: string, { name, systemKubeconfig }: Cluster): 
   if (stderr) log(`The workloads could not be checked.\n${stderr}`);
   if (!stdout) return;
   log(stdout);
-  const text = stdout.length > MAX_LENGTH ? `${stdout.slice(0, MAX_LENGTH)}\nThe step's log has the rest.\n` : stdout;
-  // No run of backticks in the text can close this fence.
-  const fence = '`'.repeat((text.match(/`+/g) ?? []).reduce((longest, { length }) => Math.max(longest, length + 1), 3));
   const file = process.env.GITHUB_STEP_SUMMARY;
   try {
-    if (file) appendFileSync(file, `### Workloads of cluster ${name}\n\n${fence}text\n${text}${fence}\n`);
+    if (file) appendFileSync(file, [urlsOf(name, stdout), problemsOf(name, stdout)].filter(Boolean).join('\n'));
   } catch (error) {
     log(`The job summary could not be written: ${(error as Error).message}`);
   }

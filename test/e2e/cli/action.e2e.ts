@@ -54,6 +54,25 @@ test.each(['local', 'hosted'])('the summary has the report of a %s cluster, as t
   );
 });
 
+test("the outputs have a clone's URLs, and the summary also those of later steps", async () => {
+  const { server, operator, jobFor } = await hosted();
+  const create = (name: string): string => `create ingress ${name} --class=gunwale --rule='*.example.com/=web:80'`;
+  await operator(`gunwale cluster update staging --ingress=private; kubectl --kubeconfig staging ${create('web')}`);
+  const job = jobFor(event);
+  await job.run(use({ server, from: 'staging' }));
+  const { name, 'ingress-url': url, 'ingress-urls': all } = job.results[0]!.outputs;
+  expect(url).toMatch(/^https:\/\/web-[^/]+\/$/);
+  expect(JSON.parse(all!)).toEqual([{ namespace: 'default', name: 'web', host: '*.example.com', url }]);
+  const run = `kubectl ${create('api')} >/dev/null; gunwale cluster check "$CLUSTER" --urls | head -1`;
+  const later = (await job.run({ run, env: { CLUSTER: name! } })).trim();
+  expect(await job.finish()).toEqual([]);
+  expect(job.summary).toBe(`### Ingresses of cluster ${name}
+
+- \`default/api (*.example.com)\`: <${later}>
+- \`default/web (*.example.com)\`: <${url}>
+`);
+});
+
 test('a local cluster that was killed is reported, and leaves nothing', async () => {
   const workspace = temporaryFolder();
   const job = new Job({ workspace });

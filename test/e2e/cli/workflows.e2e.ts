@@ -26,7 +26,13 @@ test('a local cluster per job', async () => {
   expect(await job.run(...stepsOf('chart'))).toMatch(/^web-chart +1\/1/m);
   expect(await job.run({ run: 'gunwale cluster list' })).toMatch(/^system +True/m);
   const { outputs } = job.results[0]!;
-  expect(outputs).toEqual({ name: 'default', kubeconfig: job.exported.KUBECONFIG, url: expect.any(String) });
+  expect(outputs).toEqual({
+    name: 'default',
+    kubeconfig: job.exported.KUBECONFIG,
+    url: expect.any(String),
+    'ingress-url': '',
+    'ingress-urls': '[]',
+  });
   expect(await job.finish()).toEqual([]);
   expect(readdirSync(job.temp)).toEqual([]);
   await expect(fetch(outputs.url!)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
