@@ -56,7 +56,8 @@ export interface CallOptions {
 
 /** Of the Tunnel object. `identity` stands apart, where the previous release reads it. */
 export function callPath({ identity, ...options }: CallOptions): string {
-  return `call?${new URLSearchParams({ ...(identity && { identity }), options: JSON.stringify(options) })}`;
+  const others = Object.keys(options).length > 0 && { options: JSON.stringify(options) };
+  return `call?${new URLSearchParams({ ...(identity && { identity }), ...others })}`;
 }
 
 export const callOptionsOf = (query: URLSearchParams): CallOptions => ({

@@ -29,8 +29,12 @@ async function cluster(settings: Record<string, unknown> = {}, name = 'team') {
   await tenant.updateSettings((stored) => ({ ...stored, nodeAgents: true }));
   const disconnected: string[] = [];
   const tunnels = new Tunnels({}, tenant.ref.uid);
-  tunnels.fetch = async ({ name }, path) => {
-    if (path.startsWith('disconnect')) disconnected.push(name);
+  const closed = new Set<string>();
+  tunnels.fetch = async ({ name, tunnel }, path) => {
+    // A node counts once both of its tunnels are closed.
+    const id = tunnel.replace('-applications', '');
+    if (path.startsWith('disconnect') && closed.delete(id)) disconnected.push(name);
+    else if (path.startsWith('disconnect')) closed.add(id);
     return Response.json({ connected: !disconnected.includes(name), calls: 0 });
   };
   const store = async (now: Date) => ({ config: await tenant.config(), keyspace: tenant.keyspace(), tunnels, now });
