@@ -451,8 +451,19 @@ describe('cost', () => {
     const reads = calls.filter(({ to }) => to.includes('/main/')).map(({ operation }) => operation);
     expect(calls.filter(({ to }) => to.endsWith('-applications'))).toHaveLength(50);
     expect(reads.filter((operation) => !operation.startsWith('peek'))).toEqual([]);
+    // The head, the body and the end of each response. Cloudflare bills 20 as one request.
+    const tunnels = Object.entries(await rig.objectUsage()).filter(([name]) => name.endsWith('-applications'));
+    expect(tunnels.reduce((sum, [, { objectMessages }]) => sum + objectMessages, 0)).toBe(3 * 50);
     expect(reads.length).toBeGreaterThan(0);
     expect(reads.length).toBeLessThanOrEqual(2 * (seconds + 1) + 6);
+  });
+
+  test('a request after a pause waits for two passive reads', async () => {
+    await sleep(4_000);
+    await rig.resetCounts();
+    await echo(webUrl, { headers: { 'x-edge-isolate': '0' } });
+    const reads = (await callsTo(shop)).filter(({ to }) => to.includes('/main/'));
+    expect(reads.map(({ operation }) => operation)).toEqual(['peekpolicy', 'peeklists']);
   });
 
   test('unknown hosts wake no cluster', async () => {
@@ -491,6 +502,20 @@ describe('under strain', () => {
     for (const each of streams) each.destroy();
     await expect.poll(() => flood.open, SOON).toBe(0);
     expect((await echo(webUrl)).pod).toBe('web');
+  });
+
+  test('an application tunnel that cannot be reached leaves the other tunnel alone', async () => {
+    const tunnels = () => rig.objects().filter(({ name }) => name.startsWith(`${shop.uid}/tunnel/`));
+    const before = tunnels();
+    const own = before.filter(({ name }) => name.endsWith('-applications'));
+    await Promise.all(own.map(({ name }) => rig.restart(name)));
+    await rig.configure({ faults: own.map(({ name }) => ({ kind: 'overloaded', to: name })) });
+    onTestFinished(() => rig.configure({ faults: [] }));
+    expect(await visitor.page(webUrl)).toMatch(/^503 The node "one"/);
+    expect(await (await shop.fetch('/api/v1/namespaces/default/pods/one/log')).text()).toBe('log of one');
+    await rig.configure({ faults: [] });
+    expect((await echo(webUrl)).pod).toBe('web');
+    expect(tunnels()).toEqual(before);
   });
 
   test('the rate limit is not that of the API', async () => {

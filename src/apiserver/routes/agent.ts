@@ -39,8 +39,7 @@ function agentOf(policy: RequestPolicy): NodeAgent {
   return agent;
 }
 
-const tunnelNamedBy = ({ searchParams }: URL, agent: NodeAgent): NodeAgent =>
-  searchParams.has(APPLICATIONS_PARAMETER) ? applicationTunnelOf(agent) : agent;
+const isForApplications = ({ searchParams }: URL): boolean => searchParams.has(APPLICATIONS_PARAMETER);
 
 export const serveJoin: PathHandler = async (ctx, policy, deps) => {
   const { issued } = policy;
@@ -66,7 +65,9 @@ export const serveTunnel: PathHandler = async (ctx, policy, deps) => {
   if (!isWebSocket(request)) throw badRequest('Upgrade request required');
   if (!offeredProtocols(request.headers).includes(TUNNEL_PROTOCOL))
     throw badRequest(`this server speaks ${TUNNEL_PROTOCOL}: run the agent of the same release`);
-  const connect = (to: NodeAgent): Promise<Response> => upgrade(tunnelsOf(deps), tunnelNamedBy(ctx.url, to), 'connect');
+  const connect = (to: NodeAgent): Promise<Response> => upgrade(tunnelsOf(deps), to, 'connect');
+  // It is never the reason to replace the node's objects, because visitors can overload it.
+  if (isForApplications(ctx.url)) return repeatIfRetryable(() => connect(applicationTunnelOf(agent)));
   try {
     return await within(
       CONNECT_MS,
@@ -84,7 +85,8 @@ export const serveAgentStream: PathHandler = async ({ request, url }, policy, de
   const agent = agentOf(policy);
   if (!isWebSocket(request)) throw badRequest('Upgrade request required');
   const ticket = url.searchParams.get('ticket') ?? '';
-  return upgrade(tunnelsOf(deps), tunnelNamedBy(url, agent), `stream?${new URLSearchParams({ ticket })}`);
+  const tunnel = isForApplications(url) ? applicationTunnelOf(agent) : agent;
+  return upgrade(tunnelsOf(deps), tunnel, `stream?${new URLSearchParams({ ticket })}`);
 };
 
 /** `/gunwale/nodes`, which any user with a rule for it may read. */
