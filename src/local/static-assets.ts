@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { allowsGzip } from '../apiserver/request/compression.ts';
-import { CONSOLE_PATH } from '../apiserver/tenants/sign-in.ts';
+import { ASSET_PATHS, CONSOLE_PATH } from '../apiserver/tenants/sign-in.ts';
 import { CLIENT_CHECKSUM_PATH, CLIENT_PATH } from '../util/client-download.ts';
 import { buildFolder } from './project.ts';
 
@@ -19,7 +19,6 @@ interface Loaded {
   compressed: Buffer;
 }
 
-const PATHS: readonly string[] = [CONSOLE_PATH, CLIENT_PATH, CLIENT_CHECKSUM_PATH];
 const cached = new Map<string, Loaded>();
 
 function loadFile(file: string, headers: Asset['headers']): Loaded {
@@ -42,7 +41,7 @@ function load(path: string): void {
 /** Undefined if the request is for the Worker. */
 export const assetPathOf = (method: string, target: string): string | undefined =>
   method === 'GET' || method === 'HEAD'
-    ? PATHS.find((path) => target.startsWith(path) && target.split('?')[0] === path)
+    ? ASSET_PATHS.find((path) => target.startsWith(path) && target.split('?')[0] === path)
     : undefined;
 
 /** Throws if it has not been built. */

@@ -279,6 +279,8 @@ export interface ClusterOptions {
   strictSimulation?: boolean | undefined;
   /** call no webhook, aggregated API, OIDC issuer, node or pod; only the audit webhook (false) */
   offline?: boolean | undefined;
+  /** serve Ingresses of class gunwale: private needs a link, public is open to everyone (off) */
+  ingress?: string | undefined;
   /** with --workload-controllers: how long a node may be silent before it becomes Unknown (50s) */
   nodeMonitorGracePeriod?: string | undefined;
   /** with --workload-controllers: how many finished pods are kept; 0 or less keeps all (12500) */

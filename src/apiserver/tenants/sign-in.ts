@@ -1,6 +1,10 @@
 /** Signing in to the console, as the Worker, the CLI and the console see it. Paths are relative to a cluster. */
 
+import { CLIENT_CHECKSUM_PATH, CLIENT_PATH } from '../../util/client-download.ts';
+
 export const CONSOLE_PATH = '/console/';
+/** The static files, which are served before any cluster is looked up. */
+export const ASSET_PATHS: readonly string[] = [CONSOLE_PATH, CLIENT_PATH, CLIENT_CHECKSUM_PATH];
 export const LINKS_PATH = '/gunwale/console/links';
 export const SESSION_PATH = '/gunwale/console/session';
 
