@@ -1,5 +1,7 @@
 /** The suites with real nodes. */
 import { availableParallelism } from 'node:os';
+import { helmSource } from '../edge/acceptance/helm.ts';
+import { chromium } from '../runner/chromium.ts';
 import { networkNamespace, program } from '../runner/requirements.ts';
 import { measurement, node, type Suite, vitest } from '../runner/suite.ts';
 import { buildPrograms, downloadSource } from '../upstream/programs.ts';
@@ -14,6 +16,15 @@ const base = {
 export function nodeShort(args: readonly string[] = []): Suite {
   return { ...base, name: 'node', command: vitest('node', 'agent.node', ...args) };
 }
+
+/** The commands of docs/ingress.md. */
+export const ingressOnNodes = (): Suite => ({
+  ...base,
+  name: 'node-ingress',
+  command: vitest('node', 'ingress.node'),
+  requires: [...base.requires, chromium, helmSource],
+  prepare: [...base.prepare, node('test/edge/acceptance/install-helm.ts')],
+});
 
 /** Simulated nodes against the kubelet of the reference's release. */
 export const kubeletComparison = (): Suite => ({
@@ -37,6 +48,13 @@ export function copyBenchmark(args: readonly string[] = []): Suite {
     ...measurement,
   };
 }
+
+export const ingressBenchmark = (): Suite => ({
+  ...copyBenchmark(),
+  name: 'bench-ingress',
+  command: node('test/bench/ingress.ts'),
+  requires: [...base.requires, program('go'), program('curl')],
+});
 
 const PROGRAMS = ['e2e.test', 'ginkgo', 'kubectl', ...CONTROL_PLANE];
 

@@ -4,7 +4,14 @@ import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
 import { edgeFull, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { tables } from '../generator/suite.ts';
-import { copyBenchmark, kubeletComparison, nodeConformance, nodeShort } from '../node/suites.ts';
+import {
+  copyBenchmark,
+  ingressBenchmark,
+  ingressOnNodes,
+  kubeletComparison,
+  nodeConformance,
+  nodeShort,
+} from '../node/suites.ts';
 import { forEachRelease, LATER_RELEASES } from '../reference/release.ts';
 import { autoscalerSuites } from '../upstream/autoscaling/suites.ts';
 import { certificates } from '../upstream/certificates/suite.ts';
@@ -245,6 +252,8 @@ export function fullTier(): Groups {
       ...nodeClientSuites,
       ...forEachRelease(nodeConformance()),
       copyBenchmark(),
+      ingressOnNodes(),
+      ingressBenchmark(),
     ]),
   };
 }

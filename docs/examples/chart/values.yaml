@@ -1,0 +1,4 @@
+message: Hello
+ingress:
+  className: nginx
+  host: hello.example.com
