@@ -6,25 +6,23 @@ import { ingressUrls } from '../../src/machinery/meta/ingress.ts';
 import { integer } from '../edge/flags.ts';
 import { SERVER_URL } from '../node/network.ts';
 import { eventually, run } from '../node/run.ts';
-import { kubectlProgram, startTestbed, type Testbed, type TestbedOptions } from '../node/testbed.ts';
+import { kubectlProgram, startTestbed, type Testbed } from '../node/testbed.ts';
 import { deployFileServer } from '../node/workload.ts';
 
-const { megabytes, rounds, servers } = new Command('test/bench/ingress.ts')
+const { megabytes, rounds } = new Command('test/bench/ingress.ts')
   .option('--megabytes <N>', 'size of the file', integer(1, 2_000), 200)
   .option('--rounds <N>', 'measurements of each kind, of which the median counts', integer(1, 100), 5)
-  .option('--servers <NAME,...>', 'beside the reference', (text) => text.split(','), ['edge', 'local'])
   .parse()
-  .opts<{ megabytes: number; rounds: number; servers: TestbedOptions['server'][] }>();
+  .opts<{ megabytes: number; rounds: number }>();
 
 const CLIENTS = [1, 4];
 const FLAGS = {
   reference: [],
   edge: ['--ingress=public', '--ingress-domain=ingress.localhost'],
-  local: ['--ingress=public'],
 };
 
 /** The arguments with which curl gets the file. */
-async function targetIn(kind: TestbedOptions['server'], { kubectl, server }: Testbed): Promise<string[]> {
+async function targetIn(kind: keyof typeof FLAGS, { kubectl, server }: Testbed): Promise<string[]> {
   const pki = (name: string): string => join(server.data, 'pki', name);
   const trust = ['--cacert', pki('ca.crt')];
   const proxied = `${SERVER_URL}/api/v1/namespaces/default/services/files:8080/proxy/file`;
@@ -41,7 +39,7 @@ function busyMs(): number {
   return 10 * (user! + nice! + system! + irq! + softirq!);
 }
 
-async function measure(kind: TestbedOptions['server']) {
+async function measure(kind: keyof typeof FLAGS) {
   await using testbed = await startTestbed({ server: kind, flags: FLAGS[kind] });
   const pod = await deployFileServer(testbed.kubectl, kubectlProgram());
   await testbed.kubectl(['exec', pod, '--', 'sh', '-c', `head -c ${megabytes * 1e6} /dev/urandom >/tmp/file`]);
@@ -66,10 +64,7 @@ async function measure(kind: TestbedOptions['server']) {
 }
 
 const reference = await measure('reference');
-const rows = [
-  ['reference', reference] as const,
-  ...(await Array.fromAsync(servers, async (kind) => [kind, await measure(kind)] as const)),
-];
+const rows = Object.entries({ reference, edge: await measure('edge') });
 console.log('| Server | Downloads at once | MB/s | Ratio | CPU ms per MB, all processes |');
 console.log('| --- | --- | --- | --- | --- |');
 for (const [kind, medians] of rows)
