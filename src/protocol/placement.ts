@@ -16,6 +16,7 @@ export const LOCATIONS = [
   'afr',
   'me',
 ] as const;
+/** Append only: the host names of Ingresses hold a position in it. */
 export const JURISDICTIONS = ['eu', 'us', 'fedramp', 'fedramp-high'] as const;
 
 export type Location = (typeof LOCATIONS)[number];
@@ -87,6 +88,12 @@ export function tenantUidOf(objectUid: string, jurisdiction?: Placement['jurisdi
   return `${CREATED_UID_PREFIX}${objectUid}${jurisdiction === undefined ? '' : `--${jurisdiction}`}`;
 }
 
+/** The inverse of {@link tenantUidOf}. */
+export const tenantUidParts = (uid: string): { objectUid: string; jurisdiction: Placement['jurisdiction'] } => ({
+  objectUid: uid.slice(CREATED_UID_PREFIX.length).split('--')[0]!,
+  jurisdiction: JURISDICTIONS.find((suffix) => uid.endsWith(`--${suffix}`)),
+});
+
 /** The placement that the bindings give a tenant: none for a managed one. */
 export function deployedPlacement(env: { GUNWALE_PLACEMENT?: string }, tenant: string): Placement | undefined {
   return traitsOf(tenant).inDirectory ? undefined : placementOf(env);
@@ -102,7 +109,7 @@ export function tenantObject(
   retry?: { maxRetries: number },
 ): DurableObjectStub {
   const jurisdiction = traitsOf(tenant).inDirectory
-    ? JURISDICTIONS.find((suffix) => tenant.endsWith(`--${suffix}`))
+    ? tenantUidParts(tenant).jurisdiction
     : placementOf(env)?.jurisdiction;
   const restricted = jurisdiction === undefined ? namespace : restrict(namespace, jurisdiction);
   const options = { ...(location && { locationHint: location }), ...(retry && { retry }) };

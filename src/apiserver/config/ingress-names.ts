@@ -6,8 +6,8 @@ import { createHash } from 'node:crypto';
 import { at } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { INGRESS_CLASS, INGRESS_CONTROLLER, isGeneratedHost } from '../../machinery/meta/ingress.ts';
-import { CREATED_UID_PREFIX, traitsOf } from '../../protocol/cluster-traits.ts';
-import { JURISDICTIONS, tenantUidOf } from '../../protocol/placement.ts';
+import { traitsOf } from '../../protocol/cluster-traits.ts';
+import { JURISDICTIONS, tenantUidOf, tenantUidParts } from '../../protocol/placement.ts';
 import { trimRight } from '../../util/go-strings.ts';
 import type { Config } from './index.ts';
 
@@ -30,9 +30,9 @@ const hashOf = (length: number, ...values: string[]): string =>
 
 function clusterIdOf(uid: string): string {
   if (!traitsOf(uid).inDirectory) return DEFAULT_CLUSTER_ID;
-  const [uuid = '', jurisdiction] = uid.slice(CREATED_UID_PREFIX.length).split('--');
-  const hex = uuid.replaceAll('-', '');
-  const place = 1 + (JURISDICTIONS as readonly unknown[]).indexOf(jurisdiction);
+  const { objectUid, jurisdiction } = tenantUidParts(uid);
+  const hex = objectUid.replaceAll('-', '');
+  const place = jurisdiction === undefined ? 0 : 1 + JURISDICTIONS.indexOf(jurisdiction);
   return base36(`${hex.slice(0, VERSION_AT)}${place}${hex.slice(VERSION_AT + 1)}`, CLUSTER_LENGTH);
 }
 

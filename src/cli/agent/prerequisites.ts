@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
+import { IP_FORWARDING_FILE } from '../../local/platform/files.ts';
 import { UsageError } from '../../local/usage.ts';
 import { DEFAULT_RELEASE, PATCH_VERSIONS } from '../../machinery/api/releases.ts';
 import { shellWord } from '../../util/shell.ts';
@@ -16,7 +17,6 @@ const RUNTIME_SOCKETS = ['/run/containerd/containerd.sock', '/run/crio/crio.sock
 const CNI_PLUGINS = ['ptp', 'host-local', 'portmap', 'loopback'];
 const DEBIAN_CNI_DIR = '/usr/lib/cni';
 const USUAL_CNI_DIRS = [DEBIAN_CNI_DIR, '/opt/cni/bin', '/usr/libexec/cni'];
-const FORWARDING = '/proc/sys/net/ipv4/ip_forward';
 const GO_ARCHITECTURES: Partial<Record<NodeJS.Architecture, string>> = { x64: 'amd64', ppc64: 'ppc64le' };
 
 /** The machine that is checked. */
@@ -80,7 +80,7 @@ function runtime(host: Host, config: string): Finding[] {
 }
 
 function forwarding({ root }: Host): Finding[] {
-  const file = join(root, FORWARDING);
+  const file = join(root, IP_FORWARDING_FILE);
   if (!existsSync(file) || readFileSync(file, 'utf8').trim() !== '0') return [];
   const fix = "echo 'net.ipv4.ip_forward = 1' >/etc/sysctl.d/90-kubernetes.conf && sysctl --system";
   return [{ problem: 'IP forwarding is off', fix }];

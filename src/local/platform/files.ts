@@ -39,3 +39,6 @@ export function dropInheritedAccess(folder: string): void {
 
 /** Windows keeps a file while a process that is ending, or a virus scanner, has it open. */
 export const removeFolder = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 10 });
+
+/** Only Linux has it. */
+export const IP_FORWARDING_FILE = '/proc/sys/net/ipv4/ip_forward';
