@@ -40,7 +40,9 @@ test.each([
   ['--watch-limit 7 --reset-limits', { limits: { watches: 7 } }],
   [
     '--reset-limits --controller-write-limit 9 --simulated-node-limit 0 --audit-limit 1Mi --ingress-rate-limit 7',
-    { limits: { controllerWritesPerHour: 9, simulatedNodes: 0, auditBytesPerHour: '1Mi', ingressRequestsPerSecond: 7 } },
+    {
+      limits: { controllerWritesPerHour: 9, simulatedNodes: 0, auditBytesPerHour: '1Mi', ingressRequestsPerSecond: 7 },
+    },
   ],
   [
     '--snapshot-storage-limit 2Gi --snapshot-rate-limit 4',
