@@ -44,7 +44,7 @@ export function revocableOutbound({ outbound = unreachable, policy, now, request
 }
 
 /** Keeps the response's length, unless reading the body decompresses it. */
-function pipeFor(headers: Headers): IdentityTransformStream {
+export function pipeFor(headers: Headers): IdentityTransformStream {
   const length = headers.get('content-length') ?? '';
   const isKnown = /^\d{1,15}$/.test(length) && !COMPRESSED.test(headers.get('content-encoding') ?? '');
   return isKnown ? new FixedLengthStream(Number(length)) : new IdentityTransformStream();

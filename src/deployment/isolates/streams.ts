@@ -1,4 +1,5 @@
 /** Ends what an isolate has open when its cluster is stopped. An intact isolate does so itself, and sooner. */
+import { pipeFor } from '../../apiserver/proxy/revocable.ts';
 import { isLasting } from '../../apiserver/request/info.ts';
 import type { RequestInfo } from '../../machinery/api/identity.ts';
 
@@ -34,7 +35,7 @@ export function stoppableBody(
     clearTimeout(timer);
   };
   checkAfter(FIRST_CHECK_MS);
-  const { readable, writable } = new IdentityTransformStream();
+  const { readable, writable } = pipeFor(headers);
   body.pipeTo(writable).then(end, end);
   return readable;
 }
