@@ -17,7 +17,7 @@ import type {
   NodeCredential,
   NodeList,
 } from '../../src/apiserver/tenants/nodes.ts';
-import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/tunnel.ts';
+import { AGENT_PATH, PING, TUNNEL_PROTOCOL } from '../../src/protocol/tunnel.ts';
 import {
   buildCommand,
   gunwale,
@@ -297,7 +297,7 @@ describe('joining', () => {
       agent(),
       gunwale(rig, 'node', 'token', 'worker-1'),
     ]);
-    expect(results.map(({ code, stderr }) => [code, stderr.slice(0, 48)])).toEqual([
+    expect(results.map(({ code, stderr }) => [code, /^gunwale: .{39}/m.exec(stderr)?.[0]])).toEqual([
       [1, 'gunwale: The join token has expired, was used by'],
       [1, 'gunwale: --certificate-authority-data must be PE'],
       [1, 'gunwale: This node has not joined a cluster: run'],
@@ -462,7 +462,9 @@ describe('faults', () => {
     expect(await logOf('two')).toContain('its agent is not connected');
     await rig.resetCounts();
     await sleep(22_000);
-    expect(await rig.trace({ to: /tunnel/ })).toEqual([]);
+    // The rig relays the socket of a cluster's isolate, and so also records the heartbeats that the runtime responds to.
+    const received = await rig.trace({ to: /tunnel/ });
+    expect(received.filter(({ kind, bytes }) => kind !== 'message' || bytes !== PING.length)).toEqual([]);
     expect(await rig.startsOf(name!)).toBe(starts);
     expect(await logOf('one', tenant)).toContain('other/one');
     expect(await rig.startsOf(name!)).toBe(starts + 1);

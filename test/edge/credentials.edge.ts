@@ -109,7 +109,9 @@ test('a warm request makes one call', async () => {
   const options = { token: (await issue()).token, isolate: 1 };
   await rig.json(MAPS, { ...options, body: named('first') });
   expect(await callsDuring(rig, () => rig.json(`${MAPS}/first`, options))).toHaveLength(1);
-  expect(await callsDuring(rig, () => rig.json(MAPS, { ...options, body: named('second') }))).toHaveLength(1);
+  const calls = await callsDuring(rig, () => rig.json(MAPS, { ...options, body: named('second') }));
+  // Without latency, any follower may seem nearest. It is then asked for the outcome, beside the proposal.
+  expect(calls.filter((call) => !call.startsWith('outcome'))).toHaveLength(1);
 });
 
 test('revocation ends the streams of that credential only', async () => {

@@ -463,7 +463,8 @@ describe('cost', () => {
     await rig.resetCounts();
     await echo(webUrl, { headers: { 'x-edge-isolate': '0' } });
     const reads = (await callsTo(shop)).filter(({ to }) => to.includes('/main/'));
-    expect(reads.map(({ operation }) => operation)).toEqual(['peekpolicy', 'peeklists']);
+    // Twice a minute the first one goes to every replica, to confirm the leader.
+    expect(reads.map(({ operation }) => operation).join()).toMatch(/^peekpolicy(,peekpolicy,peekpolicy)?,peeklists$/);
   });
 
   test('unknown hosts wake no cluster', async () => {

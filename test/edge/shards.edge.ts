@@ -73,9 +73,10 @@ it('a create in main and a lease renewal each take one call', async () => {
       to: new RegExp(`^${cluster.uid}/\\w+/\\d`),
       kind: /^(rpc|call)$/,
     });
+    // At this latency a follower may seem nearest. It is then asked for the outcome, beside the proposal.
     return calls
       .map(({ operation, to }) => `${operation} ${to.split('/')[1]}`)
-      .filter((call) => !call.startsWith('ping'));
+      .filter((call) => !/^(ping|outcome)/.test(call));
   };
   expect(await callsOf(PATHS[0]!, { body: named('y') })).toEqual(['propose main']);
   const body = { ...lease, spec: { holderIdentity: 'a' } };
