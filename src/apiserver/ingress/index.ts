@@ -29,7 +29,8 @@ import { backendFor } from './rules.ts';
 const BURST_SECONDS = 2;
 /** For each WebSocket the agent makes a request of the API, so they get only a part of that limit. */
 const WEBSOCKET_SHARE = 0.1;
-const HANDSHAKE_MS = 10_000;
+/** Leaves time to try another pod. */
+const HANDSHAKE_MS = 8_000;
 /** A body up to this size is read first, which saves a call. */
 const BUFFERED_BYTES = 32 << 10;
 /** For such bodies, in all clusters of the isolate. A request without a seat streams its body. */

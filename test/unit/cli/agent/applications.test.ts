@@ -1,15 +1,17 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
+import { createServer as createSecureServer, type ServerOptions } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { encodeTarget, TARGET_HEADER } from '../../../../src/apiserver/outbound/egress-protocol.ts';
 import { Applications } from '../../../../src/cli/agent/applications.ts';
 import { Multiplexer } from '../../../../src/protocol/multiplexer.ts';
 import type { CallHead } from '../../../../src/protocol/tunnel.ts';
+import { authority } from '../../../support/authority.ts';
 
 /** The server's end of a tunnel to a pod. */
-async function tunnelTo(handle: RequestListener, idleMs?: number) {
-  const pod = createServer(handle);
+async function tunnelTo(handle: RequestListener, { idleMs, tls }: { idleMs?: number; tls?: ServerOptions } = {}) {
+  const pod = tls ? createSecureServer(tls, handle) : createServer(handle);
   const applications = new Applications(idleMs);
   onTestFinished(() => {
     applications.close();
@@ -23,7 +25,7 @@ async function tunnelTo(handle: RequestListener, idleMs?: number) {
   );
   const dial = { host: '127.0.0.1', port: (pod.address() as AddressInfo).port };
   function call(method: string, headers: [string, string][] = []) {
-    const target = encodeTarget({ url: 'http://web.example.net/', dial });
+    const target = encodeTarget({ url: `${tls ? 'https' : 'http'}://web.example.net/`, dial, insecure: true });
     const stream = server.open({ method, headers: [[TARGET_HEADER, target], ...headers], hasBody: false });
     void stream.sendBody(null);
     return stream;
@@ -37,9 +39,12 @@ async function tunnelTo(handle: RequestListener, idleMs?: number) {
 }
 
 test('a pod that hangs and a visitor who does not read lose their places', async () => {
-  const { server, call } = await tunnelTo((request, response) => {
-    if (request.method === 'GET') response.write(Buffer.alloc(32 << 20));
-  }, 300);
+  const { server, call } = await tunnelTo(
+    (request, response) => {
+      if (request.method === 'GET') response.write(Buffer.alloc(32 << 20));
+    },
+    { idleMs: 300 },
+  );
   const unread = call('GET');
   await expect(call('POST').head).rejects.toThrow('timeout awaiting the response');
   expect(await unread.head).toMatchObject({ status: 200 });
@@ -63,4 +68,10 @@ test('header values keep their UTF-8', async () => {
   const { call } = await tunnelTo(({ headers }, response) => response.setHeader('x-name', headers['x-name']!).end());
   const { headers } = (await call('GET', [['x-name', 'résumé ✓']]).head) as { headers: string[][] };
   expect(headers).toContainEqual(['x-name', 'résumé ✓']);
+});
+
+test('a pod may serve HTTPS with any certificate', async () => {
+  const tls = await (await authority('pod')).issue(['other']);
+  const { fetch } = await tunnelTo(({ headers }, response) => response.end(headers.host), { tls });
+  for (const method of ['GET', 'POST']) expect(await fetch(method)).toBe('web.example.net');
 });
