@@ -1,9 +1,10 @@
 /** A cluster from before encryption is encrypted beside writes, and its files are searched for the values. */
-import { readdirSync, readFileSync } from 'node:fs';
+
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
+import { readLiveFiles } from '../support/live-files.ts';
 import { CORE, named } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { awaitCluster } from './tenant-support.ts';
@@ -22,21 +23,10 @@ const secret = (name: string, repeats = 4): object => ({
 const encrypt = (...flags: string[]): Promise<string> =>
   outputOf(gunwale(['cluster', 'encrypt', 'default', '--kubeconfig', rig.operatorKubeconfig, ...flags], rig.data));
 
-function filesWithValues(): string[] {
-  const entries = readdirSync(join(rig.data, 'state'), { recursive: true, withFileTypes: true });
-  return entries
-    .filter((entry) => entry.isFile())
-    .flatMap(({ parentPath, name }) => {
-      try {
-        const bytes = readFileSync(join(parentPath, name));
-        return bytes.includes(MARKER) || bytes.includes(btoa(MARKER)) ? name : [];
-      } catch (error) {
-        // The WAL of an evicted object is deleted.
-        if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-        throw error;
-      }
-    });
-}
+const filesWithValues = (): string[] =>
+  readLiveFiles(join(rig.data, 'state'))
+    .filter(({ bytes }) => bytes.includes(MARKER) || bytes.includes(btoa(MARKER)))
+    .map(({ name }) => name);
 
 /** Returns the names of the acknowledged Secrets. */
 async function writeDuring(work: Promise<unknown>, prefix: string): Promise<string[]> {

@@ -1,8 +1,9 @@
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { type Api, type Tree, until } from '../e2e/api.ts';
+import { readLiveFiles } from '../support/live-files.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
 import {
@@ -141,9 +142,7 @@ describe('a data folder in which the last release replaced all first replicas, a
   });
 
   test('keeps Secrets encrypted', () => {
-    const files = readdirSync(join(server.folder, 'data/api'), { recursive: true, withFileTypes: true })
-      .filter((entry) => entry.isFile())
-      .map((entry) => readFileSync(join(entry.parentPath, entry.name)));
+    const files = readLiveFiles(join(server.folder, 'data/api')).map(({ bytes }) => bytes);
     expect(files.some((bytes) => bytes.includes('/registry/secrets/kept/hidden'))).toBe(true);
     expect(files.some((bytes) => bytes.includes(SECRET) || bytes.includes(atob(SECRET)))).toBe(false);
   });

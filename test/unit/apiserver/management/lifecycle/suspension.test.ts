@@ -185,5 +185,6 @@ test.each([
   expect((await read()).status).toBe(method === 'PATCH' ? 503 : 404);
   unreachable = 'none';
   await m.settle(1000);
-  expect(Object.fromEntries(closed)).toEqual({ one: reason, two: reason });
+  const tunnels = ['one', 'one-applications', 'two', 'two-applications'];
+  expect(closed).toEqual(new Map(tunnels.map((name) => [name, reason])));
 });
