@@ -40,6 +40,7 @@ import type { ClientCall } from './call.ts';
 import { applyConfiguredVersion, reportVersion } from './default-version.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { requireRootKey } from './environment.ts';
+import { serveIngress } from './ingress.ts';
 import { noSuchCluster } from './not-serving.ts';
 import { type OperatorRoute, operatorRouteOf } from './operator-routes.ts';
 import { hasCredentials, type TenantRuntime } from './runtime.ts';
@@ -78,8 +79,7 @@ export class Router {
   route(original: ClientRequest): Promise<Response> {
     const { baseHost, ingressDomain } = this.deployment.environment;
     const label = labelBelow(original.url.split('/', 3)[2] ?? '', ingressDomain);
-    if (label !== undefined)
-      return import('./ingress.ts').then(({ serveIngress }) => serveIngress(this.deployment, original, label));
+    if (label !== undefined) return serveIngress(this.deployment, original, label);
     const name = clusterNameOf(original.url, baseHost);
     const info = ownInfo(original);
     // The host names one cluster, and the path another.

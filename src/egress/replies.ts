@@ -11,7 +11,7 @@ import {
   STATUS_HEADER,
   VERSION_HEADER,
 } from '../apiserver/outbound/egress-protocol.ts';
-import { headersOf } from './requests.ts';
+import { decodedHeadersOf, headersOf } from './requests.ts';
 
 /** Well below the 60 s of common proxies and Cloudflare's 100 s. */
 export const PING_MS = 15_000;
@@ -96,7 +96,8 @@ class FramedReply implements Reply {
     }
     this.begin();
     const decoder = decoderFor(answer);
-    const head: PeerHead = { status, headers: linesOf(answer, decoder !== undefined) };
+    const headers = decodedHeadersOf(answer).filter(([name]) => !decoder || name.toLowerCase() !== 'content-length');
+    const head: PeerHead = { status, headers };
     this.#response.write(encodeFrame(FRAME.head, Buffer.from(JSON.stringify(head))));
     const body: Readable = decoder ? pipeline(answer, decoder, () => undefined) : answer;
     const frames = dataFrames();
@@ -131,12 +132,4 @@ function decoderFor({ headers }: IncomingMessage): Transform | undefined {
   if (headers['content-length'] === '0') return undefined;
   if (encoding === 'gzip') return createGunzip({ flush: constants.Z_SYNC_FLUSH });
   return encoding === 'br' ? createBrotliDecompress() : undefined;
-}
-
-/** Node.js reads header values as Latin-1, the Worker as UTF-8. */
-function linesOf(answer: IncomingMessage, isDecoded: boolean): PeerHead['headers'] {
-  const flat = headersOf(answer);
-  const lines: PeerHead['headers'] = [];
-  for (let i = 0; i < flat.length; i += 2) lines.push([flat[i]!, Buffer.from(flat[i + 1]!, 'latin1').toString()]);
-  return lines.filter(([name]) => !isDecoded || name.toLowerCase() !== 'content-length');
 }

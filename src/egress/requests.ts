@@ -70,3 +70,11 @@ export function headersOf(answer: IncomingMessage): string[] {
   }
   return kept;
 }
+
+/** {@link headersOf} as pairs, for JSON. Node.js reads header values as Latin-1, the Worker as UTF-8. */
+export function decodedHeadersOf(answer: IncomingMessage): [name: string, value: string][] {
+  const flat = headersOf(answer);
+  const lines: [string, string][] = [];
+  for (let i = 0; i < flat.length; i += 2) lines.push([flat[i]!, Buffer.from(flat[i + 1]!, 'latin1').toString()]);
+  return lines;
+}

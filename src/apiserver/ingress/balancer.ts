@@ -6,7 +6,7 @@ import type { PolicyBundle } from '../policy/bundle.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
 import { isGlobalUnicast } from '../proxy/target.ts';
 import { pause } from '../request/stage.ts';
-import { DeliveryError, disconnected, wasUnreachable } from './delivery.ts';
+import { DeliveryError, nodeUnreachable, wasUnreachable } from './delivery.ts';
 import { Page } from './page.ts';
 import type { NamespaceRoutes, Routes } from './routes.ts';
 import type { Backend } from './rules.ts';
@@ -53,10 +53,7 @@ async function agentFor(exchange: Exchange, namespace: string, endpoint: Endpoin
   const agent = bundle.agents.get(node);
   if (agent !== undefined && isAuthorized(bundle, agent)) return agent;
   if (await routes.isSimulatedNode(node)) return simulated(backend);
-  return new Page(
-    503,
-    disconnected(node, agent ? 'its credential was revoked or has expired' : 'it has no agent').message,
-  );
+  return new Page(503, nodeUnreachable(node, agent ? 'its credential was revoked or has expired' : 'it has no agent'));
 }
 
 /** Pods on nodes that have just failed come last. */

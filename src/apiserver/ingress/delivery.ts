@@ -24,8 +24,11 @@ export class DeliveryError extends Page {
   }
 }
 
-export const disconnected = (node: string, why: string, mayHaveArrived = false): DeliveryError =>
-  new DeliveryError(503, `The node "${node}", which runs this application, cannot be reached: ${why}.`, mayHaveArrived);
+export const nodeUnreachable = (node: string, why: string): string =>
+  `The node "${node}", which runs this application, cannot be reached: ${why}.`;
+
+const disconnected = (node: string, why: string, mayHaveArrived = false): DeliveryError =>
+  new DeliveryError(503, nodeUnreachable(node, why), mayHaveArrived);
 
 function deliveryError(error: unknown, node: string, hasBegun: boolean): unknown {
   if (!(error instanceof OutboundError)) return error;

@@ -3,6 +3,7 @@ import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { labelBelow } from '../../machinery/meta/ingress.ts';
 import { isIdempotent } from '../../protocol/tunnel.ts';
+import { contentLength } from '../../util/content-length.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 import type { Config } from '../config/index.ts';
 import { servedDomain } from '../config/ingress-names.ts';
@@ -108,7 +109,7 @@ export class IngressProxy {
   ): Promise<Response> {
     if (request.method === 'GET' || request.method === 'HEAD') return use(undefined);
     const [holder, group] = [this.#uid, this.#deps.config.owner];
-    if (!((lengthOf(request) ?? Infinity) <= BUFFERED_BYTES && buffers.take(holder, group)))
+    if (!((contentLength(request.headers) ?? Infinity) <= BUFFERED_BYTES && buffers.take(holder, group)))
       return use(request.body ?? undefined);
     const release = endsOnce(request.signal, () => buffers.release(holder, group));
     try {
@@ -129,12 +130,7 @@ export class IngressProxy {
     return (agent, { address, port, scheme }) => {
       const target = { url: `${scheme}://${url.host}${url.pathname}${url.search}`, dial: { host: address, port } };
       const sent = { ...target, insecure: true, method, headers, signal, ...(body && { body }), ...upgrade };
-      return deliver(this.#deps.tunnels, agent, sent, lengthOf(request));
+      return deliver(this.#deps.tunnels, agent, sent, contentLength(request.headers));
     };
   }
-}
-
-function lengthOf({ headers }: ClientRequest): number | undefined {
-  const length = headers.get('content-length') ?? '';
-  return /^\d{1,15}$/.test(length) ? Number(length) : undefined;
 }

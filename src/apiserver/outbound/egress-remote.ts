@@ -1,4 +1,5 @@
 /** Calls an egress service across a network, where a proxy may respond in its place. */
+import { contentLength } from '../../util/content-length.ts';
 import { FRAME, FrameReader, type PeerHead } from './egress-frames.ts';
 import {
   CALL_HEADER,
@@ -68,14 +69,9 @@ async function unframed(response: Response): Promise<Response> {
   }
   const { status, headers: lines } = JSON.parse(text) as PeerHead;
   const headers = new Headers(lines);
-  if (!WITHOUT_BODY.includes(status)) return new Response(frames.body(lengthOf(headers)), { status, headers });
+  if (!WITHOUT_BODY.includes(status)) return new Response(frames.body(contentLength(headers)), { status, headers });
   await frames.cancel();
   return new Response(null, { status, headers });
-}
-
-function lengthOf(headers: Headers): number | undefined {
-  const length = headers.get('content-length') ?? '';
-  return /^\d{1,15}$/.test(length) ? Number(length) : undefined;
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 
 import type { Keyspace } from '../../protocol/keyspace.ts';
+import { contentLength } from '../../util/content-length.ts';
 import { revocationOf } from '../authn/revocation.ts';
 import type { RequestContext } from '../context/context.ts';
 import { type Outbound, unreachable } from '../outbound/index.ts';
@@ -45,9 +46,8 @@ export function revocableOutbound({ outbound = unreachable, policy, now, request
 
 /** Keeps the response's length, unless reading the body decompresses it. */
 export function pipeFor(headers: Headers): IdentityTransformStream {
-  const length = headers.get('content-length') ?? '';
-  const isKnown = /^\d{1,15}$/.test(length) && !COMPRESSED.test(headers.get('content-encoding') ?? '');
-  return isKnown ? new FixedLengthStream(Number(length)) : new IdentityTransformStream();
+  const length = COMPRESSED.test(headers.get('content-encoding') ?? '') ? undefined : contentLength(headers);
+  return length === undefined ? new IdentityTransformStream() : new FixedLengthStream(length);
 }
 
 /** Aborted when the credential ends. The caller aborts it when the stream ends first. */

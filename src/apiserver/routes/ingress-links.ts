@@ -1,5 +1,6 @@
 /** Creates the links that open a private Ingress. */
 import * as v from 'valibot';
+import { formatTime } from '../../machinery/api/time.ts';
 import {
   DEFAULT_LINK_SECONDS,
   INGRESS_CLASS,
@@ -64,7 +65,7 @@ export const serveIngressLinks: PathHandler = async (ctx, policy, { config }) =>
   }));
   const body: IngressLinks = {
     links: await Promise.all(links),
-    expiresAt: expiresAt.toISOString().replace('.000', ''),
+    expiresAt: formatTime(expiresAt),
   };
   return respondJson(body, 201);
 };

@@ -5,8 +5,7 @@ import { Readable } from 'node:stream';
 import { decodeTarget, type EgressTarget, TARGET_HEADER } from '../../apiserver/outbound/egress-protocol.ts';
 import { EgressAgents } from '../../egress/agents.ts';
 import { failureOf } from '../../egress/failures.ts';
-import { headersOf, isStale, openPeer, utf8Bytes } from '../../egress/requests.ts';
-import { fieldsOf } from '../../local/tls-proxy/request-head.ts';
+import { decodedHeadersOf, isStale, openPeer, utf8Bytes } from '../../egress/requests.ts';
 import type { Stream } from '../../protocol/multiplexer.ts';
 import { type CallHead, isIdempotent, MAX_CALLS, type ResponseHead } from '../../protocol/tunnel.ts';
 
@@ -23,14 +22,10 @@ interface Exchange {
   response: Promise<IncomingMessage>;
 }
 
-function headOf(response: IncomingMessage): ResponseHead {
-  const fields = fieldsOf(headersOf(response)).filter(({ name }) => name !== 'upgrade' && name !== 'trailer');
-  // Node.js reads header values as Latin-1, the Worker as UTF-8.
-  return {
-    status: response.statusCode!,
-    headers: fields.map(({ name, value }) => [name, Buffer.from(value, 'latin1').toString()]),
-  };
-}
+const headOf = (response: IncomingMessage): ResponseHead => ({
+  status: response.statusCode!,
+  headers: decodedHeadersOf(response).filter(([name]) => !/^(upgrade|trailer)$/i.test(name)),
+});
 
 function headersFor({ headers, hasBody, upload }: CallHead): IncomingHttpHeaders {
   const { 'content-length': given, ...rest } = Object.fromEntries(

@@ -60,7 +60,7 @@ export class Upstream {
       headers: credentialHeaders(token),
       handshakeTimeout: HANDSHAKE_MS,
       perMessageDeflate: false,
-      // Masking guards plain-text proxies against browsers' scripts; here it would take half of the agent's time.
+      // Masking guards plain-text proxies against browsers' scripts; here it would take a third of the agent's time.
       generateMask: (mask) => mask.fill(0),
     });
   }

@@ -3,7 +3,6 @@ import { at, int, objects, text } from '../api/fields.ts';
 import type { KubeObject } from '../api/object.ts';
 
 export const INGRESS_MODES = ['off', 'private', 'public'] as const;
-export type IngressMode = (typeof INGRESS_MODES)[number];
 
 export const INGRESS_CLASS = 'gunwale';
 export const INGRESS_CONTROLLER = 'gunwale.dev/ingress';

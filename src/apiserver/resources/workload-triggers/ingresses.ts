@@ -12,9 +12,10 @@ export const hasEdgeNames = (ingress: KubeObject): boolean => ingressUrls(ingres
 
 export function ingressTrigger(change: Change, { ingress }: Config): WorkItem[] {
   const { object, old } = change;
-  if (object.kind === 'IngressClass' && groupKindOf(object) === 'networking.k8s.io/IngressClass')
+  const groupKind = groupKindOf(object);
+  if (groupKind === 'networking.k8s.io/IngressClass')
     return ingress !== 'off' && old === undefined ? [controllerWork('ingress')] : [];
-  if (object.kind !== 'Ingress' || groupKindOf(object) !== 'networking.k8s.io/Ingress') return [];
+  if (groupKind !== 'networking.k8s.io/Ingress') return [];
   // A restored object may have the names of another cluster.
   if (ingress === 'off') return isNew(change) && hasEdgeNames(object) ? [ingressWork(object)] : [];
   const isEdited = edited(change, 'spec') || edited(change, 'metadata', 'annotations');
