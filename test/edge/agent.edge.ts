@@ -444,7 +444,8 @@ describe('faults', () => {
     await once(quiet, 'open');
     await rig.resetCounts();
     await logOf('one');
-    const busy = (await rig.trace({ to: /tunnel/ }))[0]!.to;
+    // With isolated clusters, the trace also has the heartbeats of other tunnels.
+    const busy = (await rig.trace({ kind: 'fetch', to: /tunnel/ }))[0]!.to;
     const [before, busyStarts] = [await tunnelOf('one'), await rig.startsOf(busy)];
     await logOf('one', tenant);
     const [name] = rig
