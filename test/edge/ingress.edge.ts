@@ -337,13 +337,30 @@ describe('a short page', () => {
     const [url] = await serving('lonely');
     expect((await echo(url)).pod).toBe('lonely');
     await second.stop();
-    expect(await visitor.page(url)).toBe(
-      '503 The node "two", which runs this application, cannot be reached: its agent is not connected.',
-    );
+    const headers = { 'x-edge-isolate': '0' };
+    const callsForPage = async () => {
+      await rig.resetCounts();
+      expect(await visitor.page(url, { headers })).toBe(
+        '503 The node "two", which runs this application, cannot be reached: its agent is not connected.',
+      );
+      return (await rig.trace({ kind: 'fetch', from: 'worker-0', to: /tunnel/ })).length;
+    };
+    // Only the first visitor waits for the agent to reconnect.
+    expect(await callsForPage()).toBeGreaterThan(3);
+    expect(await callsForPage()).toBe(3);
     const posts = Array.from({ length: 20 }, () => echo(webUrl, { method: 'POST', body: payload.subarray(0, 50_000) }));
     expect(new Set((await Promise.all(posts)).map(({ pod }) => pod))).toEqual(new Set(['web']));
+    second = { ...second, ...(await startAgent(resources, second.command, second.dir)) };
+    expect((await echo(url, { headers })).pod).toBe('lonely');
+  });
+
+  test('a request waits for an agent that takes seconds to return', async () => {
+    const [url] = await urlsOf(shop, 'lonely');
+    await second.stop();
+    const waiting = echo(url!, { method: 'POST', body: 'order', headers: { 'x-edge-isolate': '0' } });
+    await sleep(1_500);
     await startAgent(resources, second.command, second.dir);
-    expect((await echo(url)).pod).toBe('lonely');
+    expect((await waiting).pod).toBe('lonely');
   });
 
   test('says that pods are simulated; a clone is private and has other names', async () => {

@@ -6,17 +6,19 @@ import type { PolicyBundle } from '../policy/bundle.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
 import { isGlobalUnicast } from '../proxy/target.ts';
 import { pause } from '../request/stage.ts';
-import { DeliveryError, nodeUnreachable, wasUnreachable } from './delivery.ts';
+import { DeliveryError, mayReconnect, nodeUnreachable, wasUnreachable } from './delivery.ts';
 import { Page } from './page.ts';
 import type { NamespaceRoutes, Routes } from './routes.ts';
 import type { Backend } from './rules.ts';
 import { type Endpoint, endpointsOf, noReadyPod } from './services.ts';
 
 /**
- * The pause before each round of attempts. Later rounds read the endpoints again: a pod can stop before its replacement is
- * listed, and an agent needs a moment to reconnect after a deploy.
+ * The pause before each round of attempts. Later rounds read the endpoints again, because a pod can stop before its
+ * replacement is listed.
  */
 const ROUNDS_MS = [0, 0, 750];
+/** Further rounds, while an agent may be reconnecting, as all do after a deploy. */
+const RECONNECT_ROUNDS_MS = [750, 1_000, 2_000, 3_000];
 const ATTEMPTS_PER_ROUND = 3;
 /** Endpoints whose pod is looked up, to find those on nodes that can be reached. */
 const CANDIDATES_PER_ROUND = 12;
@@ -77,7 +79,9 @@ async function* candidates(
 export async function balance(exchange: Exchange, cached: NamespaceRoutes): Promise<Response> {
   const deadline = Date.now() + DEADLINE_MS;
   let [deliveries, failure] = [0, noReadyPod(exchange.backend.service)];
-  for (const [round, pauseMs] of ROUNDS_MS.entries()) {
+  const failedAgents: NodeAgent[] = [];
+  for (const [round, pauseMs] of [...ROUNDS_MS, ...RECONNECT_ROUNDS_MS].entries()) {
+    if (round >= ROUNDS_MS.length && !failedAgents.some(mayReconnect)) break;
     if (pauseMs > 0 && !(failure instanceof DeliveryError)) break;
     if (pauseMs > 0) await pause(pauseMs);
     const routes = round === 0 ? cached : await exchange.routes.of(cached.namespace, 'fresh');
@@ -94,6 +98,7 @@ export async function balance(exchange: Exchange, cached: NamespaceRoutes): Prom
         const isFinal = error.mayHaveArrived && (!exchange.isRepeatable || ++deliveries >= MAX_DELIVERIES);
         if (isFinal || Date.now() > deadline) throw error;
         failure = error;
+        failedAgents.push(candidate[0]);
       }
       if (++attempts === ATTEMPTS_PER_ROUND) break;
     }

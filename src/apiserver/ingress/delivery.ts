@@ -10,9 +10,33 @@ import { Page } from './page.ts';
 
 const OPENED_MS = 3_600_000;
 const UNREACHABLE_MS = 5_000;
+/** Covers an agent's first three attempts to reconnect. */
+const RECONNECT_MS = 7_000;
+/** Failures less far apart belong to one outage. */
+const OUTAGE_MS = 60_000;
+
+interface Outage {
+  first: number;
+  last: number;
+}
 
 /** By tunnel. Asking the agent first also makes it the first caller of the object, which is then created near it. */
-const states = new ExpiringCache<'open' | 'unreachable'>(2_000, OPENED_MS, 128);
+const states = new ExpiringCache<'open' | Outage>(2_000, OPENED_MS, 128);
+
+function outageOf({ tunnel }: NodeAgent): Outage | undefined {
+  const state = states.get(tunnel, Date.now());
+  return state === 'open' ? undefined : state;
+}
+
+function markUnreachable(agent: NodeAgent): void {
+  const now = Date.now();
+  states.set(agent.tunnel, { first: outageOf(agent)?.first ?? now, last: now }, now, OUTAGE_MS);
+}
+
+export const wasUnreachable = (agent: NodeAgent): boolean => Date.now() - (outageOf(agent)?.last ?? 0) < UNREACHABLE_MS;
+
+/** Whether the agent was lost so recently that it is worth waiting for. */
+export const mayReconnect = (agent: NodeAgent): boolean => Date.now() - (outageOf(agent)?.first ?? 0) < RECONNECT_MS;
 
 export class DeliveryError extends Page {
   /** If not, the pod has not seen the request, and its body is unread. */
@@ -47,11 +71,9 @@ async function open(tunnels: Tunnels, agent: NodeAgent, signal: AbortSignal | un
     return 'its tunnel was interrupted';
   });
   if (failure === undefined) return states.set(agent.tunnel, 'open', Date.now());
-  states.set(agent.tunnel, 'unreachable', Date.now(), UNREACHABLE_MS);
+  markUnreachable(agent);
   throw disconnected(agent.name, failure);
 }
-
-export const wasUnreachable = ({ tunnel }: NodeAgent): boolean => states.get(tunnel, Date.now()) === 'unreachable';
 
 /**
  * A stream can be read once. So the head goes first, and the body only when a pod has taken it: until then another pod can
@@ -65,8 +87,7 @@ export async function deliver(
 ): Promise<Response> {
   const send = (sent: OutboundRequest, upload?: Upload): Promise<Response> =>
     throughAgent(tunnels, applicationTunnelOf(agent), sent, { application: true, upload }).catch((error: unknown) => {
-      if (error instanceof TunnelError && error.reason !== TOO_MANY_CALLS)
-        states.set(agent.tunnel, 'unreachable', Date.now(), UNREACHABLE_MS);
+      if (error instanceof TunnelError && error.reason !== TOO_MANY_CALLS) markUnreachable(agent);
       throw deliveryError(error, agent.name, upload?.part === 'body');
     });
   const begin = async (sent: OutboundRequest, upload?: Upload): Promise<Response> => {
