@@ -20,7 +20,7 @@ export class AgentConnection {
   #lastMessage = 0;
   /** When a call last went unacknowledged. */
   #missedAt = 0;
-  /** Runs only during calls, because a timer prevents hibernation. */
+  /** Runs only during calls, because a timer prevents hibernation and is billed. */
   #timer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(socket: WebSocket, connectedAt: number, lastPing: () => number) {
@@ -30,6 +30,7 @@ export class AgentConnection {
     this.#multiplexer = new Multiplexer((frame) => {
       if (socket.readyState === WebSocket.OPEN) socket.send(frame);
     });
+    this.#multiplexer.onIdle = () => this.#stopChecks();
   }
 
   get calls(): number {
@@ -68,6 +69,12 @@ export class AgentConnection {
   close(reason: string, code = GOING_AWAY): void {
     this.#multiplexer.close(reason);
     if (this.socket.readyState !== WebSocket.CLOSED) this.socket.close(code, reason);
+  }
+
+  #stopChecks(): void {
+    clearTimeout(this.#timer ?? null);
+    this.#timer = undefined;
+    this.#unacknowledged.clear();
   }
 
   #check(): void {

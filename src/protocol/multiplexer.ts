@@ -172,6 +172,8 @@ export class Stream {
 
 /** One end of a connection. Only the end without `accept` opens streams. */
 export class Multiplexer {
+  /** Called when the last open stream has ended. */
+  onIdle: (() => void) | undefined;
   readonly #streams = new Map<number, Stream>();
   readonly #transmit: (frame: Uint8Array) => void;
   readonly #accept: ((stream: Stream, head: unknown) => void) | undefined;
@@ -215,11 +217,16 @@ export class Multiplexer {
   #add(id: number, head: unknown): Stream {
     const stream = new Stream(
       (type, payload) => this.#send(id, type, payload),
-      () => this.#streams.delete(id),
+      () => this.#remove(id),
       (head as CallOptions | null)?.application ? APPLICATION_GROWTH : MAX_GROWTH,
     );
     this.#streams.set(id, stream);
     return stream;
+  }
+
+  #remove(id: number): void {
+    this.#streams.delete(id);
+    if (this.#streams.size === 0) this.onIdle?.();
   }
 
   #send(id: number, type: FrameType, payload: Uint8Array = new Uint8Array()): void {
