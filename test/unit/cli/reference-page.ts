@@ -1,4 +1,4 @@
-/** Generates docs/commands.md. */
+/** Generates docs/commands.md. Each option is described once, however many commands take it. */
 import { type Command, Help, type Option } from 'commander';
 import { createProgram } from '../../../src/cli/program.ts';
 import { flagTable, isSetting } from '../../../src/local/flags/table.ts';
@@ -9,9 +9,16 @@ const INTRODUCTION = `# Commands
 
 Every command takes \`--help\`, and \`gunwale --version\` prints the version. Defaults are in parentheses.`;
 
-const SERVER_COMMANDS = ['start', 'run', 'dev'];
+const SERVER_COMMANDS = ['gunwale start', 'gunwale run', 'gunwale dev'];
+const SETTINGS_COMMANDS = ['gunwale deploy', 'gunwale cluster create', 'gunwale cluster update'];
+/** Commands that are described by how their options differ from another's. */
+const BASES = new Map([['gunwale cluster update', 'gunwale cluster create']]);
+/** An option is common if this many commands describe it alike. */
+const COMMON_FROM = 4;
+
 const help = new Help();
 
+const code = (text: string): string => `\`${text}\``;
 const prose = (text: string): string => text.replace(/[*<]/g, '\\$&');
 const row = (...cells: string[]): string => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
 const table = (head: string, rows: string[]): string =>
@@ -21,59 +28,116 @@ const nameOf = (command: Command): string =>
   command.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
 const childrenOf = (command: Command): Command[] =>
   help.visibleCommands(command).filter((child) => command.commands.includes(child));
-/** The flags of the server that a command takes. envtest has only one of them, which is listed as its own. */
-const settingFlagsOf = (command: Command): Option[] =>
-  command.name() === 'envtest'
-    ? []
-    : command.options.filter((option) => !option.negate && flagTable.has(option.name()) && isSetting(option.name()));
+const descendantsOf = (command: Command): Command[] =>
+  childrenOf(command).flatMap((child) => [child, ...descendantsOf(child)]);
 
-/** The usage, and what `--help` prints besides commander's lists. */
-function synopsis(command: Command): string {
-  if (command.name() === 'start') return 'gunwale start [flags]';
+/** The name with the arguments. Commands with a help text of their own show their arguments there. */
+function titleOf(command: Command): string {
+  if (command.configureHelp().formatHelp) return nameOf(command);
+  const placeholders = command.registeredArguments.map((argument) =>
+    argument.required ? argument.name().toUpperCase() : `[${argument.name().toUpperCase()}]`,
+  );
+  return [nameOf(command), ...placeholders].join(' ');
+}
+
+function linkTo(command: Command, text: string): string {
+  const anchor = titleOf(command).toLowerCase().replace(/[[\]]/g, '').replaceAll(' ', '-');
+  return `[${code(text)}](#${anchor})`;
+}
+
+/** Without the cluster settings, which docs/flags.md lists. */
+function optionsOf(command: Command): Option[] {
+  const isClusterSetting = (option: Option): boolean =>
+    !option.negate && flagTable.has(option.name()) && isSetting(option.name());
+  return command.options.filter((option) => !(SETTINGS_COMMANDS.includes(nameOf(command)) && isClusterSetting(option)));
+}
+
+const rowOf = (option: Option): string => row(code(option.flags), prose(help.optionDescription(option)));
+const namesOf = (options: Option[]): string => options.map((option) => code(option.long!)).join(', ');
+
+function without(options: Option[], others: Option[]): Option[] {
+  const rows = new Set(others.map(rowOf));
+  return options.filter((option) => !rows.has(rowOf(option)));
+}
+
+function commonOptions(commands: Command[]): Option[] {
+  const alike = [...Map.groupBy(commands.flatMap(optionsOf), rowOf).values()];
+  const common = alike.filter((same) => same.length >= COMMON_FROM).map((same) => same[0]!);
+  // Sections refer to a common option by its name, so only the first of each name can be one.
+  return [...Map.groupBy(common, (option) => option.long).values()].map((same) => same[0]!);
+}
+
+/** What `--help` prints besides commander's lists. That of `start` is docs/flags.md. */
+function helpText(command: Command): string {
+  if (command.name() === 'start') return '';
   let printed = '';
   command.configureOutput({ writeOut: (text) => (printed += text), getOutHasColors: () => false }).outputHelp();
-  if (command.configureHelp().formatHelp) return printed.replace(/^usage: /, '').trim();
-  return `${help.commandUsage(command)}\n${printed.replace(command.helpInformation(), '')}`.trim();
+  const own = command.configureHelp().formatHelp ? printed : printed.replace(command.helpInformation(), '');
+  const text = own.replace(/^usage: /, '').trim();
+  return text && `\`\`\`text\n${text}\n\`\`\``;
 }
 
-function optionTables(command: Command): string[] {
-  const settings = settingFlagsOf(command);
-  const own = command.options.filter((option) => !settings.includes(option));
-  return [...Map.groupBy(own, (option) => option.helpGroupHeading ?? 'Option')].map(([heading, options]) =>
-    table(
-      heading.replace(/:$/, ''),
-      options.map((option) => row(`\`${option.flags}\``, prose(help.optionDescription(option)))),
-    ),
+function optionTables(options: Option[]): string[] {
+  return [...Map.groupBy(options, (option) => option.helpGroupHeading ?? 'Option')].map(([heading, group]) =>
+    table(heading.replace(/:$/, ''), group.map(rowOf)),
   );
 }
 
-function subcommandTable(command: Command): string {
-  const link = (name: string): string => `[\`${name}\`](#${name.replaceAll(' ', '-')})`;
-  return table(
-    'Command',
-    childrenOf(command).map((child) => row(link(nameOf(child)), prose(child.description()))),
-  );
+/** The common options that all of a group's commands take. */
+const sharedBy = (group: Command, common: Option[]): Option[] =>
+  common.filter((option) => childrenOf(group).every((child) => without([option], optionsOf(child)).length === 0));
+
+/** The sentences that refer to options described elsewhere, and the options that remain. */
+function references(command: Command, commands: Command[], common: Option[]): [sentences: string[], own: Option[]] {
+  const [name, options] = [nameOf(command), optionsOf(command)];
+  if (childrenOf(command).length > 0) {
+    const shared = sharedBy(command, common);
+    return [shared.length > 0 ? [`Common options of all its commands: ${namesOf(shared)}.`] : [], options];
+  }
+  const base = commands.find((other) => nameOf(other) === BASES.get(name));
+  if (base) {
+    const lacking = namesOf(without(optionsOf(base), options));
+    const sentence = `It takes the options of ${linkTo(base, nameOf(base))} except ${lacking}, and adds these:`;
+    return [[sentence], without(options, optionsOf(base))];
+  }
+  const own = without(options, common);
+  const named = without(options, [...own, ...sharedBy(command.parent!, common)]);
+  const sentences = [
+    SERVER_COMMANDS.includes(name) ? 'It takes the [flags of the server](flags.md).' : '',
+    SETTINGS_COMMANDS.includes(name) ? 'It takes the [flags](flags.md) that are not marked "local".' : '',
+    named.length > 0 ? `Common options: ${namesOf(named)}.` : '',
+  ];
+  return [sentences.filter(Boolean), own];
 }
 
-function section(command: Command, heading: string): string[] {
-  const described = help.visibleArguments(command);
+function section(command: Command, commands: Command[], common: Option[]): string[] {
+  const [sentences, own] = references(command, commands, common);
+  const summary = `${prose(command.description()).replace(/^./, (first) => first.toUpperCase())}.`;
+  const argumentRows = help
+    .visibleArguments(command)
+    .map((argument) => row(code(argument.name().toUpperCase()), prose(help.argumentDescription(argument))));
   return [
-    `${heading} ${nameOf(command)}`,
-    `${prose(command.description()).replace(/^./, (first) => first.toUpperCase())}.`,
-    subcommandTable(command) || `\`\`\`text\n${synopsis(command)}\n\`\`\``,
-    table(
-      'Argument',
-      described.map((argument) => row(`\`${argument.name()}\``, prose(help.argumentDescription(argument)))),
-    ),
-    ...optionTables(command),
-    SERVER_COMMANDS.includes(command.name()) ? 'It takes the [flags of the server](flags.md).' : '',
-    settingFlagsOf(command).length > 0 ? 'It also takes the [flags](flags.md) that are not marked "local".' : '',
-    ...childrenOf(command).flatMap((child) => section(child, `${heading}#`)),
+    `${command.parent!.parent ? '###' : '##'} ${titleOf(command)}`,
+    [summary, ...sentences].join(' '),
+    helpText(command),
+    table('Argument', argumentRows),
+    ...optionTables(own),
   ];
 }
 
 export function referencePage(): string {
   const program = createProgram();
-  const sections = childrenOf(program).flatMap((command) => section(command, '##'));
-  return `${[INTRODUCTION, subcommandTable(program), ...sections].filter(Boolean).join('\n\n')}\n`;
+  const commands = descendantsOf(program);
+  const common = commonOptions(commands);
+  const parts = [
+    INTRODUCTION,
+    childrenOf(program)
+      .map((command) => linkTo(command, command.name()))
+      .join(', '),
+    '## Common options',
+    'Each command or group of commands names those that it takes.',
+    table('Option', common.map(rowOf)),
+    ...commands.flatMap((command) => section(command, commands, common)),
+  ];
+  return `${parts.filter(Boolean).join('\n\n')}\n`;
 }

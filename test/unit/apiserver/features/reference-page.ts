@@ -17,6 +17,10 @@ function merged(rowsOf: (release: Release) => string[][]): string[][] {
     .toSorted(([a], [b]) => a!.localeCompare(b!, 'en'));
 }
 
+/** Leaves the last cell empty in the rows that all releases have. */
+const withOnlyIn = (rows: string[][]): string[][] =>
+  rows.map((cells) => cells.with(-1, cells.at(-1) === RELEASES.join(', ') ? '' : cells.at(-1)!));
+
 const gates = (release: Release, test: (spec: GateSpec) => unknown): [string, GateSpec][] =>
   [...gateSpecs(release)].filter(([, spec]) => test(spec));
 
@@ -40,6 +44,11 @@ const implemented = (release: Release): string[][] =>
     spec.effect!,
   ]);
 
+const required = [...Map.groupBy(REQUIRED, ([, , reason]) => reason)].map(([reason, same]) => [
+  same.map(([groupVersion, resources]) => `${groupVersion}: ${resources.replaceAll(' ', ', ')}`).join('; '),
+  reason,
+]);
+
 const otherComponents = RELEASES.map(
   (release) => `${gates(release, ({ ignored }) => ignored === 'component').length} in ${release}`,
 );
@@ -52,7 +61,7 @@ export const referencePage = (): string => `# APIs and feature gates
 gunwale start --runtime-config=certificates.k8s.io/v1beta1=true,autoscaling/v1=false --feature-gates=ClusterTrustBundle=true
 \`\`\`
 
-Both flags also apply to \`deploy\`, \`cluster create\` and \`cluster update\`, and are checked against the cluster's release. The settings \`runtimeConfig\` and \`featureGates\` are maps of the same keys to booleans.
+Both flags are checked against the cluster's release. Their settings, \`runtimeConfig\` and \`featureGates\`, map the same keys to booleans.
 
 ## APIs
 
@@ -60,22 +69,17 @@ A key is \`GROUP/VERSION/RESOURCE\`, \`GROUP/VERSION\`, \`api/ga\`, \`api/beta\`
 
 Objects of a disabled resource stay stored and return when it is enabled. Meanwhile namespace deletion and garbage collection skip them.
 
-${table(['Off by default', 'Resources', 'Releases'], merged(optional))}
+${table(['Off by default', 'Resources', 'Only in'], withOnlyIn(merged(optional)))}
 
-clustertrustbundles also needs the gate ClusterTrustBundle, which is off by default in 1.36.
+Not implemented: ${UNIMPLEMENTED.map((entry) => entry.join('/')).join(', ')}. To enable their version, set them to false; \`api/all=true\` and \`api/alpha=true\` do that for you.
 
-Not implemented: ${UNIMPLEMENTED.map((entry) => entry.join('/')).join(', ')}. Enabling one, or its version, is refused unless the resource is set to false. With \`api/all=true\` or \`api/alpha=true\`, the flag sets them to false and prints a notice.
-
-${table(
-  ['Cannot be disabled', 'Reason'],
-  REQUIRED.map(([groupVersion, resources, reason]) => [`${groupVersion}: ${resources.replaceAll(' ', ', ')}`, reason]),
-)}
+${table(['Cannot be disabled', 'Reason'], required)}
 
 ## Feature gates
 
 Every gate of the cluster's release is accepted at its default, and locks and dependencies are checked as in kube-apiserver. An object that already uses a field keeps it when its gate is turned off.
 
-${table(['Implemented', 'Effect', 'Releases'], merged(implemented))}
+${table(['Implemented', 'Effect', 'Only in'], withOnlyIn(merged(implemented)))}
 
 **Refused** at the other value, also through \`AllAlpha=true\` and \`AllBeta\`:
 
@@ -87,5 +91,5 @@ ${gateNames(({ ignored }) => ignored === 'internals')}
 
 ## Emulated versions
 
-\`--emulated-version\` selects a release, as \`--kubernetes-version\` does. The cluster is then that release, not a newer one that emulates it: \`/version\` reports it, and newer fields are unknown. \`--min-compatibility-version\` accepts only its default, one minor version below.
+\`--emulated-version\` selects a release, as \`--kubernetes-version\` does. The cluster is then that release, not a newer one that emulates it: \`/version\` reports it, and newer fields are unknown.
 `;

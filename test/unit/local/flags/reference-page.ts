@@ -11,9 +11,9 @@ const INTRODUCTION = `# Flags
 
 <!-- Generated from src/local/flags/table.ts by: npx vitest run test/unit/local/flags/table --update -->
 
-Names are those of kube-apiserver ${Object.values(PATCH_VERSIONS).join(' and ')}, which have the same flags. Feature gates, APIs and admission plugins are checked against the cluster's release. Each flag is implemented, [accepted without effect](#accepted-without-effect) or [refused](#refused). [Configuration](configuration.md#flag-syntax) describes the syntax.
+Names are those of kube-apiserver ${Object.values(PATCH_VERSIONS).join(' and ')}. Each flag is implemented, [accepted without effect](#accepted-without-effect) or [refused](#refused).
 
-"Setting" is the field in a Cluster's \`spec.settings\` or in \`GUNWALE_CONFIG\`. Flags with the same setting are stored together. \`deploy\`, \`cluster create\` and \`cluster update\` refuse the flags marked "local".`;
+A [setting](configuration.md#settings) is a field in a Cluster's \`spec.settings\` or in \`GUNWALE_CONFIG\`. \`deploy\`, \`cluster create\` and \`cluster update\` refuse the flags marked "local".`;
 
 const code = (text: string): string => text && `\`${text}\``;
 const row = (...cells: string[]): string => `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
@@ -27,11 +27,35 @@ function fieldsOf(name: string): string {
     .join(', ');
 }
 
-function implemented(flags: Entry[]): string {
-  const rows = flags.map(([name, flag]) =>
-    row(code(`--${name} ${flag.type.placeholder}`), flag.help, code(flag.default ?? ''), fieldsOf(name)),
+/** Flags that share a setting get a table of their own, which names it once, if there are this many. */
+const OWN_TABLE_FROM = 5;
+
+function flagRows(flags: Entry[], withSetting: boolean): string {
+  const columns: [head: string, cell: (entry: Entry) => string][] = [
+    ['Flag', ([name, flag]) => code(`--${name} ${flag.type.placeholder}`)],
+    ['Meaning', ([, flag]) => flag.help],
+    ['Default', ([, flag]) => code(flag.default ?? '')],
+    ['Setting', ([name]) => (withSetting ? fieldsOf(name) : '')],
+  ];
+  const used = columns.filter(([, cell]) => flags.some(cell));
+  return table(
+    used.map(([head]) => head),
+    flags.map((entry) => row(...used.map(([, cell]) => cell(entry)))),
   );
-  return table(['Flag', 'Meaning', 'Default', 'Setting'], rows);
+}
+
+function implemented(flags: Entry[]): string {
+  const bySetting = Map.groupBy(flags, ([name]) => fieldsOf(name));
+  const tables = Map.groupBy(flags, ([name]) => {
+    const fields = fieldsOf(name);
+    return bySetting.get(fields)!.length >= OWN_TABLE_FROM ? fields : '';
+  });
+  return [...tables]
+    .map(([fields, group]) => {
+      if (fields === '') return flagRows(group, true);
+      return `${fields === 'local' ? 'These are marked "local"' : `These set ${fields}`}:\n\n${flagRows(group, false)}`;
+    })
+    .join('\n\n');
 }
 
 function byReason(flags: Entry[]): string {
@@ -43,8 +67,8 @@ function byReason(flags: Entry[]): string {
 
 export function referencePage(): string {
   const notes: Record<string, string> = {
-    [IGNORED_TITLE]: 'The value is validated and the reason is printed. Files that these flags name are not opened.',
-    [REFUSED_TITLE]: 'The command fails with the reason. An empty file name is accepted.',
+    [IGNORED_TITLE]: 'Values are validated, but files are not opened.',
+    [REFUSED_TITLE]: 'An empty file name is accepted.',
   };
   const parts = flagsByTitle().flatMap(([title, flags]) => [
     `## ${title}`,
