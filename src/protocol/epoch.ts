@@ -1,6 +1,7 @@
 /**
  * A restore or recovery replaces a cluster's state, and begins a new epoch. Work of an earlier epoch must not commit.
  * The epoch is the revision of a policy record, so every check of the policy revision also covers it.
+ * Only a request's first write compares clocks, and skew matters only if it exceeds the duration of the restore.
  */
 import { type Condition, type Operation, PLAIN_META, type Revision, type StoredRecord } from './keyspace.ts';
 
