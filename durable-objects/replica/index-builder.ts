@@ -3,7 +3,7 @@ import type { Core } from './core.ts';
 /** The pause between two steps, in which requests are served. */
 const PAUSE_MS = 20;
 
-/** Indexes existing records on the replica's timer, after an upgrade or a repair. */
+/** Indexes existing records on the replica's timer, after an upgrade or a repair. Lists scan the keys until then. */
 export class IndexBuilder {
   readonly #core: Core;
   #dueAt: number;

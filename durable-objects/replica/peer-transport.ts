@@ -7,7 +7,10 @@ export interface Life {
   over: boolean;
 }
 
-/** Carries a driver's Raft messages over the connections to its peers. `together`: all run on one machine. */
+/**
+ * Carries a driver's Raft messages over the connections to its peers. `together`: all run on one machine. They then
+ * compete for CPU, so the leader replicates to a quorum at once and to the others in batches.
+ */
 export function peerTransport(
   driver: Driver,
   peers: Peers,

@@ -1,4 +1,7 @@
-/** The routes that the router serves itself, outside any cluster's request pipeline. */
+/**
+ * The routes that the router serves itself, outside any cluster's request pipeline. There is no default key or
+ * first-visitor setup: without the operator token, nobody can claim a new deployment.
+ */
 
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { CLUSTER_PATH, VERSION_PATH } from '../apiserver/tenants/management.ts';

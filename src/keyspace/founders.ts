@@ -1,4 +1,7 @@
-/** A cluster that is created while one of its replicas is unreachable starts with the others, and adds the rest later. */
+/**
+ * A cluster that is created while one of its replicas is unreachable starts with the others, and adds the rest later.
+ * `system` cannot move, so it needs all its replicas, and `gunwale deploy` founds it at once.
+ */
 
 import type { Bindings } from '../protocol/bindings.ts';
 import type { JoinAnswer } from '../protocol/join.ts';

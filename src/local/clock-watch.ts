@@ -1,3 +1,5 @@
+/** A Worker has no monotonic clock, so a local server restarts its processes when the system clock steps back. */
+
 const CHECK_MS = 2_000;
 /** Timers can wait for a smaller step to pass. */
 const STEP_MS = 10_000;

@@ -1,4 +1,7 @@
-/** Calls an egress service across a network, where a proxy may respond in its place. */
+/**
+ * Calls an egress service across a network, where a proxy may respond in its place. The service repeats a random id from
+ * each call and sends the peer's response inside its own, so that a proxy's error page cannot pass for it.
+ */
 import { contentLength } from '../../util/content-length.ts';
 import { FRAME, FrameReader, type PeerHead } from './egress-frames.ts';
 import {

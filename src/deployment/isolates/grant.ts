@@ -20,7 +20,10 @@ const CARRIERS: [header: string, prefix: string, form: (token: string) => string
   ['sec-websocket-protocol', ENCODED_PREFIX, (token) => BEARER_PROTOCOL + base64url.encode(token)],
 ];
 
-/** The operator token controls every cluster, so an isolate sees a substitute that holds for its own only. */
+/**
+ * The operator token controls every cluster, so an isolate sees a substitute that holds for its own only. A TokenReview
+ * there does not recognize the real one.
+ */
 export async function replaceOperatorToken(headers: Headers, rootKey: string, { secrets }: Grant): Promise<void> {
   for (const [header, prefix, form] of CARRIERS) {
     const value = headers.get(header);

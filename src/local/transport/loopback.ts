@@ -1,6 +1,6 @@
 /**
  * Loopback ports with mutual TLS. The secret is the private key of one certificate, new at each start. It is never sent,
- * so a process that takes over a free port learns nothing either.
+ * so a process that takes over a free port learns nothing either. TLS guards every listener without code in the Worker.
  */
 
 import { once } from 'node:events';

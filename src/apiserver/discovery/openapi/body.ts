@@ -7,7 +7,7 @@ import { GzipSource } from '../../request/gzip-source.ts';
 import { type BodySource, StreamedResponse } from '../../request/streamed-response.ts';
 
 const CHUNK_BYTES = 128 << 10;
-/** Enough for the built-in API, and with gzip for a full policy size of CRDs. */
+/** Enough for the built-in API, and with gzip for a full policy size of CRDs. A larger body is built for each request. */
 const MAX_CACHED = 6 << 20;
 /** The start of the body, and what the encoder holds. */
 const WORK_BYTES = 2 * MAX_CACHED + (4 << 20);

@@ -119,6 +119,7 @@ export type Selector = (holder: Pick<CredentialFields, 'user' | 'node' | 'join'>
 /**
  * Returns once every reachable replica has applied the revocation. A node loses all of its credentials with any one of them,
  * because each could have been exchanged for the next. Console sessions end with the credential that they came from.
+ * It does not wait for an events shard, whose requests check the token in `main`.
  */
 export async function revokeCredentials(
   tenant: Tenant,

@@ -1,6 +1,9 @@
 /**
  * Changes the shard map of a cluster that serves no clients. Each phase begins with a write of the settings, and every other
  * write is conditional on the progress record. So an attempt can end anywhere, and one that is overtaken changes nothing.
+ *
+ * It closes the source, raises the target's revision above it, copies, switches the map and deletes the originals. Moved
+ * events start a new lifetime.
  */
 
 import { collectWork } from '../../../keyspace/collect-work.ts';

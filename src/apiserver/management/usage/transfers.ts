@@ -1,4 +1,7 @@
-/** Counts what management operations read and write, which no request of the cluster accounts for. */
+/**
+ * Counts what management operations read and write, which no request of the cluster accounts for. A clone pays for its
+ * copy, and its source for a version check.
+ */
 import { prefixesOf, type ShardSpec } from '../../../keyspace/shards.ts';
 import { shardSize } from '../../../keyspace/size.ts';
 import { layered } from '../../../keyspace/view.ts';

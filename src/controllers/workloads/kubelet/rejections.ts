@@ -1,4 +1,7 @@
-/** Fails a pod that its node does not admit. Its controller replaces it at once and without end, so repeats are slowed down. */
+/**
+ * Fails a pod that its node does not admit. Its controller replaces it at once and without end, so repeats are slowed down.
+ * The note for that is the kubelet's only one, and is safe to lose.
+ */
 
 import { KUBELET, type Problem } from '../../../apiserver/resources/pod-warnings.ts';
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';

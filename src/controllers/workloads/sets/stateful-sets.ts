@@ -1,4 +1,9 @@
-/** The StatefulSet controller. */
+/**
+ * The StatefulSet controller.
+ *
+ * Unlike upstream, reverting a scale-down saves the claim at once, where upstream can lose it, and a ControllerRevision that
+ * admission has edited still stands for its template.
+ */
 
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting } from '../../../apiserver/resources/controlled.ts';

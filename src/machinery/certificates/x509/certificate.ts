@@ -1,3 +1,5 @@
+/** Validation, admission, approval, signing and authentication share this folder's reader, so all see the same identity. */
+
 import { Buffer } from 'node:buffer';
 import { bitsOf, DerReader, fail, inside, integerBytesOf, integerOf, TAG, timeOf, withMessage } from './der.ts';
 import { type Extensions, parseExtensions } from './extensions.ts';
