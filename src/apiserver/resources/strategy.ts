@@ -13,13 +13,7 @@ import { plainValue } from '../../machinery/codec/json.ts';
 import { decodeTyped } from '../../machinery/codec/typed.ts';
 import { dropGatedFields } from './gated-fields.ts';
 import { keepPath, removePath, setPath, type TablePath, tablePath } from './paths.ts';
-import {
-  assign,
-  resetMetadata,
-  resetMetadataForStatus,
-  type StrategyContext,
-  type StrategyHooks,
-} from './strategies/hooks.ts';
+import { resetMetadata, resetMetadataForStatus, type StrategyContext, type StrategyHooks } from './strategies/hooks.ts';
 import { strategyHooks } from './strategies/index.ts';
 
 export type { StrategyContext } from './strategies/hooks.ts';
@@ -117,15 +111,6 @@ export function prepareForCreate(resource: Resource, object: KubeObject, context
 const isEmptyStatus = (status: JsonValue | undefined) =>
   status === undefined || (isObject(status) && Object.keys(status).length === 0);
 
-function keepsMetadata({ group }: Resource, object: KubeObject, old: KubeObject, path: TablePath): boolean {
-  if (path.length !== 1 || path[0]!.key !== 'metadata') return false;
-  const { deletionTimestamp } = object.metadata;
-  (group === 'flowcontrol.apiserver.k8s.io' ? resetMetadata : resetMetadataForStatus)(object, old);
-  // Upstream's APIService leaves this one to validation too.
-  if (group === 'apiregistration.k8s.io') assign(object.metadata, 'deletionTimestamp', deletionTimestamp);
-  return true;
-}
-
 /**
  * Takes back what an update through this endpoint cannot change, and raises the generation when what it counts has
  * changed, in place (upstream's PrepareForUpdate). `metadata.generation` must already be the old one.
@@ -146,7 +131,9 @@ export function prepareForUpdate(
   const partOfPod = subresource === 'ephemeralcontainers' || subresource === 'resize';
   if (!partOfPod) {
     for (const path of compiledOf(resource, subresource).keeps) {
-      if (!keepsMetadata(resource, object, old, path)) keepPath(object, old, path);
+      if (path.length === 1 && path[0]!.key === 'metadata')
+        (hooks.resetMetadata ?? resetMetadataForStatus)(object, old);
+      else keepPath(object, old, path);
     }
   }
   if (subresource !== 'status') for (const path of compiledOf(resource).disabled) removePath(object, path);

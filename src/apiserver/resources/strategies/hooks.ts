@@ -19,6 +19,8 @@ export interface StrategyHooks {
   prepareForCreate?: (object: KubeObject, context: StrategyContext) => void;
   /** Runs after the table, before the generation is compared and before validation. */
   prepareForUpdate?: (object: KubeObject, old: KubeObject, context: StrategyContext) => void;
+  /** Replaces {@link resetMetadataForStatus} where the table keeps the whole metadata. */
+  resetMetadata?: (object: KubeObject, old: KubeObject) => void;
   /** Runs once the generation has been compared. */
   afterGeneration?: (object: KubeObject, old: KubeObject, context: StrategyContext) => void;
   /** Defaults that depend on more than the table of defaults can say; part of decoding. */

@@ -8,7 +8,7 @@ import { certificateHooks } from './certificates.ts';
 import { coreHooks } from './core.ts';
 import { daemonSetHooks, daemonSetStatusHooks } from './daemon-set.ts';
 import { disruptionBudgetHooks } from './disruption-budget.ts';
-import type { StrategyHooks } from './hooks.ts';
+import { assign, resetMetadata, resetMetadataForStatus, type StrategyHooks } from './hooks.ts';
 
 function withoutTopology(slice: JsonObject): void {
   for (const endpoint of objectsAt(slice, 'endpoints')) delete endpoint.deprecatedTopology;
@@ -93,6 +93,15 @@ const apiService: StrategyHooks = {
   },
 };
 
+/** As upstream, a changed `deletionTimestamp` is left to validation. */
+const apiServiceStatus: StrategyHooks = {
+  resetMetadata: (object, old) => {
+    const { deletionTimestamp } = object.metadata;
+    resetMetadataForStatus(object, old);
+    assign(object.metadata, 'deletionTimestamp', deletionTimestamp);
+  },
+};
+
 /** Hooks by `group/resource` or `group/resource/subresource`. */
 export const strategyHooks: ReadonlyMap<string, StrategyHooks> = new Map([
   ...coreHooks,
@@ -109,4 +118,7 @@ export const strategyHooks: ReadonlyMap<string, StrategyHooks> = new Map([
   ['/replicationcontrollers/status', lentLabels],
   ['apiextensions.k8s.io/customresourcedefinitions', definition],
   ['apiregistration.k8s.io/apiservices', apiService],
+  ['apiregistration.k8s.io/apiservices/status', apiServiceStatus],
+  ['flowcontrol.apiserver.k8s.io/flowschemas/status', { resetMetadata }],
+  ['flowcontrol.apiserver.k8s.io/prioritylevelconfigurations/status', { resetMetadata }],
 ]);
