@@ -5,6 +5,7 @@ import { startupWork } from '../config/active-loops.ts';
 import { MARKER } from '../config/bootstrap-marker.ts';
 import type { Config } from '../config/index.ts';
 import { portRecord } from '../registry/services/allocation.ts';
+import { atRevision } from '../tenants/at-revision.ts';
 import { markerOperation, parseMarker, syncedFor, VERSION } from './marker.ts';
 import { type BootstrapInput, bootstrapObjects } from './objects.ts';
 import { createdFrom, identityOf, keyOfEntry, putObject } from './records.ts';
@@ -56,11 +57,7 @@ function missingObjects(
   marker: StoredRecord | undefined,
   records: readonly (StoredRecord | undefined)[],
 ): Batch {
-  const conditions: Condition[] = [
-    marker === undefined
-      ? { type: 'absent', key: MARKER }
-      : { type: 'revision', key: MARKER, revision: marker.modRevision },
-  ];
+  const conditions: Condition[] = [atRevision(MARKER, marker?.modRevision)];
   const operations: Operation[] = [];
   const noted = new Set<string>();
   for (const [i, entry] of entries.entries()) {

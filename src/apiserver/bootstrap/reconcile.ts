@@ -10,6 +10,7 @@ import type { Condition, Keyspace, Operation, StoredRecord } from '../../protoco
 import type { Config } from '../config/index.ts';
 import { isDeleting } from '../resources/controlled.ts';
 import { workOfDelete } from '../resources/meta.ts';
+import { atRevision } from '../tenants/at-revision.ts';
 import { type BootstrapObject, bootstrapObjects } from './objects.ts';
 import { createdFrom, identityOf, keyOfEntry, putObject, updatedTo } from './records.ts';
 import { type Cause, isProtected, revisions } from './revise.ts';
@@ -68,7 +69,7 @@ export async function reconcileObjects(
     const wanted = inherits ? withInheritedSubjects(entry, records[keys.indexOf(DISCOVERY)], cause) : entry;
     const needed = operationsFor(wanted, record && decodeStored(record), cause, now);
     if (needed.length === 0) continue;
-    conditions.push(record ? { type: 'revision', key, revision: record.modRevision } : { type: 'absent', key });
+    conditions.push(atRevision(key, record?.modRevision));
     operations.push(...needed);
   }
   return operations.length === 0 || (await keyspace.propose({ conditions, operations })).ok;

@@ -1,4 +1,5 @@
-import type { Condition, Operation, Revision } from '../../protocol/keyspace.ts';
+import type { Operation, Revision } from '../../protocol/keyspace.ts';
+import { atRevision } from '../tenants/at-revision.ts';
 import type { Tenant } from '../tenants/tenant.ts';
 import { putJson } from './snapshots/writer.ts';
 
@@ -35,8 +36,7 @@ export abstract class GuardedRecord<T extends object> {
   }
 
   async commit(operations: Operation[]): Promise<Revision[]> {
-    const [key, revision] = [this.key, this.#revision];
-    const condition: Condition = revision === undefined ? { type: 'absent', key } : { type: 'revision', key, revision };
+    const condition = atRevision(this.key, this.#revision);
     const result = await this.tenant.keyspace().propose({ conditions: [condition], operations });
     if (!result.ok) throw this.changed();
     return result.revisions;

@@ -11,13 +11,13 @@ import { type Account, FairShares } from '../../util/fair-shares.ts';
 import { isSuperuser } from '../authz/index.ts';
 import type { Attributes, Charge, Plugin, RequestContext } from '../context/context.ts';
 import { storageExceeded } from '../flowcontrol/limits/errors.ts';
+import { atRevision } from '../tenants/at-revision.ts';
 import { accountOf } from '../tenants/client-account.ts';
 import { CLUSTERS_PREFIX, OWNER_LABEL, TENANCY_GROUP } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { eachRecord } from './lifecycle/objects.ts';
 import { ownerId } from './lifecycle/owners.ts';
 import { mayEscalate } from './lifecycle/privileges.ts';
-import { unchanged } from './quotas/records.ts';
 import { putJson } from './snapshots/writer.ts';
 
 const RESERVE_KEY = '/gunwale/storage-reserve';
@@ -68,7 +68,7 @@ function reserveCharge(
   const own = ledger.find(([other]) => other.join('/') === account.join('/'));
   if (own === undefined) ledger.push([account, bytes]);
   else own[1] += bytes;
-  return { conditions: [unchanged(RESERVE_KEY, record)], operations: [putJson(RESERVE_KEY, ledger)] };
+  return { conditions: [atRevision(RESERVE_KEY, record?.modRevision)], operations: [putJson(RESERVE_KEY, ledger)] };
 }
 
 async function charge({ env, system }: Deployment, attributes: Attributes): Promise<Charge | undefined> {

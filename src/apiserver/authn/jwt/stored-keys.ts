@@ -5,8 +5,9 @@
 
 import type { JWK } from 'jose';
 import { passiveOf } from '../../../keyspace/view.ts';
-import { type Condition, PLAIN_META, type Revision, type Store } from '../../../protocol/keyspace.ts';
+import { PLAIN_META, type Revision, type Store } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
+import { atRevision } from '../../tenants/at-revision.ts';
 import { digest } from '../static-token.ts';
 
 const PREFIX = '/gunwale/provider-keys/';
@@ -66,11 +67,9 @@ export class StoredKeys {
       const { key, copy, revision } = await this.#read(keyspace);
       this.#known = copy;
       if (covers(copy, wanted)) return;
-      const condition: Condition =
-        revision === undefined ? { type: 'absent', key } : { type: 'revision', key, revision };
       const value = new TextEncoder().encode(JSON.stringify(wanted));
       const put = { type: 'put', key, value, meta: PLAIN_META, ttlSeconds: LIFETIME_MS / 1000 } as const;
-      await keyspace.propose({ conditions: [condition], operations: [put] });
+      await keyspace.propose({ conditions: [atRevision(key, revision)], operations: [put] });
     } catch (error) {
       logPlatformError("storing a provider's keys", error);
     }

@@ -7,6 +7,7 @@ import type { Keyspace } from '../../../protocol/keyspace.ts';
 import { refusal } from '../../admission/chain.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes, Charge, Plugin } from '../../context/context.ts';
+import { atRevision } from '../../tenants/at-revision.ts';
 import {
   CLUSTERS_PREFIX,
   type ClusterObject,
@@ -20,7 +21,7 @@ import type { Deployment } from '../../tenants/tenant.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';
 import { type Amounts, amountsOf, increase, NOTHING, plus } from './amounts.ts';
 import { countCreations, recordCreation } from './creations.ts';
-import { ownedBy, QUOTAS_KEY, unchanged } from './records.ts';
+import { ownedBy, QUOTAS_KEY } from './records.ts';
 import { Reservation, type Reserved } from './reservation.ts';
 import { type Growth, growing, violations, violationsWithEscalate } from './violations.ts';
 
@@ -110,7 +111,7 @@ async function charge(attributes: Attributes, deployment: Deployment): Promise<C
   const write = { attributes, growth, keyspace: deployment.system.sharingRound().keyspace(), now: deployment.now() };
   if (attributes.dryRun) return void (await fits(write, []));
   const [changed] = (await attributes.ctx.keyspace.get([QUOTAS_KEY], { type: 'leader' })).records;
-  const sameQuotas = unchanged(QUOTAS_KEY, changed);
+  const sameQuotas = atRevision(QUOTAS_KEY, changed?.modRevision);
   if (isSuperuser(attributes.ctx.user) && (changed === undefined || (await quotasOf(write)).length === 0))
     return { conditions: [sameQuotas], operations: [] };
   const reserved = await reserve(write);

@@ -4,6 +4,7 @@ import { forbidden, tooManyRequests } from '../../../machinery/status/status.ts'
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes } from '../../context/context.ts';
+import { atRevision } from '../../tenants/at-revision.ts';
 import { CLUSTER_RESOURCE, type ClusterObject, type ClusterSpec, versionOf } from '../../tenants/cluster-resource.ts';
 import { DAY_MS, limitCause, limitsOf } from '../../tenants/limits.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
@@ -12,7 +13,6 @@ import { ownerId } from '../lifecycle/owners.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';
 import { differs } from '../lifecycle/validation.ts';
 import { putJson } from '../snapshots/writer.ts';
-import { unchanged } from './records.ts';
 
 const ATTEMPTS = 64;
 
@@ -59,7 +59,7 @@ export async function admitOperation(caller: Caller, kind: keyof typeof KINDS): 
       throw forbidden(CLUSTER_RESOURCE, name, message, limitCause('snapshotsPerDay'));
     }
     const put = { ...putJson(key, { used, at } satisfies Bucket), ttlSeconds: DAY_MS / 1000 };
-    const result = await keyspace.propose({ conditions: [unchanged(key, record)], operations: [put] });
+    const result = await keyspace.propose({ conditions: [atRevision(key, record?.modRevision)], operations: [put] });
     if (result.ok) return;
     if ('current' in result) record = result.current;
   }

@@ -1,12 +1,6 @@
 /** The records in `system` that quotas are decided from. */
 import { decodeStored } from '../../../machinery/codec/stored.ts';
-import {
-  type Condition,
-  type Keyspace,
-  type Operation,
-  PLAIN_META,
-  type StoredRecord,
-} from '../../../protocol/keyspace.ts';
+import { type Keyspace, type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
 import { OWNER_LABEL } from '../../tenants/cluster-resource.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 
@@ -19,9 +13,6 @@ export const touch = (key: string): Extract<Operation, { type: 'put' }> => ({
   value: new Uint8Array(),
   meta: PLAIN_META,
 });
-
-export const unchanged = (key: string, record: StoredRecord | undefined): Condition =>
-  record === undefined ? { type: 'absent', key } : { type: 'revision', key, revision: record.modRevision };
 
 export async function* ownedBy<T>(keyspace: Keyspace, prefix: string, ownerIds: string[]): AsyncGenerator<T> {
   const labels = [{ op: 'in' as const, key: OWNER_LABEL, values: ownerIds }];

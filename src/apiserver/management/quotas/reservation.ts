@@ -6,10 +6,11 @@
  * which makes it safe for anyone to delete one.
  */
 import { type Batch, type Keyspace, PLAIN_META, type Revision, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { atRevision } from '../../tenants/at-revision.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 import { deletesOf, putJson } from '../snapshots/writer.ts';
 import type { Amounts } from './amounts.ts';
-import { touch, unchanged } from './records.ts';
+import { touch } from './records.ts';
 
 /** Removes the reservations of cancelled requests. */
 const TTL_SECONDS = 120;
@@ -75,7 +76,8 @@ export class Reservation {
     const stored = record?.meta.fields.epoch;
     const epoch = stored ?? String(record?.modRevision ?? 0);
     const operations = [{ ...touch(key), meta: { ...PLAIN_META, fields: { epoch } } }];
-    if (stored === undefined) await this.#keyspace.propose({ conditions: [unchanged(key, record)], operations });
+    if (stored === undefined)
+      await this.#keyspace.propose({ conditions: [atRevision(key, record?.modRevision)], operations });
     return { conditions: [{ type: 'field', key, field: 'epoch', value: epoch }], operations };
   }
 }

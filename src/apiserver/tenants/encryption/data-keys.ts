@@ -1,4 +1,5 @@
 import { type Condition, type Keyspace, SETTINGS_KEY, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { atRevision } from '../at-revision.ts';
 import { Cipher } from './cipher.ts';
 import type { EncryptionSettings } from './settings.ts';
 
@@ -30,10 +31,7 @@ export class DataKeys {
   async forWrite(keyspace: Keyspace): Promise<{ cipher: Cipher; condition: Condition }> {
     if (this.#known === undefined) await this.#refresh(keyspace);
     const { record } = this.#known!;
-    const condition: Condition = record
-      ? { type: 'revision', key: SETTINGS_KEY, revision: record.modRevision }
-      : { type: 'absent', key: SETTINGS_KEY };
-    return { condition, cipher: await this.#cipher() };
+    return { condition: atRevision(SETTINGS_KEY, record?.modRevision), cipher: await this.#cipher() };
   }
 
   /** Reads the settings again if the key is newer than the cached ones. */
