@@ -2,6 +2,7 @@
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { containersOf } from '../../../apiserver/admission/pods.ts';
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
+import { phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
@@ -10,6 +11,7 @@ import type { Resource } from '../../../machinery/api/resource.ts';
 import { quote } from '../../../machinery/status/status.ts';
 import { core } from '../../cluster.ts';
 import { matchesNodeSelector } from '../placement.ts';
+import { wasBound } from '../volumes/binding.ts';
 import { claims, csiDrivers, volumes } from '../volumes/store.ts';
 import { containerNames, resourceFieldError } from './container-checks.ts';
 import { type Check, DATA_KINDS, type DataKind, type Describe, dataCheck, type Finding, hasKey } from './findings.ts';
@@ -93,6 +95,10 @@ function pageSizesOf(pod: KubeObject): Set<string> {
   return new Set(names.filter((name) => name.startsWith('hugepages-')).map((name) => name.toLowerCase()));
 }
 
+/** The scheduler, too, goes ahead once the binder has marked the claim, before it has written the phase. */
+const isBound = (claim: KubeObject): boolean =>
+  phaseOf(claim) === 'Bound' || (wasBound(claim) && phaseOf(claim) !== 'Lost');
+
 type Use = 'volumeMounts' | 'volumeDevices';
 
 function claimCheck(
@@ -121,8 +127,7 @@ function claimCheck(
   const judge = (claim: KubeObject | undefined): Check => {
     if (claim === undefined)
       return unusable(`failed to fetch PVC from API server: persistentvolumeclaims ${quote(claimName)} not found`);
-    // The scheduler, too, goes ahead before the binder has written the phase.
-    if (volumeNameOf(claim) === '') return unusable('PVC is not bound');
+    if (volumeNameOf(claim) === '' || !isBound(claim)) return unusable('PVC is not bound');
     return { resource: volumes, name: volumeNameOf(claim), judge: judgeVolume };
   };
   return { resource: claims, name: claimName, judge };

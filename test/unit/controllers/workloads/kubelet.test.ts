@@ -202,3 +202,73 @@ test('a pod with many missing objects gets a bounded status and few events', asy
   expect(await cluster.events()).toHaveLength(18);
   expect((await cluster.events()).join().length).toBeLessThan(2_000);
 });
+
+const withVolume = (source: object): object =>
+  withContainer({ volumeMounts: [{ name: 'v', mountPath: '/v' }] }, { volumes: [{ name: 'v', ...source }] });
+
+test('a pod waits for a claim that names a volume until it is bound', async () => {
+  const volumes = '/api/v1/persistentvolumes';
+  const shared = { accessModes: ['ReadWriteOnce'], storageClassName: '' };
+  await cluster.api.create(volumes, {
+    metadata: { name: 'small' },
+    spec: { ...shared, capacity: { storage: '1Gi' }, hostPath: { path: '/data' } },
+  });
+  await cluster.api.create(`${NS}/persistentvolumeclaims`, {
+    metadata: { name: 'data' },
+    spec: { ...shared, volumeName: 'small', resources: { requests: { storage: '2Gi' } } },
+  });
+  await createPod(cluster, 'p', withVolume({ persistentVolumeClaim: { claimName: 'data' } }));
+  expect(await states()).toEqual(['ContainerCreating']);
+  expect((await cluster.events()).join()).toContain('error processing PVC default/data: PVC is not bound');
+  await cluster.api.mergePatch(`${volumes}/small`, { spec: { capacity: { storage: '2Gi' } } });
+  expect(await states()).toEqual(['Running']);
+});
+
+test('a strict pod waits for the ServiceAccount of its token', async () => {
+  await cluster.restart({ strictSimulation: true });
+  const [accounts, account] = [`${NS}/serviceaccounts`, { metadata: { name: 'app' } }];
+  await cluster.api.create(accounts, account);
+  await createPod(cluster, 'p', withContainer({}, { serviceAccountName: 'app', nodeName: 'simulated-1' }));
+  await cluster.api.delete(`${accounts}/app`, {});
+  await cluster.restart({ strictSimulation: true, simulatedNodes: 2 });
+  expect(await states()).toEqual(['ContainerCreating']);
+  expect((await cluster.events()).join()).toContain('failed to fetch token: serviceaccounts "app" not found');
+  await cluster.api.create(accounts, account);
+  expect(await states()).toEqual(['Running']);
+});
+
+test('a missing trust bundle is reported unless it is optional', async () => {
+  cluster = await workloadCluster({ simulatedNodes: 1, kubernetesVersion: '1.37', strictSimulation: true });
+  for (const optional of [false, true]) {
+    const sources = [{ clusterTrustBundle: { name: 'roots', path: 'ca.crt', optional } }];
+    await createPod(cluster, `optional-${optional}`, withVolume({ projected: { sources } }));
+  }
+  expect(await states()).toEqual(['ContainerCreating', 'Running']);
+  expect((await cluster.events()).join()).toContain('clustertrustbundle.certificates.k8s.io "roots" not found');
+});
+
+test('a device needs an absolute path', async () => {
+  const shared = { accessModes: ['ReadWriteOnce'], storageClassName: '', volumeMode: 'Block' };
+  await cluster.api.create('/api/v1/persistentvolumes', {
+    metadata: { name: 'disk' },
+    spec: { ...shared, capacity: { storage: '1Gi' }, hostPath: { path: '/dev/disk' } },
+  });
+  await cluster.api.create(`${NS}/persistentvolumeclaims`, {
+    metadata: { name: 'disk' },
+    spec: { ...shared, resources: { requests: { storage: '1Gi' } } },
+  });
+  const volumes = [{ name: 'v', persistentVolumeClaim: { claimName: 'disk' } }];
+  for (const [name, devicePath] of Object.entries({ absolute: '/dev/v', relative: 'dev/v' }))
+    await createPod(cluster, name, withContainer({ volumeDevices: [{ name: 'v', devicePath }] }, { volumes }));
+  expect(await states()).toEqual(['Running', 'CreateContainerConfigError']);
+});
+
+test('a node rejects a pod that needs a feature which it does not declare', async () => {
+  const restartPolicyRules = [{ action: 'RestartAllContainers', exitCodes: { operator: 'In', values: [1] } }];
+  const spec = withContainer({ restartPolicy: 'Never', restartPolicyRules });
+  await createPod(cluster, 'a', spec);
+  await cluster.idle();
+  await cluster.api.mergePatch(`${NODES}/simulated-0/status`, { status: { declaredFeatures: null } });
+  await createPod(cluster, 'b', spec);
+  expect(await states()).toEqual(['Running', 'PodFeatureUnsupported']);
+});
