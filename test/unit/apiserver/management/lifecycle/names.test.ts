@@ -91,6 +91,18 @@ describe("an owner's finalizer", () => {
     }
   });
 
+  test("that a deletion adds after the operator's keeps no data, and does not outlast the next", async () => {
+    await create();
+    const { uid } = (await m.call('DELETE', path)).body.metadata;
+    const hasData = (): boolean => [...m.deployment.storage.shards.keys()].some((key) => key.includes(uid));
+    expect(hasData()).toBe(true);
+    await m.change('DELETE', path, { propagationPolicy: 'Foreground' }, 'api');
+    expect((await m.get(name)).metadata.finalizers).toEqual(['foregroundDeletion']);
+    expect(hasData()).toBe(false);
+    await m.change('DELETE', path);
+    expect((await m.inventory()).filter((key) => key.includes(name))).toEqual([]);
+  });
+
   test("goes without the operator's own, which the wait names", async () => {
     await create();
     await m.change('PATCH', path, { metadata: { finalizers: ['a.test/owner', 'a.test/operator'] } });
