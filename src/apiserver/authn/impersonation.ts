@@ -4,7 +4,7 @@ import { domainPathFaults } from '../../machinery/meta/checks.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../machinery/meta/names.ts';
 import { badRequest, StatusError } from '../../machinery/status/status.ts';
 import { attributesOf, forbiddenError } from '../authz/attributes.ts';
-import { authorize, isSuperuser } from '../authz/index.ts';
+import { authorize } from '../authz/index.ts';
 import { aggregate } from '../authz/rbac.ts';
 import type { ImpersonationMetrics } from '../metrics/impersonation-metrics.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
@@ -301,19 +301,16 @@ async function tryModes(
   metrics: ImpersonationMetrics | undefined,
 ): Promise<Impersonation> {
   const { user: requestor } = request;
-  const attempt = (mode: Mode, bundle: PolicyBundle, countedAs: string = mode.verb): Promise<UserInfo> => {
+  const attempt = (mode: Mode, bundle: PolicyBundle): Promise<UserInfo> => {
     const check: Check = async (attributes) => {
       const start = Date.now();
       const verdict = await authorize(attributes, policy.data(bundle));
-      metrics?.checks.count(countedAs, verdict.decision === 'allow', Date.now() - start);
+      metrics?.checks.count(mode.verb, verdict.decision === 'allow', Date.now() - start);
       return verdict;
     };
     return new Attempt(mode, wanted, requestor, check).run(request);
   };
-  if (memory === undefined || isSuperuser(requestor)) {
-    const constraint = memory === undefined ? '' : constraintOf(wanted, requestor);
-    return { user: await policy.decide((bundle) => attempt(legacy, bundle, constraint || legacy.verb)), constraint };
-  }
+  if (memory === undefined) return { user: await policy.decide((bundle) => attempt(legacy, bundle)), constraint: '' };
   const modes = [...constrainedModes, legacy].filter(({ applies }) => applies(wanted, requestor));
   const last = await memory.recent(requestor.name);
   const { user, mode } = await policy.decide(async (bundle) => {
@@ -330,15 +327,4 @@ async function tryModes(
   });
   if (mode.verb !== last) await memory.record(requestor.name, mode.verb);
   return { user, constraint: mode === legacy ? '' : mode.verb };
-}
-
-/**
- * The constrained form of impersonation (KEP-5284) by which a requestor who may use all forms acts as another user; empty
- * where it takes the old one.
- */
-function constraintOf(wanted: Wanted, requestor: UserInfo): string {
-  const mode = constrainedModes.find(({ applies }) => applies(wanted, requestor));
-  if (mode === undefined) return '';
-  const isUnfit = wanted.groups.some((group) => group === '' || group === 'system:masters');
-  return isUnfit || extraFault(pairsOf(wanted)) !== undefined ? '' : mode.verb;
 }

@@ -42,7 +42,7 @@ describe('impersonation', () => {
     [{ 'Impersonate-User': 'bob', 'Impersonate-Group': 'system:authenticated, x' }, ['system:authenticated', 'x']],
     [{ 'Impersonate-User': 'bob', 'Impersonate-Group': 'system:unauthenticated' }, ['system:unauthenticated']],
     [{ 'Impersonate-User': 'system:anonymous' }, ['system:unauthenticated']],
-    [{ 'Impersonate-User': 'system:node:n1' }, ['system:authenticated']],
+    [{ 'Impersonate-User': 'system:node:n1' }, ['system:nodes', 'system:authenticated']],
     [
       { 'Impersonate-User': 'system:serviceaccount:a:b' },
       ['system:serviceaccounts', 'system:serviceaccounts:a', 'system:authenticated'],
@@ -51,6 +51,12 @@ describe('impersonation', () => {
     [{ 'Impersonate-User': 'system:serviceaccount:a' }, ['system:authenticated']],
   ])('as %j has the groups %j', async (headers, groups) => {
     expect((await ask(headers as Record<string, string>)).groups).toEqual(groups);
+  });
+
+  test('gives a node no group once the superuser has needed the old verb', async () => {
+    await ask({ 'Impersonate-User': 'bob', 'Impersonate-Group': 'system:masters' });
+    await ask({ 'Impersonate-User': 'bob' });
+    expect((await ask({ 'Impersonate-User': 'system:node:n1' })).groups).toEqual(['system:authenticated']);
   });
 
   test('takes uid and extra, with lower-case unescaped keys', async () => {
