@@ -136,12 +136,12 @@ export function prepareForUpdate(
       else keepPath(object, old, path);
     }
   }
+  const isChanged = (): boolean => strategy.generationRises.some((part) => hasChanged(resource, part, object, old));
+  const isChangedAsSent = hooks.countsDroppedFields === true && isChanged();
   if (subresource !== 'status') for (const path of compiledOf(resource).disabled) removePath(object, path);
   dropGatedFields(resource, object, old, context.gates);
   hooks.prepareForUpdate?.(object, old, context);
-  if (strategy.generationRises.some((part) => hasChanged(resource, part, object, old))) {
-    object.metadata.generation = (old.metadata.generation ?? 0) + 1;
-  }
+  if (isChangedAsSent || isChanged()) object.metadata.generation = (old.metadata.generation ?? 0) + 1;
   hooks.afterGeneration?.(object, old, context);
 }
 

@@ -21,6 +21,8 @@ export interface StrategyHooks {
   prepareForUpdate?: (object: KubeObject, old: KubeObject, context: StrategyContext) => void;
   /** Replaces {@link resetMetadataForStatus} where the table keeps the whole metadata. */
   resetMetadata?: (object: KubeObject, old: KubeObject) => void;
+  /** The generation also rises for a change that is then dropped, because its feature is disabled. */
+  countsDroppedFields?: boolean;
   /** Runs once the generation has been compared. */
   afterGeneration?: (object: KubeObject, old: KubeObject, context: StrategyContext) => void;
   /** Defaults that depend on more than the table of defaults can say; part of decoding. */

@@ -108,6 +108,7 @@ export const strategyHooks: ReadonlyMap<string, StrategyHooks> = new Map([
   ...certificateHooks,
   ['discovery.k8s.io/endpointslices', endpointSlice],
   ['resource.k8s.io/devicetaintrules', deviceTaintRule],
+  ['resource.k8s.io/resourceslices', { countsDroppedFields: true }],
   ['apps/daemonsets', daemonSetHooks],
   ['apps/daemonsets/status', daemonSetStatusHooks],
   ['autoscaling/horizontalpodautoscalers', autoscalerHooks],

@@ -128,3 +128,16 @@ describe('deployments', () => {
     expect([negative.status, negative.body.details.causes[0].field]).toEqual([422, 'spec.replicas']);
   });
 });
+
+it("a field that is dropped raises a ResourceSlice's generation, but an equal spec does not", async () => {
+  const { call } = await testApp();
+  const slices = '/apis/resource.k8s.io/v1/resourceslices';
+  const devices = (value: object): object[] => [{ name: 'a', attributes: { a: value } }];
+  const pool = { name: 'p', resourceSliceCount: 1 };
+  const spec = { driver: 'a.example.com', nodeName: 'n', pool, devices: devices({ int: 1 }) };
+  await call('POST', slices, { metadata: { name: 'a' }, spec });
+  for (const value of [{ int: 1, ints: [1] }, { int: 1 }]) {
+    const { body } = await call('PATCH', `${slices}/a`, { spec: { devices: devices(value) } }, merge);
+    expect([body.metadata.generation, body.spec.devices]).toEqual([2, spec.devices]);
+  }
+});
