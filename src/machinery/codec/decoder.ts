@@ -180,9 +180,8 @@ export class Decoder {
     const plan = message(f.type, f.release);
     if (plan.custom) return this.#custom(f, plan, value);
     if (!plan.wraps) return this.struct(plan, value);
-    const [only] = plan.wire;
-    const list = only === undefined ? null : this.#list(only, value);
-    return Array.isArray(list) && list.length > 0 ? list : null;
+    // Go writes an empty list in a map as it read it.
+    return Array.isArray(value) && value.length === 0 ? [] : this.#list(plan.wire[0]!, value)!;
   }
 
   #scalar(type: Scalar, value: JsonValue, f: Field): JsonValue {

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import type { Config } from '../../../../src/apiserver/config/index.ts';
 import { inNamespaceOf, serveReview } from '../../../../src/apiserver/registry/auth/access-reviews.ts';
 import type { UserInfo } from '../../../../src/machinery/api/identity.ts';
+import { testApp } from '../../../support/app.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { binding, byKey, makeContext, role, statusOf, store, userOf } from './support.ts';
 
@@ -123,4 +124,10 @@ describe('reviews', () => {
       status: { userInfo: { username: 'ann', uid: '42', groups: ['dev'], extra: { team: ['red'] } } },
     });
   });
+});
+
+test('a review repeats the empty values of extra as they were sent', async () => {
+  const { call } = await testApp();
+  const spec = { user: 'ann', extra: { a: [], b: null }, nonResourceAttributes: { path: '/x', verb: 'get' } };
+  expect((await call('POST', '/apis/authorization.k8s.io/v1/subjectaccessreviews', { spec })).body.spec).toEqual(spec);
 });

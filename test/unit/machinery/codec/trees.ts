@@ -38,7 +38,8 @@ export function treeOf(plan: Message, depth: number): fc.Arbitrary<JsonValue> {
   const custom = CUSTOMS[plan.goName];
   if (plan.custom) return custom ?? fc.constant(null);
   const [only] = plan.wire;
-  if (plan.wraps && only !== undefined) return fc.array(elementOf(only, 0), { maxLength: 2 });
+  // The wire has no empty list, only none.
+  if (plan.wraps && only !== undefined) return fc.option(fc.array(elementOf(only, 0), { minLength: 1, maxLength: 2 }));
   const fields = plan.fields.filter(
     (f) => f.number > 0 && (f.scalar !== undefined || depth > 0 || message(f.type).custom),
   );
