@@ -38,7 +38,7 @@ test('impersonation counts its attempts and their checks by mode', async () => {
     '{decision="denied",mode=""} 1',
   ]);
   expect(await scrape(admin, 'apiserver_impersonation_authorization_attempts_duration_seconds_count')).toEqual([
-    '{decision="allowed",mode="user-info"} 1',
+    '{decision="allowed",mode="user-info"} 2',
     '{decision="denied",mode="user-info"} 1',
     '{decision="denied",mode="legacy"} 1',
   ]);
