@@ -1,5 +1,6 @@
-/** What Node.js 20 and 22 lack of the standard library. Each bundle imports this first. */
+/** What the standard library lacks or gets wrong in a supported Node.js. Each bundle imports this first. */
 
+import { TLSSocket } from 'node:tls';
 import { isNodeAtLeast, OLDEST_RUNTIME } from './private-node.mjs';
 
 if (!isNodeAtLeast(OLDEST_RUNTIME)) {
@@ -19,3 +20,12 @@ if (!isNodeAtLeast('24')) {
   require('core-js/es/async-disposable-stack');
   require('core-js/es/disposable-stack');
 }
+
+// To check a server's name, Node.js describes its whole chain, and version 24 crashes on a CA whose curve has no NIST name,
+// such as secp256k1. The check reads only the leaf. A subclass of Agent would miss the sockets that go through a proxy.
+const { getPeerCertificate } = TLSSocket.prototype;
+Object.assign(TLSSocket.prototype, {
+  getPeerCertificate(this: TLSSocket): object {
+    return getPeerCertificate.call(this, false);
+  },
+});

@@ -15,7 +15,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'apiserver/management/settings': 'protections',
   'apiserver/management/usage': 'api',
   'apiserver/tenants/encryption': 'migration root-key',
-  cli: 'program',
+  cli: 'program server-certificates',
   controllers:
     'denials/ certificate-identities certificate-signer computation generations large-collections server-objects set-aside write-limit',
   'controllers/workloads':
