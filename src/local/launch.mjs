@@ -7,11 +7,10 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { forwardSignals } from './platform/system.mjs';
 import {
   findNode,
-  installNode,
   isCurrentNode,
   isNodeAtLeast,
-  nodeInCache,
   OLDEST_RUNTIME,
+  requireNode,
   supportsProxies,
 } from './private-node.mjs';
 
@@ -67,11 +66,7 @@ function missingFeature([command = '--help', ...rest]) {
 async function requiredNode(args) {
   const feature = missingFeature(args);
   if (feature === undefined) return undefined;
-  return installNode(nodeInCache()).catch(({ message }) =>
-    fail(
-      `${feature} needs a newer Node.js than ${process.version}, and none could be installed: ${message}\nUse Node.js 24, or set GUNWALE_NODE to its path.`,
-    ),
-  );
+  return requireNode(feature).catch(({ message }) => fail(message));
 }
 
 /** Runs the bundled program here, or in a child that ends when this process does (its IPC channel closes). */

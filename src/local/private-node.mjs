@@ -64,3 +64,16 @@ export async function installNode(target) {
     rmSync(folder, { recursive: true, force: true });
   }
 }
+
+/**
+ * Installs it in the user's cache, or throws an error that says what to do instead.
+ * @param {string} feature What this Node.js is too old for.
+ * @returns {Promise<string>}
+ */
+export function requireNode(feature) {
+  return installNode(nodeInCache()).catch(({ message }) => {
+    throw new Error(
+      `${feature} needs a newer Node.js than ${process.version}, and none could be installed: ${message}\nUse Node.js ${MAJOR}, or set GUNWALE_NODE to its path.`,
+    );
+  });
+}

@@ -3,14 +3,15 @@ import type { Cluster, ClusterOptions } from './api.cjs';
 import { Attachment } from './attachment.ts';
 import type { Connection } from './connection.ts';
 import type { Call, ClusterAddress } from './messages.ts';
-import { ServerProcess } from './server-process.ts';
+import { ServerProcess, serverNode } from './server-process.ts';
 
 /** Where a sandbox lacks the symbol, transpilers look for this one. */
 const DISPOSE: typeof Symbol.asyncDispose = Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose');
 
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   checkOptions(options);
-  return open(new ServerProcess(), { method: 'start', options: { ...options } });
+  const start: Call = { method: 'start', options: { ...options } };
+  return open(new ServerProcess(await serverNode()), start);
 }
 
 export async function attachCluster(handle: string | undefined): Promise<Cluster> {

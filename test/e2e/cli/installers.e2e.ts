@@ -91,3 +91,20 @@ describe.each(VERSIONS)('Node.js %i', (version) => {
     expect(globSync('cache/gunwale/node-*/*', { cwd: project })).toHaveLength(downloads ? 1 : 0);
   });
 });
+
+test('without install scripts, gunwale/testing fetches a newer Node.js below 20.18', async () => {
+  const project = temporaryFolder({ 'package.json': '{}', 'program.mjs': PROGRAM });
+  await npm(project, 'install', '--ignore-scripts', tarball, `${NODE_PACKAGE.name}@20.17`);
+  const env = {
+    ...process.env,
+    PATH: [join(project, 'node_modules/.bin'), PATH].join(delimiter),
+    XDG_CACHE_HOME: join(project, 'cache'),
+    // The server runs without a network, and npm has Node.js 24 in its cache by now.
+    npm_config_offline: 'true',
+    npm_config_cache: (await npm(tools, 'config', 'get', 'cache')).trim(),
+    npm_config_registry: registry,
+  };
+  const program = launch(['sh', projectFile('test/runner/network.sh'), 'node', 'program.mjs'], project, env);
+  expect(await outputOf(program)).toContain('20 h2 node/simulated-');
+  expect(globSync('cache/gunwale/node-*/*', { cwd: project })).toHaveLength(1);
+});
