@@ -31,6 +31,9 @@ console.log(parseInt(process.versions.node), socket.alpnProtocol, String(nodes))
 socket.destroy();
 await cluster.stop();`;
 
+/** pnpm fails unless it is told whether to run each install script. */
+const PNPM_ADD = 'pnpm add --allow-build=!esbuild,!gunwale,!workerd';
+
 const SCRIPTS = {
   library: 'node program.mjs',
   command: 'gunwale run -- kubectl get namespaces',
@@ -50,7 +53,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(tools, { recursive: true, force: true }));
 
 describe.each(VERSIONS)('Node.js %i', (version) => {
-  test.each(['npm install', 'npm install --ignore-scripts', 'pnpm add', 'yarn add'])('%s', async (install) => {
+  test.each(['npm install', 'npm install --ignore-scripts', PNPM_ADD, 'yarn add'])('%s', async (install) => {
     const project = temporaryFolder();
     const env = {
       ...process.env,
@@ -68,10 +71,7 @@ describe.each(VERSIONS)('Node.js %i', (version) => {
     const offline = (script: string) => online('sh', projectFile('test/runner/network.sh'), manager!, 'run', script);
     writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'project', scripts: SCRIPTS }));
     writeFileSync(join(project, 'program.mjs'), PROGRAM);
-    const installed = await online(manager!, ...args, `gunwale@file:${tarball}`).ended;
-    // pnpm installs everything, and then asks about install scripts, as for every project that has wrangler.
-    if (manager === 'pnpm') expect(installed.stdout + installed.stderr).toContain('ERR_PNPM_IGNORED_BUILDS');
-    else expect(installed).toMatchObject({ code: 0 });
+    await outputOf(online(manager!, ...args, `gunwale@file:${tarball}`));
 
     const hasPrivateNode = version < 24 && install === 'npm install';
     const protocol = version === 24 || hasPrivateNode ? 'h2' : 'http/1.1';
