@@ -16,14 +16,14 @@ export interface Asset {
 interface Loaded {
   headers: Asset['headers'];
   plain: Buffer;
-  compressed: Buffer;
+  /** Made on first use, because it holds up the proxy. */
+  compressed?: Buffer;
 }
 
 const cached = new Map<string, Loaded>();
 
 function loadFile(file: string, headers: Asset['headers']): Loaded {
-  const plain = readFileSync(join(buildFolder, 'assets', file));
-  return { headers, plain, compressed: gzipSync(plain) };
+  return { headers, plain: readFileSync(join(buildFolder, 'assets', file)) };
 }
 
 function load(path: string): void {
@@ -47,12 +47,13 @@ export const assetPathOf = (method: string, target: string): string | undefined 
 /** Throws if it has not been built. */
 export function staticAsset(path: string, method: string, acceptEncoding = ''): Asset {
   if (!cached.has(path)) load(path);
-  const { headers, plain, compressed } = cached.get(path)!;
+  const asset = cached.get(path)!;
   const compress = allowsGzip({ headers: new Headers({ 'accept-encoding': acceptEncoding }) });
-  const body = compress ? compressed : plain;
+  if (compress) asset.compressed ??= gzipSync(asset.plain);
+  const body = compress ? asset.compressed! : asset.plain;
   const framing = { 'content-length': String(body.length), ...(compress && { 'content-encoding': 'gzip' }) };
   return {
-    headers: { ...headers, ...framing, vary: 'accept-encoding' },
+    headers: { ...asset.headers, ...framing, vary: 'accept-encoding' },
     body: method === 'HEAD' ? Buffer.alloc(0) : body,
   };
 }
