@@ -35,3 +35,11 @@ test('JSON output is escaped and keeps its meaning', async () => {
   expect(stdout).not.toMatch(CONTROL);
   expect(JSON.parse(stdout)).toEqual(list);
 });
+
+test("replicas list warns of a replica's storage fault, on one line", async () => {
+  const members = { leader: 1, voters: [1, 2], learners: [] };
+  const replicas = [{ id: 1 }, { id: 2, fault: TEXT }];
+  const { code, stdout, stderr } = await against(200, { members, replicas }, ['replicas', 'list']);
+  expect({ code, stdout }).toEqual({ code: 0, stdout: '1\tleader\n2\tfollower\n' });
+  expect(stderr.match(/^Warning.*/gm)).toEqual(['Warning: replica 2: a\\u001b[2J\\u009b1A\\u0007\\u202e ok forged']);
+});
