@@ -1,15 +1,10 @@
 /** Calls Cloudflare's API with wrangler's login. */
-import { type IncomingMessage, request as plainRequest } from 'node:http';
-import { Agent, request as secureRequest } from 'node:https';
-import { text } from 'node:stream/consumers';
 import * as v from 'valibot';
 import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import type { WranglerConfig } from '../local/wrangler.ts';
-import { proxyOptions } from './client.ts';
 import { query } from './deploy/wrangler.ts';
-
-const REQUEST_MS = 20_000;
+import { send } from './http.ts';
 
 const envelopeSchema = v.pipe(
   v.string(),
@@ -110,11 +105,17 @@ function baseUrl(config: WranglerConfig & { compliance_region?: string }): strin
   return env.CLOUDFLARE_API_BASE_URL ?? env.CF_API_BASE_URL ?? `https://api${region}${stage}.cloudflare.com/client/v4`;
 }
 
-async function call<T>(request: ApiRequest, headers: Headers, schema: v.GenericSchema<unknown, T>): Promise<T> {
-  const { status, body } = await send(request, headers).catch((error: NodeJS.ErrnoException) => {
-    throw new LookupError(undefined, `Cloudflare cannot be reached: ${error.message || error.code}`);
+async function call<T>(
+  { method, url, body }: ApiRequest,
+  login: Headers,
+  schema: v.GenericSchema<unknown, T>,
+): Promise<T> {
+  const headers = { 'user-agent': 'gunwale', ...(body && { 'content-type': 'application/json' }), ...login };
+  const response = await send(url, { method, headers, body: JSON.stringify(body) }).catch(({ message }: Error) => {
+    throw new LookupError(undefined, message);
   });
-  const envelope = v.safeParse(envelopeSchema, body);
+  const { status } = response;
+  const envelope = v.safeParse(envelopeSchema, await response.text());
   if (!envelope.success || !envelope.output.success) {
     const error = envelope.success ? envelope.output.errors[0] : undefined;
     throw new LookupError(error?.code, error?.message ?? `Cloudflare responded with ${status}`, status);
@@ -122,22 +123,4 @@ async function call<T>(request: ApiRequest, headers: Headers, schema: v.GenericS
   const result = v.safeParse(schema, envelope.output.result);
   if (result.success) return result.output;
   throw new LookupError(undefined, 'Cloudflare sent an unexpected response', status);
-}
-
-async function send(
-  { method, url, body }: ApiRequest,
-  headers: Headers,
-): Promise<{ status: number | undefined; body: string }> {
-  const options = {
-    method,
-    headers: { 'user-agent': 'gunwale', ...(body && { 'content-type': 'application/json' }), ...headers },
-    signal: AbortSignal.timeout(REQUEST_MS),
-  };
-  const response = await new Promise<IncomingMessage>((resolve, reject) => {
-    const request = url.startsWith('http:')
-      ? plainRequest(url, { ...options, agent: false }, resolve)
-      : secureRequest(url, { ...options, agent: new Agent(proxyOptions(url)) }, resolve);
-    request.on('error', reject).end(body && JSON.stringify(body));
-  });
-  return { status: response.statusCode, body: await text(response) };
 }

@@ -2,8 +2,8 @@
 
 import * as oidc from 'openid-client';
 import { followRedirects } from '../../util/redirects.ts';
+import { type Options, send, sendWithRetries } from '../http.ts';
 import type { PluginFlags } from './flags.ts';
-import { type Options, send, sendWithRetries } from './http.ts';
 import { throwIfRefused } from './refusals.ts';
 
 export type ProviderFlags = PluginFlags & { issuer: string; clientId: string };

@@ -1,10 +1,12 @@
+/** Requests to other servers than a cluster: Cloudflare's API, identity providers and GitHub. */
+
 import { once } from 'node:events';
 import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, request as secureRequest } from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { UsageError } from '../../local/usage.ts';
-import { proxyOptions } from '../client.ts';
+import { UsageError } from '../local/usage.ts';
+import { proxyOptions } from './client.ts';
 
 const REQUEST_MS = 30_000;
 const RETRY_PAUSES_MS = [250, 1000, 2000];
