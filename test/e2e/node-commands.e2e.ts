@@ -35,6 +35,8 @@ test('the add-ons apply, and call the agent in a cluster that the advertised add
   expect((await kubectl('apply -f addons.yaml')).match(/ created$/gm)).toHaveLength(10);
   await cli('cluster create team --service-cluster-ip-range 10.9.0.0/24');
   expect(await cli('node addons team')).toMatch(/server: https:\/\/240\.0\.0\.1:6443\n.*clusterIP: "10\.9\.0\.10"/s);
+  writeFileSync(join(server.folder, 'team.kubeconfig'), await cli('cluster kubeconfig team'));
+  expect(await cli('node addons team --kubeconfig=team.kubeconfig')).toContain('10.9.0.10');
   await expect(cli('node token team --kubeadm')).rejects.toThrow('under a path');
 });
 

@@ -2,10 +2,10 @@
 import type { Command } from 'commander';
 import { agentEndpoint } from '../../apiserver/config/agents.ts';
 import { hostPort } from '../../apiserver/config/fields/network.ts';
-import type { NewCredential } from '../../apiserver/tenants/credentials.ts';
 import { type Client, hasStatus, isLoopback } from '../client.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { clusterAt, clusterUrl, type TargetFlags } from '../target.ts';
+import { accessCluster } from '../cluster/access.ts';
+import { clusterName, managementCommand } from '../management.ts';
+import { clusterAt, type TargetFlags } from '../target.ts';
 import { serviceNetwork } from './cluster-network.ts';
 import { exampleFile } from './example-files.ts';
 
@@ -22,19 +22,11 @@ interface EndpointSlice {
 export function declareAddons(parent: Command): void {
   managementCommand(parent, 'addons <cluster>', 'print manifests of kube-proxy and CoreDNS for "kubectl apply"').action(
     async (name: string, flags: TargetFlags) => {
-      process.stdout.write(await addonManifests(await adminClient(name, flags)));
+      const target = { ...flags, cluster: clusterName(name) };
+      const { client } = await accessCluster(target, 'kubernetes-admin', undefined, CREDENTIAL_SECONDS);
+      process.stdout.write(await addonManifests(client));
     },
   );
-}
-
-/** The operator token is valid in no other cluster than `default` and `system`. */
-async function adminClient(name: string, flags: TargetFlags): Promise<Client> {
-  const system = systemClient(flags);
-  const cluster = system.at(clusterUrl(system.target.server, name));
-  if (name === 'default') return cluster;
-  const request = { expirationSeconds: CREDENTIAL_SECONDS };
-  const { token } = await system.json<NewCredential>('POST', clusterPath(name, 'kubeconfig'), request);
-  return cluster.withCredentials({ authorization: `Bearer ${token}` });
 }
 
 /** The endpoint of the `kubernetes` Service, if it serves without an agent. It leads to cluster `default` only. */
