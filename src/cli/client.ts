@@ -39,6 +39,16 @@ export interface Target extends Partial<Connection> {
   impersonation?: Record<string, string[]> | undefined;
 }
 
+/** How a connection verifies the server. */
+export function trustOptions({ authority, insecure, serverName }: Target): AgentOptions {
+  return {
+    rejectUnauthorized: !insecure,
+    // As for kubectl, an intermediate CA or the server's own certificate is enough.
+    ...(authority && { ca: authority, allowPartialTrustChain: true }),
+    ...(serverName && { servername: serverName }),
+  };
+}
+
 export interface TransferOptions {
   /** Anything but bytes and streams is sent as JSON. */
   body?: object | Uint8Array | Readable | undefined;
@@ -177,20 +187,16 @@ export class Client {
   }
 
   #options({ identity, authorization }: Partial<Credentials>, headers: Record<string, string>): RequestOptions {
-    const { authority, insecure, serverName, impersonation } = this.target;
     return {
       agent: this.#agent,
-      rejectUnauthorized: !insecure,
-      // As for kubectl, an intermediate CA or the server's own certificate is enough.
-      ...(authority && { ca: authority, allowPartialTrustChain: true }),
-      ...(serverName && { servername: serverName }),
+      ...trustOptions(this.target),
       ...(identity && { cert: identity.certificate, key: identity.key }),
       headers: {
         // kubectl accepts gzip, and compression is what makes proxies buffer a watch.
         'accept-encoding': 'gzip',
         'user-agent': 'gunwale',
         ...(authorization && { authorization }),
-        ...impersonation,
+        ...this.target.impersonation,
         ...headers,
       },
     };

@@ -4,7 +4,7 @@ import { Agent, request } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { WebSocket } from 'ws';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../protocol/tunnel.ts';
-import { proxyOptions } from '../client.ts';
+import { proxyOptions, trustOptions } from '../client.ts';
 import type { AgentState } from './state.ts';
 
 /** Below the idle timeouts of Cloudflare and of a local server, and above the kubelet's lease interval. */
@@ -31,8 +31,7 @@ export class Upstream {
     this.#agent = new Agent({
       keepAlive: true,
       keepAliveMsecs: KEEP_ALIVE_MS,
-      ...(authority && { ca: authority, allowPartialTrustChain: true }),
-      ...(serverName && { servername: serverName }),
+      ...trustOptions({ server, authority, serverName }),
       ...proxyOptions(server),
     });
     this.#agent.on('free', (socket) => socket.setTimeout(IDLE_MS));

@@ -3,7 +3,7 @@ import { EventEmitter, once } from 'node:events';
 import { Agent } from 'node:https';
 import { createInterface } from 'node:readline';
 import { WebSocket } from 'ws';
-import { Client, proxyOptions } from '../../client.ts';
+import { Client, proxyOptions, trustOptions } from '../../client.ts';
 import type { Created } from '../session.ts';
 import { seconds, type TemporaryCluster } from './temporary-cluster.ts';
 
@@ -14,13 +14,8 @@ export const patientClient = (cluster: TemporaryCluster): Client =>
   new Client(cluster.client.target, cluster.lifetimeSeconds * 1000);
 
 export async function openWebSocket({ client, options }: TemporaryCluster, path: string): Promise<WebSocket> {
-  const { server, authority, insecure, serverName, proxyUrl, authorization } = client.target;
-  const agent = new Agent({
-    rejectUnauthorized: !insecure,
-    ...(authority && { ca: authority, allowPartialTrustChain: true }),
-    ...(serverName && { servername: serverName }),
-    ...proxyOptions(server, proxyUrl),
-  });
+  const { server, proxyUrl, authorization } = client.target;
+  const agent = new Agent({ ...trustOptions(client.target), ...proxyOptions(server, proxyUrl) });
   const socket = new WebSocket(server + path, {
     agent,
     headers: { authorization: authorization!, 'user-agent': 'gunwale' },
