@@ -5,7 +5,6 @@ import { REQUEST_MS, writeBackup } from '../backup/actions.ts';
 import { BackupEncoder, BackupFile, isBackup } from '../backup/file.ts';
 import { rootKeysByFingerprint } from '../backup/keys.ts';
 import { verifyBackup } from '../backup/verify.ts';
-import { Client } from '../client.ts';
 import { say } from '../output.ts';
 import { destinationOf } from '../snapshot/save.ts';
 import type { Access } from './access.ts';
@@ -24,7 +23,7 @@ export async function checkBackupFile(path: string): Promise<void> {
 /** Returns only if the file on disk can restore every cluster. */
 export async function saveVerified(path: string, { operator, rootKey }: Access): Promise<void> {
   try {
-    await writeBackup(path, new Client(operator.target, REQUEST_MS), new BackupEncoder(rootKey, undefined));
+    await writeBackup(path, operator.withTimeout(REQUEST_MS), new BackupEncoder(rootKey, undefined));
     const clusters = await verifyBackup(await BackupFile.open(path, await rootKeysByFingerprint([rootKey])));
     say(`Verified the ${clusters.length} clusters in ${path}.`);
   } catch (error) {
