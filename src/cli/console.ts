@@ -12,8 +12,7 @@ import { duration } from '../local/options.ts';
 import { openBrowser } from '../local/platform/desktop.ts';
 import { UsageError } from '../local/usage.ts';
 import { Client, hasStatus, isLoopback } from './client.ts';
-import { repeatable } from './credential/flags.ts';
-import { clusterName, clusterPath, managementCommand, systemClient } from './management.ts';
+import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from './management.ts';
 import { say, withoutFraction } from './output.ts';
 import { clusterAt, clusterUrl, findTarget, type TargetFlags } from './target.ts';
 

@@ -12,6 +12,9 @@ export function managementCommand(parent: Command, usage: string, summary: strin
   return withTargetFlags(parent.command(usage).description(summary)).hook('preAction', ignoreClosedPipe);
 }
 
+/** Collects the values of a flag that may be given several times. */
+export const repeatable = (value: string, values: string[] = []): string[] => [...values, value];
+
 /** A client of cluster `system`, whichever cluster of the deployment the kubeconfig's path names. */
 export function systemClient(flags: TargetFlags, timeoutMs?: number): Client {
   const { connection } = findTarget(flags);

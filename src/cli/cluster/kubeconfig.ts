@@ -3,9 +3,9 @@ import type { CredentialRequest, NewCredential } from '../../apiserver/tenants/c
 import { kubeconfig } from '../../local/kubeconfig.ts';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
-import { execUser, repeatable } from '../credential/flags.ts';
+import { execUser } from '../credential/flags.ts';
 import { type ExecFlags, pluginFlags } from '../credential/settings.ts';
-import { clusterName, clusterPath, managementCommand, systemClient } from '../management.ts';
+import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from '../management.ts';
 import { say } from '../output.ts';
 import { clusterUrl, subdomainUrl, type TargetFlags } from '../target.ts';
 

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import { clusterName } from '../management.ts';
-import { FLOWS, type PluginFlags, repeatable } from './flags.ts';
+import { clusterName, repeatable } from '../management.ts';
+import { FLOWS, type PluginFlags } from './flags.ts';
 
 export function declareCredential(parent: Command): void {
   parent

@@ -23,8 +23,6 @@ export interface PluginFlags {
   flow?: (typeof FLOWS)[number];
 }
 
-export const repeatable = (value: string, values: string[] = []): string[] => [...values, value];
-
 export function execUser(flags: PluginFlags, clientSecret?: string): { exec: object } {
   const args = Object.entries(flags).flatMap(([key, values]: [string, string | string[] | undefined]) => {
     const flag = key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
