@@ -1,6 +1,7 @@
 /** A preview on a deployment. Its kubeconfigs hold no token: the credential plugin gets fresh ones from the runner. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { kubeconfigText } from '../apiserver/tenants/kubeconfig.ts';
 import { type Cluster, gunwale } from './command.ts';
 import type { HostedInputs } from './inputs.ts';
 import type { Plan } from './plan.ts';
@@ -80,14 +81,7 @@ function writeSystemKubeconfig(folder: string, server: string): void {
     interactiveMode: 'IfAvailable',
     provideClusterInfo: true,
   };
-  const name = 'gunwale-system';
-  const config = {
-    apiVersion: 'v1',
-    kind: 'Config',
-    clusters: [{ name, cluster: { server: `${server}/clusters/system` } }],
-    users: [{ name, user: { exec } }],
-    contexts: [{ name, context: { cluster: name, user: name } }],
-    'current-context': name,
-  };
-  writeFileSync(systemKubeconfig(folder), JSON.stringify(config), { mode: 0o600 });
+  const names = { context: 'gunwale-system', user: 'gunwale-system' };
+  const config = kubeconfigText({ server: `${server}/clusters/system`, caPem: undefined, user: { exec }, names });
+  writeFileSync(systemKubeconfig(folder), config, { mode: 0o600 });
 }
