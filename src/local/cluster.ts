@@ -21,7 +21,7 @@ import { chosenRelease } from './flags/release.ts';
 import { servingFlags } from './flags/tls.ts';
 import { bucketService } from './folder-bucket.ts';
 import { lockFolder } from './folder-lock.ts';
-import { dataFlag, KUBECONFIG, localUrl, writeLocalKubeconfigs } from './kubeconfig.ts';
+import { dataFlag, KUBECONFIG, kubeconfig, localUrl, writeLocalKubeconfigs } from './kubeconfig.ts';
 import { listenersOf, planProcesses } from './layout.ts';
 import { checkPort, listenError } from './listening.ts';
 import { lostQuorum } from './lost-quorum.ts';
@@ -64,6 +64,8 @@ export interface LocalCluster {
   settings(): Settings;
   /** Serves another cluster of the deployment on a free port, without a path prefix. The caller closes it. */
   openPort(name: string): Promise<Front>;
+  /** The text of the administrator's kubeconfig for another URL, such as that of {@link openPort}. */
+  kubeconfigFor(url: string): string;
   /** Lets requests finish and ends watches. Waits no longer once `force` is aborted. */
   drain(force: AbortSignal): Promise<void>;
   /** Ends the front and every process. */
@@ -223,6 +225,7 @@ export async function startCluster(
     settings: () => ({ ...files.value.settings, clientCA: files.value.fields.clientCA }),
     openPort: (name) =>
       openFront({ ...options, port: 0 }, { ...frontWiring, fixedHost: `${name}.localhost:${front.port}` }),
+    kubeconfigFor: (other) => kubeconfig(other, files.value.trust.authority, keys.admin, files.value.trust.serverName),
     drain: (force) => drain(front, worker, options, { force, say }),
   };
   supervisor.start();

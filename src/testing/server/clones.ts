@@ -1,7 +1,7 @@
 /** The clones of a test's cluster. Each is a Cluster of the same deployment, with a port and a kubeconfig of its own. */
 
 import { randomBytes } from 'node:crypto';
-import { readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
 import { BOOTSTRAP_TOKEN_SECRET } from '../../apiserver/resources/controlled.ts';
@@ -109,8 +109,7 @@ export class Clones {
     await untilSettled(this.#system, await this.#system.json<ClusterObject>('POST', CLUSTERS_PATH, cluster), WAIT);
     clone.front = await this.#server.openPort(name);
     const url = localUrl(this.#options.bindAddress, clone.front.port);
-    const text = readFileSync(this.#server.kubeconfig, 'utf8');
-    writePrivately(this.#kubeconfigOf(name), text.replace(JSON.stringify(this.#server.url), JSON.stringify(url)));
+    writePrivately(this.#kubeconfigOf(name), this.#server.kubeconfigFor(url));
     await this.#copyBootstrapTokens(from, name);
     return { name, url, kubeconfig: this.#kubeconfigOf(name) };
   }

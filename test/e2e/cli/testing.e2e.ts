@@ -1,5 +1,5 @@
 /** `gunwale/testing` in this checkout. testing-runners.e2e.ts has the packed package. */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
@@ -49,6 +49,15 @@ describe('clones', () => {
     await expect(fetch(a.url)).rejects.toMatchObject({ cause: { code: 'ECONNREFUSED' } });
     await expect(a.clone()).rejects.toThrow('The cluster was stopped.');
     await Promise.all([b.stop(), ofA.stop()]);
+  });
+
+  test("have their own address after kubectl has rewritten their source's kubeconfig", async () => {
+    const original = readFileSync(prepared.kubeconfig);
+    onTestFinished(() => writeFileSync(prepared.kubeconfig, original));
+    await kubectlIn(temporaryFolder(), prepared.kubeconfig, 'config', 'set-context', '--current', '--namespace=shop');
+    await using clone = await prepared.clone();
+    const view = ['config', 'view', '-o=jsonpath={.clusters[0].cluster.server}'];
+    expect(await kubectlIn(temporaryFolder(), clone.kubeconfig, ...view)).toBe(clone.url);
   });
 
   test('keep the version, options and controllers, and are not throttled', async () => {
