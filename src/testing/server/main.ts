@@ -36,7 +36,7 @@ async function serve(id: number, flags: string[], folder: string): Promise<void>
     await untilNodesReady(cluster, Number(options.values['simulated-nodes'] ?? 0), stopping.signal);
     if (stopping.signal.aborted) return;
     const clones = new Clones(cluster, options, folder);
-    const sessions = new Sessions(clones, folder);
+    const sessions = new Sessions(clones, folder, stopping.signal);
     await sessions.listen();
     const own = sessions.publish({ name: 'default', kubeconfig: cluster.kubeconfig, url: cluster.url });
     process.on('message', (call: CallMessage) => void sessions.answer(call, own).then(reply));

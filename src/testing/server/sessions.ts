@@ -15,14 +15,16 @@ const SECRET_LENGTH = 64;
 export class Sessions {
   readonly #clones: Clones;
   readonly #folder: string;
+  readonly #stopping: AbortSignal;
   readonly #bySecret = new Map<string, ClusterAddress>();
   /** Half open, so that a client learns when its clones are gone. */
   readonly #listener = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#accept(socket));
 
   /** The handles are written to `folder`. */
-  constructor(clones: Clones, folder: string) {
+  constructor(clones: Clones, folder: string, stopping: AbortSignal) {
     this.#clones = clones;
     this.#folder = folder;
+    this.#stopping = stopping;
   }
 
   async listen(): Promise<void> {
@@ -85,7 +87,11 @@ export class Sessions {
       // The process was killed.
     }
     for (const { cluster = own } of await Promise.all(replies))
-      if (cluster !== own) await this.#remove(cluster.name).catch(({ message }: Error) => say(`gunwale: ${message}`));
+      if (cluster !== own)
+        await this.#remove(cluster.name).catch(({ message }: Error) => {
+          // A server that is stopping removes all clones anyway.
+          if (!this.#stopping.aborted) say(`gunwale: ${message}`);
+        });
     socket.end();
   }
 }

@@ -180,6 +180,14 @@ describe('a test process', () => {
     expect(names).not.toContain('clone');
   });
 
+  // As Jest does with the cluster of its globalSetup.
+  test('that ends together with an attachment reports no error', async () => {
+    const running = run(`const attached = await require(process.argv[1]).attachCluster((await startCluster()).handle);
+      await Promise.all([attached.clone(), attached.clone()]);`);
+    expect(await running.ended).toEqual({ code: 0, stdout: '', stderr: '' });
+    await expectNoTrace(running.folder);
+  });
+
   test('whose group is killed leaves nothing', async () => {
     const { child, printed, folder } = run(`await startCluster(); console.log('up'); setInterval(() => {}, 1000);`);
     await printed('up\n');
