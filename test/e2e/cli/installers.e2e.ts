@@ -11,7 +11,8 @@ import { copyCheckout, PATH } from './checkout.ts';
 import { npm } from './installation.ts';
 import { launch, outputOf } from './run.ts';
 
-const MAX_MEGABYTES = 280;
+/** The manual says 280, of which 245 are dependencies. The margin is for their updates and for other file systems. */
+const MAX_MEGABYTES = 285;
 const VERSIONS = [20, 22, 24];
 const tools = mkdtempSync(join(tmpdir(), 'gunwale-'));
 const tarball = join(tools, 'gunwale.tgz');
@@ -30,6 +31,9 @@ await once(socket, 'secureConnect');
 console.log(parseInt(process.versions.node), socket.alpnProtocol, String(nodes));
 socket.destroy();
 await cluster.stop();`;
+
+/** pnpm fails unless it is told whether to run each install script. */
+const PNPM_ADD = 'pnpm add --allow-build=!esbuild,!gunwale,!workerd';
 
 const SCRIPTS = {
   library: 'node program.mjs',
@@ -50,7 +54,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(tools, { recursive: true, force: true }));
 
 describe.each(VERSIONS)('Node.js %i', (version) => {
-  test.each(['npm install', 'npm install --ignore-scripts', 'pnpm add', 'yarn add'])('%s', async (install) => {
+  test.each(['npm install', 'npm install --ignore-scripts', PNPM_ADD, 'yarn add'])('%s', async (install) => {
     const project = temporaryFolder();
     const env = {
       ...process.env,
@@ -68,10 +72,7 @@ describe.each(VERSIONS)('Node.js %i', (version) => {
     const offline = (script: string) => online('sh', projectFile('test/runner/network.sh'), manager!, 'run', script);
     writeFileSync(join(project, 'package.json'), JSON.stringify({ name: 'project', scripts: SCRIPTS }));
     writeFileSync(join(project, 'program.mjs'), PROGRAM);
-    const installed = await online(manager!, ...args, `gunwale@file:${tarball}`).ended;
-    // pnpm installs everything, and then asks about install scripts, as for every project that has wrangler.
-    if (manager === 'pnpm') expect(installed.stdout + installed.stderr).toContain('ERR_PNPM_IGNORED_BUILDS');
-    else expect(installed).toMatchObject({ code: 0 });
+    await outputOf(online(manager!, ...args, `gunwale@file:${tarball}`));
 
     const hasPrivateNode = version < 24 && install === 'npm install';
     const protocol = version === 24 || hasPrivateNode ? 'h2' : 'http/1.1';
@@ -90,4 +91,21 @@ describe.each(VERSIONS)('Node.js %i', (version) => {
     );
     expect(globSync('cache/gunwale/node-*/*', { cwd: project })).toHaveLength(downloads ? 1 : 0);
   });
+});
+
+test('without install scripts, gunwale/testing fetches a newer Node.js below 20.18', async () => {
+  const project = temporaryFolder({ 'package.json': '{}', 'program.mjs': PROGRAM });
+  await npm(project, 'install', '--ignore-scripts', tarball, `${NODE_PACKAGE.name}@20.17`);
+  const env = {
+    ...process.env,
+    PATH: [join(project, 'node_modules/.bin'), PATH].join(delimiter),
+    XDG_CACHE_HOME: join(project, 'cache'),
+    // The server runs without a network, and npm has Node.js 24 in its cache by now.
+    npm_config_offline: 'true',
+    npm_config_cache: (await npm(tools, 'config', 'get', 'cache')).trim(),
+    npm_config_registry: registry,
+  };
+  const program = launch(['sh', projectFile('test/runner/network.sh'), 'node', 'program.mjs'], project, env);
+  expect(await outputOf(program)).toContain('20 h2 node/simulated-');
+  expect(globSync('cache/gunwale/node-*/*', { cwd: project })).toHaveLength(1);
 });
