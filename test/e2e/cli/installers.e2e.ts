@@ -11,8 +11,7 @@ import { copyCheckout, PATH } from './checkout.ts';
 import { npm } from './installation.ts';
 import { launch, outputOf } from './run.ts';
 
-/** The manual says 280, of which 245 are dependencies. The margin is for their updates and for other file systems. */
-const MAX_MEGABYTES = 285;
+const MAX_MEGABYTES = 280;
 const VERSIONS = [20, 22, 24];
 const tools = mkdtempSync(join(tmpdir(), 'gunwale-'));
 const tarball = join(tools, 'gunwale.tgz');
