@@ -44,6 +44,9 @@ test('kubeadm finds a signed cluster-info and its configuration, and a later tok
   expect(await kubectl('get clusterrolebindings -o name')).not.toContain('kubeadm');
   await cli('node token default --kubeadm');
   await kubectl('patch -n kube-system configmap kubelet-config -p {"data":{"kubelet":"edited"}}');
+  const outdated = { ClusterConfiguration: 'clusterName: edited\nkubernetesVersion: v1.35.0\n' };
+  writeFileSync(join(server.folder, 'patch.json'), JSON.stringify({ data: outdated }));
+  await kubectl('patch -n kube-system configmap kubeadm-config --patch-file patch.json');
   const [, , address, , token, , pin] = (await cli('node token default --kubeadm')).trim().split(' ');
   const authority = readFileSync(join(server.folder, 'data/pki/ca.crt'), 'utf8');
   const key = new X509Certificate(authority).publicKey.export({ type: 'spki', format: 'der' });
@@ -60,6 +63,10 @@ test('kubeadm finds a signed cluster-info and its configuration, and a later tok
   const node = anonymous.withCredentials({ authorization: `Bearer ${token}` });
   const read = (path: string) => node.text('GET', `/api/v1/namespaces/kube-system/${path}`);
   expect(await read('configmaps/kubelet-config')).toContain('edited');
+  expect(parse(JSON.parse(await read('configmaps/kubeadm-config')).data.ClusterConfiguration)).toEqual({
+    clusterName: 'edited',
+    kubernetesVersion: JSON.parse(await anonymous.text('GET', '/version')).gitVersion,
+  });
   expect(await read('configmaps/kube-proxy')).toContain('KubeProxyConfiguration');
   await expect(read('secrets')).rejects.toThrow('403');
   await expect(node.text('GET', '/api/v1/nodes/new')).rejects.toThrow('404');

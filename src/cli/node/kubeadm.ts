@@ -14,6 +14,7 @@ import { BOOTSTRAP_GROUP, kubeadmObjects } from './kubeadm-objects.ts';
 
 const CLUSTER_INFO = '/api/v1/namespaces/kube-public/configmaps/cluster-info';
 const SYSTEM = '/api/v1/namespaces/kube-system';
+const KUBEADM_CONFIG = `${SYSTEM}/configmaps/kubeadm-config`;
 const SIGNING_MS = 15_000;
 const USE_AGENT = 'or leave out --kubeadm to join through the agent';
 
@@ -21,7 +22,7 @@ interface ConfigMap {
   data?: Record<string, string>;
 }
 
-/** Returns the command to run on a node. Objects that exist are kept, but for the kubeconfig in `cluster-info`. */
+/** Returns the command to run on a node. Objects that exist are kept, but for the version and the public kubeconfig. */
 export async function kubeadmJoinCommand(name: string, flags: TargetFlags, lifetimeSeconds: number): Promise<string> {
   if (name !== 'default')
     throw new UsageError(`kubeadm cannot join a cluster under a path (/clusters/${name}). Use default, ${USE_AGENT}.`);
@@ -42,9 +43,21 @@ export async function kubeadmJoinCommand(name: string, flags: TargetFlags, lifet
       if (!hasStatus(error, 409)) throw error;
     });
   }
+  await updateVersion(admin, gitVersion);
   await admin.text('PATCH', CLUSTER_INFO, { data: { kubeconfig: await publicKubeconfig(address, authority) } });
   const token = await createToken(admin, visitor, lifetimeSeconds);
   return `kubeadm join ${shellWord(address)} --token ${token} --discovery-token-ca-cert-hash ${pinOf(authorities[0]!)}`;
+}
+
+/** kubeadm checks its own version against this one, which an upgrade or rollback outdates. */
+async function updateVersion(admin: Client, version: string): Promise<void> {
+  const { parseDocument } = await import('yaml');
+  const config = await admin.json<ConfigMap>('GET', KUBEADM_CONFIG);
+  const document = parseDocument(config.data?.ClusterConfiguration ?? '');
+  if (document.errors.length > 0 || (document.get('kubernetesVersion') ?? version) === version) return;
+  document.set('kubernetesVersion', version);
+  const data = { ...config.data, ClusterConfiguration: String(document) };
+  await admin.text('PUT', KUBEADM_CONFIG, { ...config, data });
 }
 
 const PUBLISH_MS = 10_000;
@@ -122,7 +135,7 @@ async function createToken(admin: Client, visitor: Client, lifetimeSeconds: numb
 
 async function checkToken(visitor: Client, id: string, secret: string): Promise<void> {
   const node = visitor.withCredentials({ authorization: `Bearer ${id}.${secret}` });
-  await node.text('GET', `${SYSTEM}/configmaps/kubeadm-config`).catch((error: unknown) => {
+  await node.text('GET', KUBEADM_CONFIG).catch((error: unknown) => {
     if (!hasStatus(error, 401)) throw error;
     throw new UsageError(`The cluster refuses bootstrap tokens. Turn on --enable-bootstrap-token-auth, ${USE_AGENT}.`);
   });
