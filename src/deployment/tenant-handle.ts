@@ -22,6 +22,7 @@ import { SharedRound } from '../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { badRequest, conflict, StatusError, tooManyRequests } from '../machinery/status/status.ts';
+import { atRevision } from '../protocol/at-revision.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
 import {
@@ -224,9 +225,8 @@ export class TenantHandle implements Tenant {
 
   /** False if the record has changed since it was read. */
   async #replace(existing: Existing | undefined, operations: Operation[]): Promise<boolean> {
-    const key = SETTINGS_KEY;
     const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
-      conditions: [existing ? { type: 'revision', key, revision: existing.revision } : { type: 'absent', key }],
+      conditions: [atRevision(SETTINGS_KEY, existing?.revision)],
       operations,
     });
     notePolicyRevision(this.ref.uid, result.policyRevision);

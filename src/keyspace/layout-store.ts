@@ -1,4 +1,5 @@
-import { type Condition, type Keyspace, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
+import { atRevision } from '../protocol/at-revision.ts';
+import { type Keyspace, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
 import { decodeLayout, encodeLayout, LAYOUT_KEY, type Layout } from '../protocol/layout.ts';
 import type { Location } from '../protocol/placement.ts';
 
@@ -30,9 +31,7 @@ export class LayoutStore {
       const before = record && decodeLayout(record.value);
       const after = change(before);
       if (after === undefined || JSON.stringify(after) === JSON.stringify(before)) return after;
-      const condition: Condition = record
-        ? { type: 'revision', key, revision: record.modRevision }
-        : { type: 'absent', key };
+      const condition = atRevision(key, record?.modRevision);
       if ((await this.#shard.propose({ conditions: [condition], operations: [putLayout(after)] })).ok) return after;
     }
   }

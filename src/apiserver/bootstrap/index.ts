@@ -1,11 +1,11 @@
 import type { TenantUid } from '../../machinery/api/identity.ts';
+import { atRevision } from '../../protocol/at-revision.ts';
 import { controllerWork, enqueue } from '../../protocol/controller-work.ts';
 import type { Batch, Condition, Keyspace, Operation, StoredRecord } from '../../protocol/keyspace.ts';
 import { startupWork } from '../config/active-loops.ts';
 import { MARKER } from '../config/bootstrap-marker.ts';
 import type { Config } from '../config/index.ts';
 import { portRecord } from '../registry/services/allocation.ts';
-import { atRevision } from '../tenants/at-revision.ts';
 import { markerOperation, parseMarker, syncedFor, VERSION } from './marker.ts';
 import { type BootstrapInput, bootstrapObjects } from './objects.ts';
 import { createdFrom, identityOf, keyOfEntry, putObject } from './records.ts';

@@ -1,5 +1,5 @@
+import { atRevision } from '../../protocol/at-revision.ts';
 import type { Operation, Revision } from '../../protocol/keyspace.ts';
-import { atRevision } from '../tenants/at-revision.ts';
 import type { Tenant } from '../tenants/tenant.ts';
 import { putJson } from './snapshots/writer.ts';
 

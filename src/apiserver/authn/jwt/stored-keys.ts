@@ -5,9 +5,9 @@
 
 import type { JWK } from 'jose';
 import { passiveOf } from '../../../keyspace/view.ts';
+import { atRevision } from '../../../protocol/at-revision.ts';
 import { PLAIN_META, type Revision, type Store } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
-import { atRevision } from '../../tenants/at-revision.ts';
 import { digest } from '../static-token.ts';
 
 const PREFIX = '/gunwale/provider-keys/';

@@ -22,14 +22,12 @@ import { withSpec, withSpecExceptVersion } from '../lifecycle/spec-settings.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { type Entry, entryOf } from '../snapshots/entries.ts';
 import { linesOf } from '../snapshots/format.ts';
-import { writeEntries } from '../snapshots/writer.ts';
+import { PART_MEMORY, writeEntries } from '../snapshots/writer.ts';
 import { resetCluster, restoredCluster } from './cluster-objects.ts';
 import { Progress } from './progress.ts';
 import { isRecordLine, type RebuildStatus } from './protocol.ts';
 import { DIRECTORY_PREFIX, putOf } from './records.ts';
 
-/** A part as text, tree, records and proposal. */
-const PART_MEMORY = 16 << 20;
 const RECORDS_PER_BATCH = 200;
 
 async function progressOf(deployment: Deployment, name: string, id: string): Promise<Progress> {

@@ -3,11 +3,11 @@
  * A write that adds to it commits with a reservation, on condition that no quota has changed.
  */
 
+import { atRevision } from '../../../protocol/at-revision.ts';
 import type { Keyspace } from '../../../protocol/keyspace.ts';
 import { refusal } from '../../admission/chain.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes, Charge, Plugin } from '../../context/context.ts';
-import { atRevision } from '../../tenants/at-revision.ts';
 import {
   CLUSTERS_PREFIX,
   type ClusterObject,

@@ -1,10 +1,10 @@
 /** Bounds how often a user without `escalate` has all of a cluster read or written. The storage limit bounds each time. */
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { forbidden, tooManyRequests } from '../../../machinery/status/status.ts';
+import { atRevision } from '../../../protocol/at-revision.ts';
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes } from '../../context/context.ts';
-import { atRevision } from '../../tenants/at-revision.ts';
 import { CLUSTER_RESOURCE, type ClusterObject, type ClusterSpec, versionOf } from '../../tenants/cluster-resource.ts';
 import { DAY_MS, limitCause, limitsOf } from '../../tenants/limits.ts';
 import type { Deployment } from '../../tenants/tenant.ts';

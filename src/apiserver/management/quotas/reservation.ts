@@ -5,8 +5,9 @@
  * earlier write at least once, and every later write counts it. It commits on condition that its reservation still exists,
  * which makes it safe for anyone to delete one.
  */
+
+import { atRevision } from '../../../protocol/at-revision.ts';
 import { type Batch, type Keyspace, PLAIN_META, type Revision, type StoredRecord } from '../../../protocol/keyspace.ts';
-import { atRevision } from '../../tenants/at-revision.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 import { deletesOf, putJson } from '../snapshots/writer.ts';
 import type { Amounts } from './amounts.ts';

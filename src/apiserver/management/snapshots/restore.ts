@@ -27,10 +27,7 @@ import { type Job, runJob } from './jobs.ts';
 import { restoreMarker } from './marker.ts';
 import { withoutRealNodes } from './real-nodes.ts';
 import { isCommitted, partKey, RESTORE_KEY, RestoreRecord, VERSION_CHANGED } from './restore-record.ts';
-import { clearObjects, deletesOf, putJson, writeEntries } from './writer.ts';
-
-/** A part as bytes, text, tree, records and proposal. */
-const PART_MEMORY = 16 << 20;
+import { clearObjects, deletesOf, PART_MEMORY, putJson, writeEntries } from './writer.ts';
 
 export const finishRestore: ReconcileStep = async (managed) => {
   if (managed.isNew) return {};

@@ -28,6 +28,8 @@ import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { jsonLine } from './format.ts';
 import { isBootstrapToken } from './reader.ts';
 
+/** What writing one part takes, as bytes, text, tree, records and proposal. */
+export const PART_MEMORY: number = 16 << 20;
 const BATCH = { bytes: 1 << 20, operations: 1_000 };
 const ROOT_CA = /^\/registry\/configmaps\/[^/]+\/kube-root-ca\.crt$/;
 

@@ -1,4 +1,4 @@
-import type { Condition, Revision } from '../../protocol/keyspace.ts';
+import type { Condition, Revision } from './keyspace.ts';
 
 /** The condition that a record is as it was read. Without a revision, it must still be absent. */
 export const atRevision = (key: string, revision: Revision | undefined): Condition =>
