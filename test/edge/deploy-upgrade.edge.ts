@@ -8,7 +8,7 @@ import { CODE_VERSION_PATH, type CodeVersionReport } from '../../src/protocol/co
 import { gunwale, outputOf, type Running } from '../e2e/cli/run.ts';
 import { MockCloudflare } from '../support/cloudflare/api.ts';
 import { CUSTOM_HOST, openZone, type Zone } from '../support/cloudflare/zone.ts';
-import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, releaseFolder } from '../support/release.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
 
@@ -22,7 +22,7 @@ const run = (args: string[], more: NodeJS.ProcessEnv = {}): Running => gunwale(a
 const report = (): Promise<CodeVersionReport> => rig.json(CODE_VERSION_PATH, { token: null });
 
 beforeAll(async () => {
-  const versions = { released: await buildBundle(releaseFolder(LAST_RELEASE)) };
+  const versions = { released: await buildBundle(releaseFolder(RELEASE_0_1_0)) };
   rig = await startRig({ versions, isolates: 1, rtt: 0 });
   const bindings = Object.entries(rig.bindings).map(([name, text]) => ({ name, type: 'secret_text', text }));
   bindings.find(({ name }) => name === 'GUNWALE_PLACEMENT')!.type = 'plain_text';

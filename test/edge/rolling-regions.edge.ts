@@ -1,6 +1,6 @@
 /** A group in three regions that mixes the last release with the current code, whose followers serve nearby Workers. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, releaseFolder } from '../support/release.ts';
 import { CORE, callsDuring, named } from './api-support.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
@@ -10,7 +10,7 @@ import { WriteLoad } from './write-load.ts';
 let rig: Rig;
 
 beforeAll(async () => {
-  const versions = { released: await buildBundle(releaseFolder(LAST_RELEASE)), current: await buildBundle() };
+  const versions = { released: await buildBundle(releaseFolder(RELEASE_0_1_0)), current: await buildBundle() };
   rig = await startRig({ versions, rtt: 100, settings: { controlLoops: 'none' } });
   for (const isolate of [1, 2]) await rig.switchVersion(`worker-${isolate}`, 'current');
   await rig.json(`${CORE}/serviceaccounts`, { method: 'POST', body: named('default') });

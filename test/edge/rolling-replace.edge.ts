@@ -1,10 +1,10 @@
-// A group that mixes the last release, whose replicas send no group tag and store no group, with the current code.
+// A group that mixes release 0.1.0, whose replicas send no group tag and store no group, with the current code.
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { VERSION_PATH } from '../../src/apiserver/tenants/management.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
-import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, releaseFolder } from '../support/release.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
 import { expectNothingLost, lead, storedNames, watchLoad } from './rolling-support.ts';
@@ -17,7 +17,7 @@ const ISOLATE: Record<Version, number> = { released: 0, current: 1 };
 let rig: Rig;
 
 beforeAll(async () => {
-  const versions = { released: await buildBundle(releaseFolder(LAST_RELEASE)), current: await buildBundle() };
+  const versions = { released: await buildBundle(releaseFolder(RELEASE_0_1_0)), current: await buildBundle() };
   // In one region, so that leadership stays where the test puts it.
   rig = await startRig({ versions, isolates: 2, rtt: 20, placement: { replicas: 3, locations: ['wnam'] } });
   await rig.switchVersion(`worker-${ISOLATE.current}`, 'current');

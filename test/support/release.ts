@@ -2,9 +2,9 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 
-/** The released versions, whose data and wire formats the current code must accept. */
+/** The released versions, whose data and wire formats the current code must accept. The first two were both 0.1.0. */
 export const FIRST_RELEASE = '4803aff7439e3d17ed793ff6f7593e125bdd11c5';
-export const LAST_RELEASE = 'f110e012b771208ff53de5fee563940164e7efdc';
+export const RELEASE_0_1_0 = 'f110e012b771208ff53de5fee563940164e7efdc';
 export const RELEASE_0_2_0 = '282d5846a7e33e8465127f4cfd7c5ae0e3d779d9';
 
 const CHECKOUT = join(import.meta.dirname, '../..');

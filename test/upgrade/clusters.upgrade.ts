@@ -5,7 +5,7 @@ import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { type Api, type Tree, until } from '../e2e/api.ts';
 import { readLiveFiles } from '../support/live-files.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, releaseFolder } from '../support/release.ts';
 import {
   ClusterApi,
   COLLECTIONS,
@@ -64,7 +64,7 @@ async function restart(root?: string): Promise<void> {
 }
 
 beforeAll(async () => {
-  const release = releaseFolder(LAST_RELEASE);
+  const release = releaseFolder(RELEASE_0_1_0);
   server = await startLocalCluster([...QUIET, '--shards', '2'], undefined, release);
   const released = (...args: string[]): Promise<string> => command(server, args, release);
   await released('cluster', 'create', 'shop', ...QUIET);
@@ -107,7 +107,7 @@ afterAll(async () => {
   server?.remove();
 });
 
-describe('a data folder in which the last release replaced all first replicas, after SIGKILL', () => {
+describe('a data folder in which release 0.1.0 replaced all first replicas, after SIGKILL', () => {
   test.each(POPULATED)('has every object of %s unchanged, read with the old kubeconfig', async (name) => {
     expect(Object.keys(before[name]!).length).toBeGreaterThan(150);
     expect(withoutLastWrites(await dump(apiOf(name)))).toEqual(before[name]);
@@ -155,7 +155,7 @@ describe('a data folder in which the last release replaced all first replicas, a
     // Repeating a replacement writes it. So does a search, but the check at start-up may find the group first.
     for (const [name, shard] of REPLACED)
       await replaceReplica(name === 'default' ? apiOf(name) : operatorOf(name), shard, 3);
-    await restart(releaseFolder(LAST_RELEASE));
+    await restart(releaseFolder(RELEASE_0_1_0));
     try {
       for (const [i, name] of POPULATED.entries())
         expect((await apiOf(name).get(`${path}/later`)).json).toEqual(written[i]);
@@ -173,7 +173,7 @@ test('the upgraded Cluster resource has spec.kubeconfigSecret', async () => {
   expect((await apiOf('gitops').get(`${CORE}/secrets/hidden`)).json.data).toEqual({ secret: SECRET });
 });
 
-describe('snapshots of the last release', () => {
+describe('snapshots of release 0.1.0', () => {
   /** A restore gives each object a new version, and a few describe the cluster that holds them. */
   async function expectRestored(name: string, source: string): Promise<void> {
     const isOwn = ({ metadata }: Tree): boolean =>

@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { until } from '../e2e/api.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, releaseFolder } from '../support/release.ts';
 import { ClusterApi, crash, dump, populate, replaceReplica, votersOf } from './support.ts';
 
 const FLAGS = ['--processes', '3', '--control-loops', 'none'];
@@ -15,7 +15,7 @@ function erase({ folder }: StartedCluster, role: string): void {
 }
 
 test('finds system and default when the release repaired two lost disks, and the third is lost too', async () => {
-  let server = await startLocalCluster(FLAGS, undefined, releaseFolder(LAST_RELEASE));
+  let server = await startLocalCluster(FLAGS, undefined, releaseFolder(RELEASE_0_1_0));
   onTestFinished(async () => {
     await server.stop();
     server.remove();

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { type Api, type Tree, until } from '../e2e/api.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { LAST_RELEASE, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, releaseFolder } from '../support/release.ts';
 import { ClusterApi, CORE, command, populate } from './support.ts';
 
 let server: StartedCluster;
@@ -27,7 +27,7 @@ async function switchTo(root?: string, ...flags: string[]): Promise<void> {
 }
 
 beforeAll(async () => {
-  release = releaseFolder(LAST_RELEASE);
+  release = releaseFolder(RELEASE_0_1_0);
   server = await startLocalCluster([], undefined, release);
   ({ port } = server.run());
   for (const name of ['shop', 'stays']) {
@@ -45,14 +45,14 @@ afterAll(async () => {
   server?.remove();
 });
 
-test("the last release's clusters stay 1.36, and report it", async () => {
+test('the clusters of release 0.1.0 stay 1.36, and report it', async () => {
   const reported = async (): Promise<string> =>
     (await apiOf('system').get(CLUSTERS_PATH)).json.items.map(({ status }: Tree) => status.version).join();
   await until(async () => (await reported()) === '1.36,1.36,1.36,1.36', 'the version of every cluster');
   expect([await minorOf('default'), await minorOf('shop')]).toEqual(['36', '36']);
 });
 
-test('the last release refuses a 1.37 cluster and its snapshot, and serves the others', async () => {
+test('release 0.1.0 refuses a 1.37 cluster and its snapshot, and serves the others', async () => {
   await command(server, ['snapshot', 'save', 'shop', '1.36.snapshot']);
   await change('shop', '1.37');
   expect(await minorOf('shop')).toBe('37');
@@ -66,7 +66,7 @@ test('the last release refuses a 1.37 cluster and its snapshot, and serves the o
   expect((await apiOf('stays').get(`${CORE}/configmaps/large`)).code).toBe(200);
 });
 
-test('the last release refuses a data folder whose default cluster is 1.37', async () => {
+test('release 0.1.0 refuses a data folder whose default cluster is 1.37', async () => {
   await switchTo(undefined, '--kubernetes-version=1.37');
   await switchTo();
   expect(await minorOf('default')).toBe('37');
@@ -74,7 +74,7 @@ test('the last release refuses a data folder whose default cluster is 1.37', asy
   await expect(restart(release)).rejects.toThrow('has format 4');
 });
 
-test('the last release serves both again after a rollback', async () => {
+test('release 0.1.0 serves both again after a rollback', async () => {
   await restart(undefined, '--kubernetes-version=1.36');
   await change('shop', '1.36');
   await switchTo(release);

@@ -1,13 +1,13 @@
-/** The last release does not know `offline`, and would call the servers that a copy's objects name. */
+/** Release 0.1.0 does not know `offline`, and would call the servers that a copy's objects name. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startLocalCluster } from '../../support/local-cluster.ts';
-import { LAST_RELEASE, releaseFolder } from '../../support/release.ts';
+import { RELEASE_0_1_0, releaseFolder } from '../../support/release.ts';
 import { ClusterApi, command } from '../../upgrade/support.ts';
 
-test('the last release refuses an offline cluster, its clone and its snapshot, and serves one that is online again', async () => {
-  const release = releaseFolder(LAST_RELEASE);
+test('release 0.1.0 refuses an offline cluster, its clone and its snapshot, and serves one that is online again', async () => {
+  const release = releaseFolder(RELEASE_0_1_0);
   let server = await startLocalCluster([], undefined, release);
   onTestFinished(async () => {
     if (server.child.exitCode === null) await server.stop();

@@ -7,12 +7,12 @@ import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest
 import { type OutboundRequest, outboundOf } from '../../../src/apiserver/outbound/index.ts';
 import { type Egress, openEgress } from '../../../src/egress/index.ts';
 import { PING_MS } from '../../../src/egress/replies.ts';
-import { FIRST_RELEASE, LAST_RELEASE, releaseFolder } from '../../support/release.ts';
+import { FIRST_RELEASE, RELEASE_0_1_0, releaseFolder } from '../../support/release.ts';
 import { type Page, startProxy, type TunnelProxy } from './proxy.ts';
 
 const [host, PEER, CLOSED] = ['127.0.0.1', 7100, 7101];
-const PORTS = { current: 7102, [FIRST_RELEASE]: 7103, [LAST_RELEASE]: 7104 } as const;
-const RELEASES = [FIRST_RELEASE, LAST_RELEASE] as const;
+const PORTS = { current: 7102, [FIRST_RELEASE]: 7103, [RELEASE_0_1_0]: 7104 } as const;
+const RELEASES = [FIRST_RELEASE, RELEASE_0_1_0] as const;
 type Version = keyof typeof PORTS;
 
 const REFUSED = { url: `http://${host}:${CLOSED}/` };
