@@ -1,15 +1,14 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { valuesOf } from '../e2e/monitoring/series.ts';
-import { releaseFolder } from '../support/release.ts';
-import { buildBundle } from './bundle.ts';
+import { FIRST_RELEASE } from '../support/release.ts';
 import { type Rig, startRig } from './rig.ts';
-import { expectNothingLost, lead, watchLoad } from './rolling-support.ts';
+import { expectNothingLost, lead, versionsWith, watchLoad } from './rolling-support.ts';
 import { WriteLoad } from './write-load.ts';
 
 let rig: Rig;
 
 beforeAll(async () => {
-  const versions = { released: await buildBundle(releaseFolder()), current: await buildBundle() };
+  const versions = await versionsWith(FIRST_RELEASE);
   rig = await startRig({ versions, legacyConfig: true, isolates: 2, rtt: 20 });
 });
 afterAll(() => rig?.stop());

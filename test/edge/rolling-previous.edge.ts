@@ -1,18 +1,18 @@
 /** A deployment that mixes release 0.2.0 with the current code. */
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
-import { statusOf } from './api-support.ts';
-import { buildBundle } from './bundle.ts';
+import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { RELEASE_0_2_0 } from '../support/release.ts';
+import { CORE, deploy, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
-import { expectNothingLost, lead, watchLoad } from './rolling-support.ts';
+import { expectNothingLost, lead, switchObjects, versionsWith, watchLoad } from './rolling-support.ts';
 import { createCluster, deleteCluster, updateCluster } from './tenant-support.ts';
 import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
 
 let rig: Rig;
 
 beforeAll(async () => {
-  const versions = { released: await buildBundle(releaseFolder(RELEASE_0_2_0)), current: await buildBundle() };
+  const versions = await versionsWith(RELEASE_0_2_0);
   // In one region, so that leadership stays where the test puts it.
   rig = await startRig({ versions, isolates: 2, rtt: 20, placement: { replicas: 3, locations: ['wnam'] } });
   await rig.switchVersion('worker-1', 'current');
@@ -45,6 +45,33 @@ it('creates a cluster that both versions of the Worker serve', async () => {
     expect(await cluster.json(`${CONFIG_MAPS}/c${isolate}`, { isolate: 1 - isolate })).toEqual(created);
   }
 });
+
+it('runs the workloads of a created cluster, and keeps its pods, while its objects are upgraded and rolled back', async () => {
+  const cluster = await createCluster(rig, 'workloads', { settings: { simulatedNodes: 2 } });
+  const path = '/apis/apps/v1/namespaces/default/deployments/web';
+  await deploy(cluster, 'web', 0);
+  let pods: string[] = [];
+  const addPod = async (isolate: number): Promise<void> => {
+    const replicas = pods.length + 1;
+    await cluster.json(path, { method: 'PATCH', body: { spec: { replicas } }, isolate });
+    const other = { isolate: 1 - isolate };
+    await expect.poll(() => cluster.json(path, other)).toMatchObject({ status: { readyReplicas: replicas } });
+    const { items } = await cluster.json<{ items: KubeObject[] }>(`${CORE}/pods`, other);
+    const uids = items.map(({ metadata }) => metadata.uid!);
+    expect([uids.length, pods.filter((uid) => !uids.includes(uid))]).toEqual([replicas, []]);
+    pods = uids;
+  };
+  await addPod(0);
+  // In this order, each version's controllers and Worker meet a group that has only the other's replicas.
+  for (const version of ['current', 'released'])
+    for (const objects of ['', '/main/1', '/main/[23]', '/telemetry']) {
+      await switchObjects(rig, new RegExp(`^${cluster.uid}${objects}$`), version);
+      for (const isolate of [0, 1]) {
+        await addPod(isolate);
+        expect(await (await cluster.fetch('/metrics', { isolate })).text()).toContain('apiserver_request_total{');
+      }
+    }
+}, 400_000);
 
 it('manages clusters whose objects have another version than the dispatcher', async () => {
   const { uid } = await createCluster(rig, 'newer', { jurisdiction: 'eu', replicas: 1 });

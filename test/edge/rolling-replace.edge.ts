@@ -4,10 +4,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { VERSION_PATH } from '../../src/apiserver/tenants/management.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
-import { RELEASE_0_1_0, releaseFolder } from '../support/release.ts';
-import { buildBundle } from './bundle.ts';
+import { RELEASE_0_1_0 } from '../support/release.ts';
 import { type Rig, startRig } from './rig.ts';
-import { expectNothingLost, lead, storedNames, watchLoad } from './rolling-support.ts';
+import { expectNothingLost, lead, storedNames, versionsWith, watchLoad } from './rolling-support.ts';
 import { createCluster, systemOf } from './tenant-support.ts';
 import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
 
@@ -17,7 +16,7 @@ const ISOLATE: Record<Version, number> = { released: 0, current: 1 };
 let rig: Rig;
 
 beforeAll(async () => {
-  const versions = { released: await buildBundle(releaseFolder(RELEASE_0_1_0)), current: await buildBundle() };
+  const versions = await versionsWith(RELEASE_0_1_0);
   // In one region, so that leadership stays where the test puts it.
   rig = await startRig({ versions, isolates: 2, rtt: 20, placement: { replicas: 3, locations: ['wnam'] } });
   await rig.switchVersion(`worker-${ISOLATE.current}`, 'current');

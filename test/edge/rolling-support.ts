@@ -1,4 +1,6 @@
 import { expect } from 'vitest';
+import { releaseFolder } from '../support/release.ts';
+import { type Bundle, buildBundle } from './bundle.ts';
 import type { Rig } from './rig.ts';
 import { CONFIG_MAPS, type WriteLoad } from './write-load.ts';
 
@@ -9,8 +11,8 @@ interface Item {
 const SELECTED = `${CONFIG_MAPS}?labelSelector=load`;
 
 /** The events of one watch that is never reopened, as `TYPE name`; its end counts as an event. */
-async function watch(rig: Rig, isolate: number, resourceVersion: string): Promise<string[]> {
-  const response = await rig.fetch(`${SELECTED}&watch=1&resourceVersion=${resourceVersion}`, { isolate });
+async function watch(rig: Rig, path: string, isolate: number, resourceVersion: string): Promise<string[]> {
+  const response = await rig.fetch(`${path}&watch=1&resourceVersion=${resourceVersion}`, { isolate });
   const events: string[] = [];
   const collect = async () => {
     let rest = '';
@@ -38,10 +40,22 @@ export async function lead(rig: Rig, id: number): Promise<void> {
   await expect.poll(transfer).toBe(id);
 }
 
-/** Watches what a WriteLoad creates, through isolates 0 and 1. */
-export async function watchLoad(rig: Rig): Promise<string[][]> {
-  const { metadata } = await rig.json<Item>(SELECTED);
-  return [await watch(rig, 0, metadata.resourceVersion), await watch(rig, 1, metadata.resourceVersion)];
+/** Watches what a WriteLoad creates, or another path with a query, through isolates 0 and 1. */
+export async function watchLoad(rig: Rig, path = SELECTED): Promise<string[][]> {
+  const { resourceVersion } = (await rig.json<Item>(path)).metadata;
+  return [await watch(rig, path, 0, resourceVersion), await watch(rig, path, 1, resourceVersion)];
+}
+
+/** A rig's `versions`. Every party starts on the release. */
+export async function versionsWith(release: string): Promise<Record<'released' | 'current', Bundle>> {
+  return { released: await buildBundle(releaseFolder(release)), current: await buildBundle() };
+}
+
+/** Moves the existing objects whose names match, of which there must be some. */
+export async function switchObjects(rig: Rig, names: RegExp, version: string): Promise<void> {
+  const objects = rig.objects().filter(({ name }) => names.test(name));
+  expect(objects, String(names)).not.toEqual([]);
+  for (const { name } of objects) await rig.switchVersion(name, version);
 }
 
 /** The names that a WriteLoad stored, oldest first. */
