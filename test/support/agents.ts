@@ -12,7 +12,8 @@ import { type WebSocket, WebSocketServer } from 'ws';
 import { CHECKOUT } from '../runner/execute.ts';
 import { authority } from './authority.ts';
 
-const GUNWALE = join(CHECKOUT, 'src/cli/gunwale.mjs');
+const commandOf = (root: string): string => join(root, 'src/cli/gunwale.mjs');
+const GUNWALE = commandOf(CHECKOUT);
 
 export const gunwale = (deployment: { operatorKubeconfig: string }, ...args: string[]) =>
   new Promise<{ code: number | null; stdout: string; stderr: string }>((resolve) => {
@@ -40,13 +41,14 @@ export function stateFolder(resources: AsyncDisposableStack): string {
   return resources.adopt(mkdtempSync(join(tmpdir(), 'gunwale-node-')), (dir) => rmSync(dir, { recursive: true }));
 }
 
-/** `args`: the words after `gunwale`. Resolves when the agent is ready. */
+/** `args`: the words after `gunwale`, of the project in `root`. Resolves when the agent is ready. */
 export async function startAgent(
   resources: AsyncDisposableStack,
   args: string[],
   dir = stateFolder(resources),
+  root: string = CHECKOUT,
 ): Promise<TestAgent> {
-  const child = spawn(process.execPath, [GUNWALE, ...args, '--state-dir', dir, '--listen', '127.0.0.1:0']);
+  const child = spawn(process.execPath, [commandOf(root), ...args, '--state-dir', dir, '--listen', '127.0.0.1:0']);
   const exited = once(child, 'exit').then(([code]) => code as number | null);
   const stop = () => (child.kill() ? exited : Promise.resolve());
   resources.defer(async () => void (await stop()));

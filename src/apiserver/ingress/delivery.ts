@@ -3,7 +3,7 @@ import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { NOT_CONNECTED, TOO_MANY_CALLS, type Upload } from '../../protocol/tunnel.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { TunnelError, throughAgent } from '../nodes/outbound.ts';
-import { applicationTunnelOf, type Tunnels } from '../nodes/tunnel.ts';
+import { AGENT_TOO_OLD, applicationTunnelOf, type Tunnels } from '../nodes/tunnel.ts';
 import { OutboundError, type OutboundRequest } from '../outbound/types.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
 import { Page } from './page.ts';
@@ -28,9 +28,11 @@ function outageOf({ tunnel }: NodeAgent): Outage | undefined {
   return state === 'open' ? undefined : state;
 }
 
-function markUnreachable(agent: NodeAgent): void {
+function markUnreachable(agent: NodeAgent, reason: string): void {
   const now = Date.now();
-  states.set(agent.tunnel, { first: outageOf(agent)?.first ?? now, last: now }, now, OUTAGE_MS);
+  // An agent that is too old has never served, so no visitor waits for it to return.
+  const first = reason === AGENT_TOO_OLD ? 0 : (outageOf(agent)?.first ?? now);
+  states.set(agent.tunnel, { first, last: now }, now, OUTAGE_MS);
 }
 
 export const wasUnreachable = (agent: NodeAgent): boolean => Date.now() - (outageOf(agent)?.last ?? 0) < UNREACHABLE_MS;
@@ -71,7 +73,7 @@ async function open(tunnels: Tunnels, agent: NodeAgent, signal: AbortSignal | un
     return 'its tunnel was interrupted';
   });
   if (failure === undefined) return states.set(agent.tunnel, 'open', Date.now());
-  markUnreachable(agent);
+  markUnreachable(agent, failure);
   throw disconnected(agent.name, failure);
 }
 
@@ -87,7 +89,7 @@ export async function deliver(
 ): Promise<Response> {
   const send = (sent: OutboundRequest, upload?: Upload): Promise<Response> =>
     throughAgent(tunnels, applicationTunnelOf(agent), sent, { application: true, upload }).catch((error: unknown) => {
-      if (error instanceof TunnelError && error.reason !== TOO_MANY_CALLS) markUnreachable(agent);
+      if (error instanceof TunnelError && error.reason !== TOO_MANY_CALLS) markUnreachable(agent, error.reason);
       throw deliveryError(error, agent.name, upload?.part === 'body');
     });
   const begin = async (sent: OutboundRequest, upload?: Upload): Promise<Response> => {

@@ -16,6 +16,8 @@ import type { NodeAgent } from '../policy/node-agents.ts';
 
 const TIMEOUT_MS = 5_000;
 
+export const AGENT_TOO_OLD = 'its agent is too old to serve Ingresses';
+
 /** The runtime queues calls beyond six, and a queued one must not run out of time. */
 const BATCH = 12;
 
@@ -65,7 +67,7 @@ export class Tunnels {
     await response.body?.cancel();
     if (response.status === 204) return undefined;
     // An older agent takes it for a call without a target.
-    const refusal = response.status === 502 ? 'its agent is too old to serve Ingresses' : NOT_CONNECTED;
+    const refusal = response.status === 502 ? AGENT_TOO_OLD : NOT_CONNECTED;
     return tunnelFailure(response) ?? refusal;
   }
 
