@@ -1,7 +1,7 @@
 /** Reads the Markdown of the manual, as far as tests need it. */
 import { readFileSync } from 'node:fs';
-import { posix } from 'node:path';
-import { projectFile } from '../../src/local/project.ts';
+import { join, posix } from 'node:path';
+import { projectFolder } from '../../src/local/project.ts';
 
 export interface CodeBlock {
   language: string;
@@ -10,7 +10,7 @@ export interface CodeBlock {
 
 const FENCED = /^ *```(\w*)\n(.*?)^ *```$/gms;
 
-export const readPage = (path: string): string => readFileSync(projectFile(path), 'utf8');
+export const readPage = (path: string, root: string = projectFolder): string => readFileSync(join(root, path), 'utf8');
 
 export function codeBlocksOf(markdown: string): CodeBlock[] {
   return [...markdown.matchAll(FENCED)].map(([, language, text]) => ({ language: language!, text: text! }));

@@ -9,6 +9,7 @@ import { parseAllDocuments, stringify } from 'yaml';
 import { projectFile } from '../../../src/local/project.ts';
 import { shellWord } from '../../../src/util/shell.ts';
 import { authority } from '../../support/authority.ts';
+import { readPage } from '../../support/markdown.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { gunwale, launch, listen, outputOf } from './run.ts';
 import { codeBlocks } from './workflows.ts';
@@ -58,7 +59,8 @@ async function startIssuer(): Promise<Issuer> {
   return { url, ca: ca.certificate, tokens };
 }
 
-export async function startDeployment(PATH: string): Promise<Deployment> {
+/** `root` has the manual. The server always runs the current code. */
+export async function startDeployment(PATH: string, root?: string): Promise<Deployment> {
   const folder = temporaryFolder();
   const running = gunwale(['start', '--port=0', '--replicas=1'], folder);
   onTestFinished(async () => void (await running.stop()));
@@ -68,7 +70,7 @@ export async function startDeployment(PATH: string): Promise<Deployment> {
   const operator = (script: string): Promise<string> =>
     outputOf(launch(['bash', '-ec', prelude + script], folder, { PATH, KUBECONFIG: '.gunwale/operator.kubeconfig' }));
 
-  const example = parseAllDocuments(readFileSync(projectFile('docs/examples/ci-clusters.yaml'), 'utf8'));
+  const example = parseAllDocuments(readPage('docs/examples/ci-clusters.yaml', root));
   const items = example.map((document) => document.toJS());
   Object.assign(items[0].spec.settings.authentication.jwt[0].issuer, {
     url: issuer.url,
@@ -77,7 +79,7 @@ export async function startDeployment(PATH: string): Promise<Deployment> {
   writeFileSync(join(folder, 'ci.yaml'), stringify({ apiVersion: 'v1', kind: 'List', items }));
   await operator(`kubectl apply --server-side -f ci.yaml
     gunwale cluster update system
-    ${codeBlocks('sh').find((block) => block.includes('clone-staging'))}
+    ${codeBlocks('sh', root).find((block) => block.includes('clone-staging'))}
     gunwale cluster create staging
     gunwale cluster kubeconfig staging >staging
     kubectl --kubeconfig staging create configmap seed`);

@@ -1,4 +1,7 @@
-/** docs/testing.md in a project that has installed the packed package and the test runners. Needs the npm registry. */
+/**
+ * docs/testing.md, of today and of release 0.2.0, in a project that has installed the packed package and the test runners.
+ * Needs the npm registry.
+ */
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
@@ -6,14 +9,22 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import manifest from '../../../package.json' with { type: 'json' };
 import { isolated } from '../../runner/requirements.ts';
 import { codeBlocksOf, readPage } from '../../support/markdown.ts';
+import { RELEASE_0_2_0, releaseFolder } from '../../support/release.ts';
 import { copyCheckout, PATH } from './checkout.ts';
 import { npm } from './installation.ts';
 import { launch, outputOf } from './run.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
 const project = join(folder, 'project');
-const blocks = codeBlocksOf(readPage('docs/testing.md'));
-const commands = blocks.filter(({ language }) => language === 'sh').map(({ text }) => text.trim());
+/** With what each command of the page must print. */
+const MANUALS = [
+  { name: "today's manual", root: undefined, summaries: [/Tests +2 passed/, /Tests: +1 passed/, /Tests +1 passed/] },
+  {
+    name: 'the manual of 0.2.0',
+    root: releaseFolder(RELEASE_0_2_0),
+    summaries: [/Tests +2 passed/, /Tests: +1 passed/],
+  },
+];
 
 const FILES = {
   'package.json': '{}',
@@ -43,8 +54,6 @@ beforeAll(async () => {
   await npm(checkout, 'pack');
   mkdirSync(project);
   for (const [name, text] of Object.entries(FILES)) writeFileSync(join(project, name), text);
-  for (const { language, text } of blocks)
-    if (language !== 'sh') writeFileSync(join(project, /^\/\/ (\S+)/.exec(text)![1]!), text);
   // Both runners support Node.js 20.
   const tools = ['jest@30', 'vitest@4', `typescript@${manifest.devDependencies.typescript}`];
   await npm(project, 'install', join(checkout, `gunwale-${manifest.version}.tgz`), ...tools);
@@ -65,13 +74,29 @@ describe.each([
 ])('in %s', (_, first, clientVersion) => {
   beforeAll(async () => void (await npm(project, 'install', `@kubernetes/client-node@${clientVersion}`)));
   const path = [...first, dirname(process.env.KUBECTL!), PATH].join(delimiter);
-  test.each([
-    [commands[0], /Tests +2 passed/],
-    [commands[1], /Tests: +1 passed/],
-    [commands[2], /Tests +1 passed/],
-    ['node --test node.mjs', /pass 1/],
-  ])('%s', async (command, summary) => {
-    expect(await run(command!, path)).toMatch(summary);
+
+  describe.each(MANUALS)('$name', ({ root, summaries }) => {
+    const blocks = codeBlocksOf(readPage('docs/testing.md', root));
+    const commands = blocks.filter(({ language }) => language === 'sh').map(({ text }) => text.trim());
+    const files = blocks
+      .filter(({ language }) => language !== 'sh')
+      .map(({ text }) => ({ file: join(project, /^\/\/ (\S+)/.exec(text)![1]!), text }));
+    beforeAll(() => {
+      for (const { file, text } of files) writeFileSync(file, text);
+    });
+    afterAll(() => {
+      for (const { file } of files) rmSync(file);
+    });
+    test.each(summaries.map((summary, index) => [commands[index], summary] as const))(
+      '%s',
+      async (command, summary) => {
+        expect(await run(command!, path)).toMatch(summary);
+      },
+    );
+  });
+
+  test('node --test', async () => {
+    expect(await run('node --test node.mjs', path)).toMatch(/pass 1/);
   });
 });
 

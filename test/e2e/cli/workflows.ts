@@ -1,4 +1,4 @@
-/** The GitHub Actions workflows of docs/previews.md. */
+/** The GitHub Actions workflows of docs/previews.md, in this checkout or in `root`. */
 import { parse } from 'yaml';
 import { codeBlocksOf, readPage } from '../../support/markdown.ts';
 import type { Step } from './simulated-runner.ts';
@@ -6,14 +6,14 @@ import type { Step } from './simulated-runner.ts';
 /** How the manual refers to action.yml. */
 export const ACTION = 'my-org/gunwale@main';
 
-export function codeBlocks(language: string): string[] {
-  const blocks = codeBlocksOf(readPage('docs/previews.md'));
+export function codeBlocks(language: string, root?: string): string[] {
+  const blocks = codeBlocksOf(readPage('docs/previews.md', root));
   return blocks.filter((block) => block.language === language).map(({ text }) => text);
 }
 
 /** The steps of a workflow's job, except the checkout. */
-export function stepsOf(workflow: string): Step[] {
-  const workflows = codeBlocks('yaml').map(
+export function stepsOf(workflow: string, root?: string): Step[] {
+  const workflows = codeBlocks('yaml', root).map(
     (text) => parse(text) as { name: string; jobs: Record<string, { steps: Step[] }> },
   );
   const [job] = Object.values(workflows.find(({ name }) => name === workflow)!.jobs);
