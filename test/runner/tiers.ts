@@ -2,6 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
+import { helmSource } from '../edge/acceptance/helm.ts';
 import { edgeFull, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { tables } from '../generator/suite.ts';
 import {
@@ -60,6 +61,7 @@ const SLOW_SCENARIOS = [
   'harness/checks',
 ].map((name) => `test/unit/${name}.test.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
+const RELEASE_UPGRADES = ['deployments', 'egress'].map((name) => `test/upgrade/${name}.upgrade.ts`);
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
 const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/mixed/main.ts', ...args));
@@ -142,7 +144,7 @@ export function ciTier(): Groups {
     edge: sideBySide(25, [...edgeShort(), suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e'))]),
     tools: sideBySide(25, [
       nodeShort(),
-      suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE]))),
+      suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE, ...RELEASE_UPGRADES]))),
       ...previewSuites,
       webConsole(excluding(SLOW_CONSOLE)),
       suite('sign-in', vitest('cli', 'sign-in.e2e')),
@@ -186,6 +188,14 @@ export function fullTier(): Groups {
       ...laterTranscripts('transcripts-slow', slowAreas()),
       { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
       suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
+      {
+        ...suite(
+          'upgrade-releases',
+          vitest(['upgrade', 'cli'], '--no-file-parallelism', ...RELEASE_UPGRADES, 'released-manual.e2e'),
+        ),
+        requires: [networkNamespace, helmSource],
+        prepare: [node('test/edge/acceptance/install-helm.ts')],
+      },
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
       {
         ...suite('providers', vitest('cli', 'providers.e2e')),

@@ -1,7 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { type Api, type Tree, until } from '../e2e/api.ts';
 import { readLiveFiles } from '../support/live-files.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
@@ -14,8 +13,11 @@ import {
   crash,
   create,
   dump,
+  listClusters,
   populate,
   replaceReplica,
+  restorable,
+  scheduledSnapshots,
   votersOf,
 } from './support.ts';
 
@@ -49,11 +51,6 @@ function operatorOf(name: string): Api {
   return new ClusterApi(file);
 }
 
-async function listClusters(): Promise<Tree[]> {
-  const { items } = (await apiOf('system').get(CLUSTERS_PATH)).json;
-  return items.map(({ metadata, spec }: Tree) => ({ name: metadata.name, uid: metadata.uid, spec }));
-}
-
 const withoutLastWrites = (objects: Record<string, Tree>): Record<string, Tree> =>
   Object.fromEntries(Object.entries(objects).filter(([, object]) => !object.metadata.labels?.last));
 
@@ -82,11 +79,9 @@ beforeAll(async () => {
   await released('snapshot', 'save', 'default', 'plain.snapshot');
   await released('snapshot', 'save', 'shop', 'encrypted.snapshot', '--key-file=passphrase');
   await released('cluster', 'update', 'shop', '--snapshot-interval=1s');
-  const scheduled = async (): Promise<Tree[]> =>
-    (await apiOf('system').get(`${CLUSTERS_PATH}/shop/snapshots`)).json.items;
-  await until(async () => (await scheduled()).length > 0, 'a scheduled snapshot');
+  await until(async () => (await scheduledSnapshots(apiOf('system'), 'shop')).length > 0, 'a scheduled snapshot');
   await released('cluster', 'update', 'shop', '--snapshot-interval=24h');
-  clusters = await listClusters();
+  clusters = await listClusters(apiOf('system'));
 
   const replaceFirst = async ([name, shard]: readonly [string, string]): Promise<void> => {
     const api = name === 'default' ? apiOf(name) : operatorOf(name);
@@ -115,7 +110,7 @@ describe('a data folder in which release 0.1.0 replaced all first replicas, afte
 
   test('has its Cluster objects, read with the old operator token', async () => {
     expect(clusters.map(({ name }) => name)).toEqual(['default', 'shop', 'system']);
-    expect(await listClusters()).toEqual(clusters);
+    expect(await listClusters(apiOf('system'))).toEqual(clusters);
   });
 
   test.each(REPLACED)('serves %s/%s from the replacements', async (name, shard) => {
@@ -159,7 +154,7 @@ describe('a data folder in which release 0.1.0 replaced all first replicas, afte
     try {
       for (const [i, name] of POPULATED.entries())
         expect((await apiOf(name).get(`${path}/later`)).json).toEqual(written[i]);
-      expect(await listClusters()).toEqual(clusters);
+      expect(await listClusters(apiOf('system'))).toEqual(clusters);
     } finally {
       await restart();
     }
@@ -174,18 +169,8 @@ test('the upgraded Cluster resource has spec.kubeconfigSecret', async () => {
 });
 
 describe('snapshots of release 0.1.0', () => {
-  /** A restore gives each object a new version, and a few describe the cluster that holds them. */
   async function expectRestored(name: string, source: string): Promise<void> {
-    const isOwn = ({ metadata }: Tree): boolean =>
-      metadata.labels?.['apiserver.kubernetes.io/identity'] !== undefined ||
-      ['kubernetes', 'kube-root-ca.crt', 'extension-apiserver-authentication'].includes(metadata.name);
-    const comparable = (objects: Record<string, Tree>): Record<string, Tree> =>
-      Object.fromEntries(
-        Object.entries(objects)
-          .filter(([, object]) => !isOwn(object))
-          .map(([key, object]) => [key, { ...object, metadata: { ...object.metadata, resourceVersion: '' } }]),
-      );
-    expect(comparable(await dump(apiOf(name)))).toEqual(comparable(before[source]!));
+    expect(restorable(await dump(apiOf(name)))).toEqual(restorable(before[source]!));
   }
 
   test('a plain file replaces the objects of both shards', async () => {
@@ -201,8 +186,7 @@ describe('snapshots of release 0.1.0', () => {
   });
 
   test('a scheduled one restores', async () => {
-    const { items } = (await apiOf('system').get(`${CLUSTERS_PATH}/shop/snapshots`)).json;
-    const [oldest] = items.toSorted((a: Tree, b: Tree) => a.time.localeCompare(b.time));
+    const [oldest] = await scheduledSnapshots(apiOf('system'), 'shop');
     await command(server, ['snapshot', 'restore', 'shop', '--scheduled', oldest.name]);
     await expectRestored('shop', 'shop');
   });

@@ -3,22 +3,12 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
-import { ClusterApi, command, create } from './support.ts';
+import { ClusterApi, command, containers, create, workload } from './support.ts';
 
 const CORE = '/api/v1/namespaces/default';
 const APPS = '/apis/apps/v1/namespaces/default';
 const JOBS = '/apis/batch/v1/namespaces/default/jobs';
-const containers = [{ name: 'c', image: 'i' }];
 const poll = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 90_000, interval: 500 });
-
-const workload = (name: string, replicas: number) => ({
-  metadata: { name },
-  spec: {
-    replicas,
-    selector: { matchLabels: { name } },
-    template: { metadata: { labels: { name } }, spec: { containers } },
-  },
-});
 
 test('work that release 0.2.0 queued runs after an upgrade, under the limit that it stored', async () => {
   const release = releaseFolder(RELEASE_0_2_0);

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect } from 'vitest';
+import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { type Answer, Api, connectionOf, type Sent, type Tree, until, type Watch } from '../e2e/api.ts';
 import { launch, outputOf } from '../e2e/cli/run.ts';
 import { configMap, definition, gizmo, gizmosOf } from '../e2e/fixtures.ts';
@@ -54,6 +55,43 @@ export async function dump(api: Api): Promise<Record<string, Tree>> {
   return objects;
 }
 
+/** A restore gives each object a new version, and a few objects describe the cluster that holds them. */
+export function restorable(objects: Record<string, Tree>): Record<string, Tree> {
+  const isOwn = ({ metadata }: Tree): boolean =>
+    metadata.labels?.['apiserver.kubernetes.io/identity'] !== undefined ||
+    ['kubernetes', 'kube-root-ca.crt', 'extension-apiserver-authentication'].includes(metadata.name);
+  return withoutVersions(Object.fromEntries(Object.entries(objects).filter(([, object]) => !isOwn(object))));
+}
+
+export function withoutVersions(objects: Record<string, Tree>): Record<string, Tree> {
+  const entries = Object.entries(objects);
+  return Object.fromEntries(
+    entries.map(([key, object]) => [key, { ...object, metadata: { ...object.metadata, resourceVersion: '' } }]),
+  );
+}
+
+export async function listClusters(system: Api): Promise<Tree[]> {
+  const { items } = (await system.get(CLUSTERS_PATH)).json;
+  return items.map(({ metadata, spec }: Tree) => ({ name: metadata.name, uid: metadata.uid, spec }));
+}
+
+export const scheduledSnapshots = async (system: Api, cluster: string): Promise<Tree[]> =>
+  (await system.get(`${CLUSTERS_PATH}/${cluster}/snapshots`)).json.items.toSorted((a: Tree, b: Tree) =>
+    a.time.localeCompare(b.time),
+  );
+
+export const containers = [{ name: 'c', image: 'i' }];
+
+/** A Deployment, StatefulSet or, without `replicas`, a DaemonSet. */
+export const workload = (name: string, replicas?: number, pod: object = {}) => ({
+  metadata: { name },
+  spec: {
+    replicas,
+    selector: { matchLabels: { name } },
+    template: { metadata: { labels: { name } }, spec: { containers, ...pod } },
+  },
+});
+
 export async function crash(cluster: StartedCluster): Promise<void> {
   const exited = once(cluster.child, 'exit');
   const { launcher, processes } = cluster.run();
@@ -83,7 +121,7 @@ export class ClusterApi extends Api {
 }
 
 /** Runs the `gunwale` command of the project in `root` on a server's data folder, and returns its output. */
-export function command({ folder }: StartedCluster, args: string[], root: string = CHECKOUT): Promise<string> {
+export function command({ folder }: { folder: string }, args: string[], root: string = CHECKOUT): Promise<string> {
   return outputOf(launch([process.execPath, join(root, 'src/cli/gunwale.mjs'), ...args, '--data=data'], folder));
 }
 
