@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import manifest from '../../../package.json' with { type: 'json' };
 import { isolated } from '../../runner/requirements.ts';
 import { codeBlocksOf, readPage } from '../../support/markdown.ts';
@@ -25,6 +25,13 @@ const MANUALS = [
     summaries: [/Tests +2 passed/, /Tests: +1 passed/],
   },
 ];
+
+const ATTACHED_JEST_TEST = `const { execFileSync } = require('node:child_process');
+  const { attachCluster } = require('gunwale/testing');
+  test('the namespace is there', async () => {
+    const { kubeconfig } = await (await attachCluster(process.env.PREPARED_CLUSTER)).clone();
+    expect(String(execFileSync('kubectl', ['--kubeconfig', kubeconfig, 'get', 'namespaces']))).toContain('shop');
+  }, 60_000);`;
 
 const FILES = {
   'package.json': '{}',
@@ -93,6 +100,16 @@ describe.each([
         expect(await run(command!, path)).toMatch(summary);
       },
     );
+
+    if (root === undefined)
+      test("its setup file works as Jest's globalSetup", async () => {
+        const file = join(project, 'attached.test.js');
+        writeFileSync(file, ATTACHED_JEST_TEST);
+        onTestFinished(() => rmSync(file));
+        const output = await run('npx jest --globalSetup ./setup.mjs attached.test.js', path);
+        expect(output).toMatch(/Tests: +1 passed/);
+        expect(output).not.toContain('cannot be reached');
+      });
   });
 
   test('node --test', async () => {
