@@ -72,7 +72,7 @@ export class AgentConnection {
   }
 
   #stopChecks(): void {
-    clearTimeout(this.#timer ?? null);
+    clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#unacknowledged.clear();
   }
