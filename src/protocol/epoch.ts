@@ -3,6 +3,7 @@
  * The epoch is the revision of a policy record, so every check of the policy revision also covers it.
  * Only a request's first write compares clocks, and skew matters only if it exceeds the duration of the restore.
  */
+import { atRevision } from './at-revision.ts';
 import { type Condition, type Operation, PLAIN_META, type Revision, type StoredRecord } from './keyspace.ts';
 
 export const EPOCH_KEY = '/gunwale/settings/epoch';
@@ -32,8 +33,7 @@ export const parseEpoch = ({ value, modRevision }: StoredRecord): Epoch => ({
   beganAt: (JSON.parse(new TextDecoder().decode(value)) as Pick<Epoch, 'beganAt'>).beganAt,
 });
 
-export const inEpoch = (revision: Revision): Condition =>
-  revision === 0 ? { type: 'absent', key: EPOCH_KEY } : { type: 'revision', key: EPOCH_KEY, revision };
+export const inEpoch = (revision: Revision): Condition => atRevision(EPOCH_KEY, revision === 0 ? undefined : revision);
 
 export class EpochEndedError extends Error {
   constructor() {
