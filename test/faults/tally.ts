@@ -11,9 +11,9 @@ export class Tally {
     for (const fault of faults.slice(0, 10)) console.log(`     ${fault.slice(0, 2_000)}`);
   };
 
-  /** Says how many passed and ends the process. */
-  end(): never {
-    console.log(`${this.#checks - this.failures} passed, ${this.failures} failed`);
-    process.exit(this.failures > 0 ? 1 : 0);
+  /** Prints the counts, and exits once the output is written: an earlier exit drops what a full pipe has not taken. */
+  end(): void {
+    const counts = `${this.#checks - this.failures} passed, ${this.failures} failed\n`;
+    process.stdout.write(counts, () => process.exit(this.failures > 0 ? 1 : 0));
   }
 }

@@ -34,6 +34,14 @@ describe('a suite', () => {
     expect(failures.join()).toContain(reason);
   });
 
+  test('reports its counts after more output than a pipe holds', async () => {
+    const command = script(`
+      const tally = new (require('./test/faults/tally.ts').Tally)();
+      for (let i = 0; i < 100; i++) tally.verify('x'.repeat(100_000), []);
+      tally.end();`);
+    expect(await run({ command })).toMatchObject({ passed: 100, failed: 0 });
+  });
+
   test('runs after another has failed', async () => {
     const suites: Suite[] = [
       { name: 'first', command: ['echo', '1 passed, 3 failed'] },
