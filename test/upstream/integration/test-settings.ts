@@ -25,9 +25,17 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'apiserver/flowcontrol TestConcurrencyIsolation',
       'apiserver/flowcontrol TestPriorityLevelIsolation',
       'apiserver/openapi TestFetchingOpenAPIBeforeReady',
+      // They mark only the pods ready that are scheduled when a poll first counts them all.
+      'daemonset TestDaemonSetRollingUpdateWithTolerations',
       'daemonset TestDaemonSetWithNodeSelectorLaunchesPods',
+      'daemonset TestInsufficientCapacityNode',
+      'daemonset TestNotReadyNodeDaemonDoesLaunchPod',
+      'daemonset TestOneNodeDaemonLaunchesPod',
       'daemonset TestSimpleDaemonSetLaunchesPods',
       'daemonset TestSimpleDaemonSetRestartsPodsOnTerminalPhase',
+      'daemonset TestTaintedNode',
+      'daemonset TestUnschedulableNodeDaemonDoesLaunchPod',
+      'daemonset TestUpdateStatusDespitePodCreationFailure',
       // Their update of a new Job must arrive before the controller's first status.
       'job TestMutablePodResourcesForSuspendedJobsNotYetStarted',
       'job TestMutableSchedulingDirectivesForSuspendedJobsNotYetStarted',
