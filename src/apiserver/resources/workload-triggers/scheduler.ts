@@ -5,10 +5,10 @@ import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
 import { became, edited, type Triggered } from '../change.ts';
-import { isDeleting, isTerminal, nodeNameOf } from '../controlled.ts';
+import { isDeleting, isTerminal, nodeNameOf, phaseOf } from '../controlled.ts';
 import { reportsResize } from '../resize-reports.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
-import { SELECTED_NODE } from './volumes.ts';
+import { claimKeyOf, SELECTED_NODE } from './volumes.ts';
 
 export const SCHEDULER_NAME = 'default-scheduler';
 const REPROVISION_MS = 10_000;
@@ -59,14 +59,14 @@ function claimWork(change: WorkloadChange): Triggered {
   const isRefused =
     edited(change, 'metadata', 'annotations', SELECTED_NODE) && !object.metadata.annotations?.[SELECTED_NODE];
   if (isRefused && now) return [controllerWork('scheduler', 'delayed', now.getTime() + REPROVISION_MS)];
-  return watching(
-    'spec',
-    'metadata.annotations',
-    'metadata.deletionTimestamp',
-    'metadata.ownerReferences',
-    'status.phase',
-  )(change);
+  const phase = [object, change.old ?? object].some((one) => phaseOf(one) === 'Lost') ? ['status.phase'] : [];
+  const paths = ['spec', 'metadata.annotations', 'metadata.deletionTimestamp', 'metadata.ownerReferences', ...phase];
+  return watching(...paths)(change);
 }
+
+/** The phase of a volume that names a claim decides no placement. */
+const volumeWork = (change: WorkloadChange): Triggered =>
+  watching('spec', 'metadata.labels', ...(claimKeyOf(change.object) === undefined ? ['status.phase'] : []))(change);
 
 const finishedPodWork = (change: WorkloadChange): WorkItem | false =>
   change.config.terminatedPodGCThreshold > 0 && became(change, isTerminal) && controllerWork('finished-pods');
@@ -81,7 +81,7 @@ export const schedulerTriggers: Triggers = {
     'status.declaredFeatures',
   ),
   '/PersistentVolumeClaim': claimWork,
-  '/PersistentVolume': watching('spec', 'metadata.labels', 'status.phase'),
+  '/PersistentVolume': volumeWork,
   'storage.k8s.io/StorageClass': watching('allowedTopologies'),
   'storage.k8s.io/CSINode': watching('spec'),
   'storage.k8s.io/CSIDriver': watching('spec.storageCapacity', 'spec.preventPodSchedulingIfMissing'),

@@ -37,6 +37,8 @@ export interface Storage {
   /** By `NAMESPACE/NAME`. */
   claims: Map<string, KubeObject>;
   volumes: Map<string, KubeObject>;
+  /** The volumes whose `claimRef` names a claim, by the claim's `NAMESPACE/NAME`. */
+  reserved: Map<string, KubeObject[]>;
   classes: Map<string, KubeObject>;
   /** By class, where its driver publishes capacities. */
   capacities: Map<string, JsonObject[]>;
@@ -58,6 +60,7 @@ export class Snapshot {
   readonly storage: Storage = {
     claims: new Map(),
     volumes: new Map(),
+    reserved: new Map(),
     classes: new Map(),
     capacities: new Map(),
     requiredDrivers: new Map(),

@@ -10,6 +10,7 @@ import { type Cluster, core } from '../../cluster.ts';
 import { readView } from '../../views.ts';
 import type { Storage } from './snapshot.ts';
 import type { Shape } from './summaries.ts';
+import { addVolume } from './volume-binding.ts';
 
 const inStorageGroup = (resource: string) => builtinRow('storage.k8s.io/v1', resource);
 
@@ -67,6 +68,6 @@ export async function readStorage(cluster: Cluster, storage: Storage, shapes: re
   for (const volume of await readAll(cluster, core('persistentvolumes'))) {
     const claim = claimKeyOf(volume);
     const isCandidate = named.has('') && (claim === undefined || wanted.has(claim));
-    if (keepsAll || isCandidate || named.has(nameOf(volume))) storage.volumes.set(nameOf(volume), volume);
+    if (keepsAll || isCandidate || named.has(nameOf(volume))) addVolume(storage, volume);
   }
 }

@@ -3,7 +3,7 @@
 import { storageClassOf } from '../../../apiserver/admission/default-classes.ts';
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting, owningPod, phaseOf } from '../../../apiserver/resources/controlled.ts';
-import { SELECTED_NODE, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { claimKeyOf, SELECTED_NODE, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, objects, quantity, text, texts } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
@@ -22,6 +22,15 @@ export const classOf = (object: KubeObject): string => storageClassOf(object) ??
 
 export const volumeOf = (storage: Storage, claim: KubeObject): KubeObject | undefined =>
   storage.volumes.get(volumeNameOf(claim));
+
+/** Adds a volume, or replaces one that was free. */
+export function addVolume({ volumes, reserved }: Storage, volume: KubeObject): void {
+  volumes.set(nameOf(volume), volume);
+  const claim = claimKeyOf(volume);
+  if (claim === undefined) return;
+  if (!reserved.has(claim)) reserved.set(claim, []);
+  reserved.get(claim)!.push(volume);
+}
 
 /** Those that exist. */
 export function claimsOf(storage: Storage, { namespace, claims }: Shape): KubeObject[] {
@@ -61,10 +70,13 @@ const reaches = (volume: KubeObject, node: Node): boolean =>
 
 /** The volumes that could serve a claim, the smallest first. One that is reserved for it is the only choice. */
 function* candidatesFor(storage: Storage, claim: KubeObject): Sliced<KubeObject[]> {
-  const suitable = yield* filterSliced(storage.volumes.values(), (volume) => canHave(claim, volume, false));
+  const isSuitable = (volume: KubeObject): boolean => canHave(claim, volume, false);
+  // Each claim that gets bound wakes the scheduler, so those that still wait must not search all volumes again.
+  const reserved = yield* findSliced(storage.reserved.get(inNamespace(claim)) ?? [], isSuitable);
+  if (reserved !== undefined) return [reserved];
+  const suitable = yield* filterSliced(storage.volumes.values(), isSuitable);
   yield 300 * suitable.length;
-  const reserved = suitable.find((volume) => isReservedFor(volume, claim));
-  return reserved ? [reserved] : suitable.sort((a, b) => compareQuantities(capacityOf(a), capacityOf(b)));
+  return suitable.sort((a, b) => compareQuantities(capacityOf(a), capacityOf(b)));
 }
 
 function* whyNotProvisioned(storage: Storage, claim: KubeObject, { labels }: Node): Sliced<string | undefined> {
@@ -143,7 +155,7 @@ export function reserve(storage: Storage, { claim, volume }: Assignment, node: N
   }
   if (isReservedFor(volume, claim)) return [];
   const claimRef = claimReference(claim);
-  storage.volumes.set(nameOf(volume), { ...volume, spec: { ...mapOf(volume.spec), claimRef } });
+  addVolume(storage, { ...volume, spec: { ...mapOf(volume.spec), claimRef } });
   const metadata = { annotations: { [BOUND_BY_CONTROLLER]: 'yes' } };
   return [{ resource: 'persistentvolumes', object: volume, patch: { metadata, spec: { claimRef } } }];
 }

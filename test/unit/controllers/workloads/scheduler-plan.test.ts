@@ -10,6 +10,7 @@ import {
   summarizePod,
   withShape,
 } from '../../../../src/controllers/workloads/scheduler/summaries.ts';
+import { addVolume } from '../../../../src/controllers/workloads/scheduler/volume-binding.ts';
 import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
 import { container, cpu, HOST, ZONE } from './scheduler-support.ts';
 
@@ -185,4 +186,28 @@ test('preemption takes the fewest and least important victims', async () => {
     '3 Insufficient cpu',
   ]);
   expect(await outcomes(ONE, on('a', 'db'), pod('p', { priority: 1, ...apart(term('db')) }))).toEqual(['a without db']);
+});
+
+test('planning pods again that have reserved their volumes takes steps in proportion to their number', async () => {
+  const stepsFor = async (count: number): Promise<number> => {
+    const snapshot = new Snapshot();
+    const { storage } = snapshot;
+    snapshot.nodes.set('a', summarizeNode({ ...node('a', '1'), status: { allocatable: { pods: '1000' } } }));
+    storage.classes.set('local', { metadata: { name: 'local' }, volumeBindingMode: 'WaitForFirstConsumer' });
+    const pods = Array.from({ length: count }, (_, index) => {
+      const [name, spec] = [`p${index}`, { storageClassName: 'local' }];
+      storage.claims.set(`default/${name}`, { metadata: { name, namespace: 'default', uid: name }, spec });
+      addVolume(storage, { metadata: { name }, spec, status: { phase: 'Available' } });
+      return summarizePending(pod(name, { volumes: [{ name: 'v', persistentVolumeClaim: { claimName: name } }] }));
+    });
+    const run = async (meter: StepMeter) => {
+      const pending = pods.map((one) => withShape(one, new Map()));
+      return await Array.fromAsync(plan(snapshot, pending, meter));
+    };
+    await run(new StepMeter(() => undefined));
+    const meter = new StepMeter(() => undefined);
+    expect(await run(meter)).toMatchObject(pods.map(() => ({ type: 'await-volumes', reservations: [] })));
+    return meter.steps;
+  };
+  expect((await stepsFor(100)) / (await stepsFor(10))).toBeLessThan(11);
 });

@@ -17,6 +17,7 @@ beforeEach(async () => {
 });
 
 const pod = (name: string) => cluster.find(`${PODS}/${name}`);
+const schedulerWork = async () => (await cluster.work()).filter((item) => item.includes(' scheduler@'));
 const onNode = (name: string) => ({ nodeSelector: { [HOST]: name } });
 const mounting = (claimName: string) => ({ volumes: [{ name: 'v', persistentVolumeClaim: { claimName } }] });
 const SIZE = { storage: '1Gi' };
@@ -71,7 +72,6 @@ test('a pod waits for a node, and then for room, without polling or rewriting', 
   await cluster.settle();
   expect(await revisionOf(cluster)).toBe(revision);
 
-  const schedulerWork = async () => (await cluster.work()).filter((item) => item.includes(' scheduler@'));
   await setReady(cluster, 'first');
   await cluster.api.mergePatch(`${NODES}/a/status`, {
     status: { conditions: [{ type: 'Ready', status: 'True', reason: 'Beat' }] },
@@ -211,6 +211,20 @@ test('the first consumer reserves the smallest volume that its node reaches', as
   expect(await fateOf(cluster, 'p')).toBe('b');
   const reserved = (await items(cluster, VOLUMES)).filter(({ spec }) => spec.claimRef);
   expect(reserved).toMatchObject([{ metadata: { name: 'small' }, spec: { claimRef: { uid: metadata.uid } } }]);
+});
+
+test.each([
+  [`${CLAIMS}/data`, 'Bound', 'Pending', 0],
+  [`${CLAIMS}/data`, 'Bound', 'Lost', 1],
+  [`${VOLUMES}/data`, 'Bound', 'Available', 0],
+  [`${VOLUMES}/free`, 'Available', 'Failed', 1],
+])('%s wakes the scheduler between %s and %s: %i', async (path, from, to, wakes) => {
+  await createBoundClaim('data');
+  await createVolume('free');
+  await cluster.settle();
+  expect((await cluster.find(path)).status.phase).toBe(from);
+  await cluster.api.mergePatch(`${path}/status`, { status: { phase: to } });
+  expect(await schedulerWork()).toHaveLength(wakes);
 });
 
 test('a pod keeps its room while a volume is provisioned, and a refusal is retried later', async () => {
