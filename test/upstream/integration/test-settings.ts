@@ -41,6 +41,11 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'job TestMutableSchedulingDirectivesForSuspendedJobsNotYetStarted',
       // It tries to schedule a pod once, 200 ms after a request whose response the attempt needs.
       'scheduler/preemption TestAsyncPreemption',
+      // Each keeps the shared server's one thread busy, and has two minutes.
+      'volumescheduling TestVolumeBindingDynamicStressFast',
+      'volumescheduling TestVolumeBindingDynamicStressSlow',
+      'volumescheduling TestVolumeBindingStress',
+      'volumescheduling TestVolumeBindingStressWithSchedulerResync',
     ],
   },
   {
