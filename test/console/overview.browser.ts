@@ -104,9 +104,11 @@ test('on the model of Cloudflare, the list calls no cluster, and the overview su
   expect(await operations()).toEqual(new Set());
 
   await link(page, 'shop').click();
-  await expect.poll(() => row(page, 'Idle').count()).toBe(3);
+  await sees(page, 'No heartbeats are sent');
   for (let i = 0; i < 2; i++) await page.waitForResponse('**/overview');
   expect(await legend(page, 'Requests')).toMatch(/All 9 /);
   expect([...(await operations())].filter((operation) => !/peek|activity|report/.test(operation))).toEqual([]);
-  expect(await row(page, 'Idle').count()).toBe(3);
+  await sees(region(page, 'Raft group main'), /^Idle$/);
+  // A group in several regions keeps its leader while it sleeps.
+  expect([await row(page, 'Leader').count(), await row(page, 'Follower').count()]).toEqual([1, 2]);
 });
