@@ -3,6 +3,7 @@
 // usage: npm run test:mutations -- [NAME...] [--find N] [--scenario NAME] [--rig]
 // --rig: takes the mutations of mutations/rig instead, which a test on the edge rig must notice.
 // --find N: looks for the first seed from 1 on that notices, N at most, and writes it down; --scenario: in that one.
+
 import { spawn } from 'node:child_process';
 import { rm, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
@@ -10,6 +11,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { editedCheckout, patchesIn } from './edits/index.ts';
 import { fileOf, MUTATIONS, RIG_MUTATIONS, readNotices } from './mutations/notices.ts';
+import { Tally } from './tally.ts';
 
 const UNIT_TESTS = [
   'test/unit/durable-objects/raft',
@@ -37,15 +39,8 @@ const patches = values.rig ? RIG_MUTATIONS : MUTATIONS;
 const seedsFile = join(root, patches, 'seeds.json');
 const seeds = readNotices(join(root, patches));
 const names = patchesIn(patches).filter((name) => positionals.length === 0 || positionals.includes(name));
-let passed = 0;
-let failed = 0;
-
-/** Counts a check and says how it went. */
-function verify(ok: boolean, title: string, detail = ''): void {
-  if (ok) passed++;
-  else failed++;
-  console.log(`${ok ? 'ok  ' : 'FAIL'} ${title}${ok ? '' : `\n${detail}`}`);
-}
+const tally = new Tally();
+const verify = (ok: boolean, title: string, detail = ''): void => tally.verify(title, ok ? [] : [detail]);
 
 const queue = [...names];
 await Promise.all(Array.from({ length: availableParallelism() }, () => mutateOn()));
@@ -55,8 +50,7 @@ else
     seedsFile,
     `${JSON.stringify(seeds, Object.keys(seeds).sort().concat('seed', 'scenario', 'by'), 2)}\n`,
   );
-console.log(`${passed} passed, ${failed} failed`);
-process.exit(failed > 0 ? 1 : 0);
+tally.end();
 
 async function mutateOn(): Promise<void> {
   for (let name = queue.shift(); name !== undefined; name = queue.shift()) {

@@ -1,10 +1,13 @@
 // A cluster that nobody asks anything: its replicas run no timer, workerd evicts them while their watch sockets stay
 // open, and the next write, an alarm or a control loop's poke wakes them without a watcher's noticing.
 // usage: sleep.ts
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { type ReplicaStatus, replicaStatus } from '../support/replica-status.ts';
 import { ApiClient } from './client.ts';
+import { Tally } from './tally.ts';
 
 const NAMESPACE = 'sleep-test';
 const COLLECTION = `/api/v1/namespaces/${NAMESPACE}/configmaps`;
@@ -27,15 +30,8 @@ const HISTORY_S = 35;
 /** Too long for a socket's attachment: such a watch is kept in SQL. */
 const LONG_SELECTOR = `name notin (${Array.from({ length: 230 }, (_, i) => `x${i}`.padEnd(60, 'x')).join(',')})`;
 
-let passed = 0;
-let failed = 0;
-
-function verify(title: string, found: string[]): void {
-  if (found.length === 0) passed++;
-  else failed++;
-  console.log(`${found.length === 0 ? 'ok  ' : 'FAIL'} ${title}`);
-  for (const fault of found.slice(0, 10)) console.log(`     ${fault}`);
-}
+const tally = new Tally();
+const { verify } = tally;
 
 /** A watch whose events are kept as `TYPE name`. */
 class Watcher {
@@ -307,10 +303,5 @@ const runs = await Promise.allSettled([
     await poked(sleeper);
   }),
 ]);
-for (const run of runs) {
-  if (run.status === 'fulfilled') continue;
-  failed++;
-  console.log(run.reason);
-}
-console.log(`${passed} passed, ${failed} failed`);
-process.exit(failed > 0 ? 1 : 0);
+for (const run of runs) if (run.status === 'rejected') verify('the scenario ends', [inspect(run.reason)]);
+tally.end();

@@ -11,9 +11,21 @@ export class Tally {
     for (const fault of faults.slice(0, 10)) console.log(`     ${fault.slice(0, 2_000)}`);
   };
 
-  /** Prints the counts, and exits once the output is written: an earlier exit drops what a full pipe has not taken. */
+  /** A check that holds unless it throws. */
+  readonly check = async (title: string, run: () => Promise<void>): Promise<void> => {
+    const faults = await run().then(
+      () => [],
+      (error: unknown) => [(error as Error).stack ?? String(error)],
+    );
+    this.verify(title, faults);
+  };
+
   end(): void {
-    const counts = `${this.#checks - this.failures} passed, ${this.failures} failed\n`;
-    process.stdout.write(counts, () => process.exit(this.failures > 0 ? 1 : 0));
+    endWithCounts(this.#checks - this.failures, this.failures);
   }
+}
+
+/** Prints the counts, and exits once the output is written: an earlier exit drops what a full pipe has not taken. */
+export function endWithCounts(passed: number, failed: number): void {
+  process.stdout.write(`${passed} passed, ${failed} failed\n`, () => process.exit(failed > 0 ? 1 : 0));
 }

@@ -1,4 +1,5 @@
 // Kubernetes' JavaScript client does its CRUD, watch and patch round trip against the cluster of KUBECONFIG.
+
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import {
@@ -15,6 +16,7 @@ import {
   type V1Deployment,
   Watch,
 } from '@kubernetes/client-node';
+import { Tally } from '../../faults/tally.ts';
 
 const PATIENCE_MS = 30_000;
 const config = new KubeConfig();
@@ -22,19 +24,8 @@ config.loadFromDefault();
 const core = config.makeApiClient(CoreV1Api);
 const apps = config.makeApiClient(AppsV1Api);
 const namespace = `node-${randomBytes(4).toString('hex')}`;
-let passed = 0;
-let failed = 0;
-
-async function check(title: string, run: () => Promise<void>): Promise<void> {
-  try {
-    await run();
-    passed++;
-    console.log(`ok   ${title}`);
-  } catch (error) {
-    failed++;
-    console.log(`FAIL ${title}\n     ${(error as Error).stack}`);
-  }
-}
+const tally = new Tally();
+const { check } = tally;
 
 function equal(what: string, got: unknown, wanted: unknown): void {
   const [a, b] = [JSON.stringify(got), JSON.stringify(wanted)];
@@ -182,5 +173,4 @@ await check('custom objects', async () => {
 });
 
 await core.deleteNamespace({ name: namespace });
-console.log(`${passed} passed, ${failed} failed`);
-process.exit(failed > 0 ? 1 : 0);
+tally.end();

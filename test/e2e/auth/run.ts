@@ -1,11 +1,13 @@
 // Authentication and authorization against real peers: an OpenID provider whose keys change, webhooks for tokens and
 // access behind HTTPS with a private authority and client certificates, a front proxy, kubectl with an exec plugin.
+
 import { deepStrictEqual as equal, match, ok } from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Tally } from '../../faults/tally.ts';
 import { authority } from '../../support/authority.ts';
 import { startLocalCluster } from '../../support/local-cluster.ts';
 import type { Outcome } from '../kubectl.ts';
@@ -133,18 +135,8 @@ async function whoAmI(credential: Credential): Promise<Record<string, unknown> |
   return (JSON.parse(answer.body) as { status: { userInfo: Record<string, unknown> } }).status.userInfo;
 }
 
-let passed = 0;
-let failed = 0;
-async function check(title: string, run: () => Promise<void>): Promise<void> {
-  try {
-    await run();
-    passed++;
-    console.log(`ok   ${title}`);
-  } catch (error) {
-    failed++;
-    console.log(`FAIL ${title}\n     ${(error as Error).stack}`);
-  }
-}
+const tally = new Tally();
+const { check } = tally;
 
 async function identity(): Promise<void> {
   await check('a token of the OpenID provider names its user, groups and extra', async () => {
@@ -305,5 +297,4 @@ try {
   for (const peer of [provider, tokens, access]) peer.close();
   rmSync(folder, { recursive: true, force: true });
 }
-console.log(`${passed} passed, ${failed} failed`);
-process.exit(failed > 0 ? 1 : 0);
+tally.end();

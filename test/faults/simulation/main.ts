@@ -15,11 +15,13 @@
 // `lifecycle` saves, restores, clones, moves, purges and recovers clusters of one or two shards, and fills their quota,
 // while any party crashes after any message. It runs the storage and management code, but not the API server, the
 // cluster controller or encryption. Old members return after a recovery only while the network is reliable.
+
 import { randomInt } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { endWithCounts } from '../tally.ts';
 import { Player, playAlone } from './players.ts';
 import { Report } from './report.ts';
 import type { Options, Outcome } from './run.ts';
@@ -78,8 +80,7 @@ const missing = report.missing();
 if (missing.length > 0) console.log(`FAIL what never happened: ${missing.join('; ')}`);
 for (const failure of report.failed) tell(failure);
 const failed = report.failed.length + (missing.length > 0 ? 1 : 0);
-console.log(`${report.seeds - report.failed.length} passed, ${failed} failed`);
-process.exit(failed > 0 ? 1 : 0);
+endWithCounts(report.seeds - report.failed.length, failed);
 
 /** Has one process play seeds until none is left. */
 async function playOn(): Promise<void> {
