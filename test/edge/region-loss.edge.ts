@@ -96,7 +96,13 @@ describe.each(['retryable', 'silent'] as const)('with a %s fault around the firs
   test('when the region returns, the move ends and one object runs the controllers', async () => {
     await rig.configure({ faults: [] });
     await awaitCluster(rig, 'team');
-    await rig.resetCounts();
+    // The first object and its stand-ins also serve the Cluster controller, whose runs from the outage end only now.
+    const calls = async () => {
+      await rig.resetCounts();
+      await sleep(6_000);
+      return rig.trace({ from: new RegExp(`^${team.uid}(@[a-z]+)?$`) });
+    };
+    await expect.poll(calls, WAIT).toEqual([]);
     await deploy(team, 'after', 2);
     await expect.poll(() => runningPods(team), WAIT).toHaveLength(6);
     await sleep(2_000);
