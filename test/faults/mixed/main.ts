@@ -3,7 +3,7 @@
 // usage: main.ts [--seconds N] [--seed N] [--processes 1|3] [--shards 1|2] [--kill]
 //
 // It checks that:
-// - every kind of operation happens and ends within 90 s, after which a list and a write succeed and watchers catch up;
+// - every kind of operation ends within 90 s, after which a list and a write succeed and watchers catch up;
 // - no acknowledged write is lost or applied twice, and no refused write is stored;
 // - each list, snapshot and clone is the state at one revision, with all writes acknowledged before it began;
 // - a restore brings back exactly its snapshot, and no write that began before it appears after it;
@@ -74,11 +74,9 @@ async function scenario(): Promise<void> {
   for (const cluster of clusters) await cluster.revision();
   await server.command('cluster', 'list');
 
-  if (values.kill) counts.set('SIGKILL', server.killed.length);
   console.log(`     ${[...counts].map(([name, count]) => `${name}: ${count}`).join(', ')}`);
   for (const reason of operator.repeats) console.log(`     repeated: ${reason.replaceAll('\n', ' ').slice(0, 300)}`);
-  const missing = [...counts].filter(([, count]) => count === 0).map(([name]) => `never: ${name}; raise --seconds`);
-  tally.verify('every kind of operation happened', missing);
+  if (values.kill) tally.verify('a process was killed', server.killed.length > 0 ? [] : ['none was']);
   for (const cluster of clusters) report(cluster);
 }
 
@@ -91,21 +89,20 @@ async function settle(): Promise<void> {
   await Promise.all(clusters.map((cluster) => cluster.settle()));
 }
 
-/** Runs steps until the time is over, and returns how often each step was done. */
+/** Runs one whole round, and then steps until the time is over. Returns how often each step was done. */
 async function operate(nextRound: () => Step[]): Promise<Map<string, number>> {
   const counts = new Map<string, number>();
   const end = performance.now() + Number(values.seconds) * 1_000;
   do {
     for (const step of nextRound()) {
       const start = performance.now();
-      counts.set(step.name, counts.get(step.name) ?? 0);
-      if (start >= end) continue;
+      if (start >= end && counts.has(step.name)) continue;
       const run = await step.begin();
       const kills = values.kill && random.below(4) > 0;
       const delay = random.below(MAX_KILL_DELAY_MS);
       await Promise.all([run(), kills && sleep(delay).then(() => server.killAny(random))]);
       await settle();
-      counts.set(step.name, counts.get(step.name)! + 1);
+      counts.set(step.name, (counts.get(step.name) ?? 0) + 1);
       const seconds = ((performance.now() - start) / 1_000).toFixed(1);
       console.log(`     ${step.name}${kills ? `, killing ${server.killed.at(-1)}` : ''}: ${seconds} s`);
     }
