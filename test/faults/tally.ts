@@ -1,3 +1,5 @@
+import { finish, result } from '../runner/result.ts';
+
 /** The checks of one run, counted and told as they are made. */
 export class Tally {
   #checks = 0;
@@ -27,5 +29,6 @@ export class Tally {
 
 /** Prints the counts, and exits once the output is written: an earlier exit drops what a full pipe has not taken. */
 export function endWithCounts(passed: number, failed: number): void {
-  process.stdout.write(`${passed} passed, ${failed} failed\n`, () => process.exit(failed > 0 ? 1 : 0));
+  finish(result({ passed, failed }));
+  process.stdout.write('', () => process.exit());
 }
