@@ -1,4 +1,4 @@
-import { beforeAll, beforeEach, expect, test } from 'vitest';
+import { beforeAll, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { OPERATOR_LIMITS } from '../../../../../src/apiserver/management/quotas/operator-limits.ts';
 import { steps } from '../../../../../src/apiserver/management/steps.ts';
 import { type OwnerQuota, QUOTAS_PATH } from '../../../../../src/apiserver/tenants/owner-quota.ts';
@@ -151,6 +151,9 @@ test('snapshotsPerDay bounds downloads and bulk changes, but not those of the op
 test('each bulk operation adds what it reads and writes to the usage and its cost', async () => {
   const megabyte = { metadata: { name: 'large' }, data: { a: 'A'.repeat(1e6) } };
   await m.change('POST', `/clusters/${owner}/api/v1/namespaces/default/secrets`, megabyte, 't');
+  // The ledger reads the system clock. The deployment's is hours ahead by now, perhaps in the next month.
+  vi.setSystemTime(m.deployment.now());
+  onTestFinished(() => void vi.useRealTimers());
   m.deployment.env.USAGE = new MemoryTelemetry().env.TELEMETRY;
   const usage = async (name: string): Promise<ClusterUsage | undefined> => {
     const tenant = await m.deployment.find(name);

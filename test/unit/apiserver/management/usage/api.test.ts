@@ -1,4 +1,4 @@
-import { beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { recordUsage } from '../../../../../src/apiserver/management/usage/accounts.ts';
 import { OWNER_ANNOTATION } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { type ClusterUsage, USAGE_PATH } from '../../../../../src/apiserver/tenants/usage.ts';
@@ -14,6 +14,8 @@ vi.mock('../../../../../src/keyspace/footprint.ts', () => ({
 const objects = new MemoryTelemetry();
 let m: Management;
 beforeAll(async () => {
+  // Far from the end of a month.
+  vi.setSystemTime(Date.parse('2026-03-15'));
   m = await Management.start();
   m.deployment.env.USAGE = objects.env.TELEMETRY;
   m.steps = { usage: recordUsage };
@@ -24,6 +26,7 @@ beforeAll(async () => {
   await m.create('shop', {}, 'ann');
   await m.change('PATCH', `${CLUSTERS}/shop`, { metadata: { annotations: { [OWNER_ANNOTATION]: 'bob' } } });
 });
+afterAll(() => void vi.useRealTimers());
 
 const get = (query = '', user?: string): Promise<Answer> =>
   m.call('GET', `/clusters/system${USAGE_PATH}${query}`, undefined, user);
@@ -79,6 +82,6 @@ test('a cluster is created and deleted while the ledger is unreachable, and is c
   lost.mockRestore();
   expect((await rows('', 'ann')).join()).not.toContain('brief');
   vi.setSystemTime(Date.now() + 61_000);
-  await m.settle(61_000).finally(() => vi.useRealTimers());
+  await m.settle(61_000);
   expect(await rows('', 'ann')).toContain('brief ann $4.37 deleted');
 });
