@@ -15,7 +15,9 @@ export async function startCronJob(clusters: Clusters): Promise<() => string[]> 
     site.rules.add({ target: 'create-events', code: 500 });
     site.side.mirror.listen('cron', (kind, before, after) => {
       if (kind !== 'job' || before !== undefined) return;
-      if (names.has(after.metadata.name)) site.report(`the Job ${after.metadata.name} runs twice`);
+      // kube-controller-manager repeats a run when it has deleted the Job and its status update then conflicts.
+      if (site.side.name === 'gunwale' && names.has(after.metadata.name))
+        site.report(`the Job ${after.metadata.name} runs twice`);
       names.add(after.metadata.name);
     });
     return names;
