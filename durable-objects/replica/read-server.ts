@@ -137,7 +137,7 @@ export class ReadServer {
 
   /** During any wait the state may be compacted, or replaced by a transfer. */
   #requireSnapshot(state: StateMachine, revision: Revision): void {
-    if (this.#state() !== state) throw new Refusal('unavailable');
+    if (this.#state() !== state || revision > state.scalars.revision) throw new Refusal('unavailable');
     if (revision < state.scalars.compacted) throw new Refusal('compacted', state.scalars.compacted);
   }
 }

@@ -52,15 +52,16 @@ export class TailView {
 
   /** `isConfirmed`: a quorum has just confirmed the applied state, so later entries are not acknowledged yet. */
   open(isConfirmed: boolean): ReplicaView {
-    const { log } = this.#source;
-    const index = log.lastIndex();
-    const end = isConfirmed ? undefined : { index, term: log.term(index)! };
+    const end = isConfirmed ? undefined : this.#logEnd();
     const { revision, time } = this.#stateAt(end).scalars;
     return { revision, lastWriteAt: time, unconfirmed: end };
   }
 
   list(end: LogPosition | undefined, query: ListQuery): Promise<Uint8Array> {
-    const state = this.#stateAt(end);
+    const { consistency } = query;
+    // A restart takes the applied state back to the stored one, which may be older than a confirmed view.
+    const lags = consistency.type === 'exact' && consistency.revision > (this.#source.state()?.scalars.revision ?? 0);
+    const state = this.#stateAt(end ?? (lags ? this.#logEnd() : undefined));
     const isValid = (): boolean => state === this.#source.state() || state === this.#validTail()?.state;
     return new ReadServer(this.#host, { ...this.#source, state: () => (isValid() ? state : undefined) }).list(query);
   }
@@ -69,6 +70,12 @@ export class TailView {
     this.#tail = undefined;
     this.#memory?.release();
     this.#memory = undefined;
+  }
+
+  #logEnd(): LogPosition {
+    const { log } = this.#source;
+    const index = log.lastIndex();
+    return { index, term: log.term(index)! };
   }
 
   /** A state machine that has applied the log up to `end` at least. Refuses if that entry is gone or replaced. */

@@ -128,3 +128,16 @@ it('continues a view after the replica has restarted, and after the quorum has r
   await run(sleep(5_000));
   expect(await keys()).toEqual(written);
 });
+
+it('keeps a confirmed view whole when the replica restarts with a stored state that lags it', async () => {
+  const shard = await RepairedShard.create();
+  for (let i = 0; i < 3; i++) await run(shard.write());
+  const reader = await run(ReplicaReader.open(shard.route(), 2));
+  expect(reader.view.unconfirmed).toBeUndefined();
+  const written = [...shard.written];
+  await run(shard.write());
+  shard.restart();
+  shard.setUnreachable(true, 1, 3);
+  const { records } = await run(reader.list({ prefix: '/registry/a/', limit: 0, consistency: { type: 'any' } }));
+  expect(records.map(({ key }) => key)).toEqual(written);
+});
