@@ -40,6 +40,7 @@ import { type SettingsReader, unlessSuspended, whileSuspended } from './suspensi
 const BASE_BYTES = 96 << 10;
 /** Memory for each byte of the settings record, which is held decrypted, parsed and compiled. */
 const SETTINGS_EXPANSION = 3;
+const RECHECK_MS = 5000;
 
 export interface RuntimeDeps {
   platform: Pick<Platform, 'env' | 'keep' | 'connect' | 'fanOut'>;
@@ -82,6 +83,8 @@ export class TenantRuntime {
   #latest: { revision: Revision; source: SettingsSource; server: Server } | undefined;
   /** The source that the stored objects were last compared with. */
   #checked: SettingsSource | undefined;
+  /** When a request repeats a comparison that failed. */
+  #recheckAt = Number.POSITIVE_INFINITY;
   #absent = false;
   #settingsBytes = 0;
 
@@ -223,16 +226,17 @@ export class TenantRuntime {
     const revision = record?.modRevision ?? 0;
     const { source } = this.#deps.environment;
     if (this.#latest?.source !== source) this.resetServer();
-    if (this.#latest !== undefined && this.#latest.revision >= revision) return this.#latest.server;
+    if (this.#latest !== undefined && this.#latest.revision >= revision) {
+      if (Date.now() >= this.#recheckAt) this.#checkSynced(this.#latest.server, source);
+      return this.#latest.server;
+    }
     const stored = record && (await this.decrypt(record));
     const config = await this.configOf(stored);
     // A concurrent request may have built the server meanwhile.
     if (this.#latest === undefined || this.#latest.revision < revision) {
       if (!this.#isMappedBy(shardsOf(this.source, stored))) this.#connection = undefined;
       this.#storedShards = stored?.shards;
-      // The ingress domain is a binding.
-      const followsBindings = source.changesWithoutWrite || config.ingress !== 'off';
-      if (followsBindings && stored?.state === undefined) this.#checkSynced(config, source);
+      this.#checkSynced({ config, stored }, source);
       this.#latest = { revision, source, server: this.#build(config, stored, revision) };
       this.#memory.moved(stored?.moved, config.tenant.shards);
       this.deleted ||= stored?.state === 'deleted';
@@ -241,12 +245,16 @@ export class TenantRuntime {
     return this.#latest.server;
   }
 
-  #checkSynced(config: Config, source: SettingsSource): void {
-    if (this.#checked === source) return;
+  #checkSynced({ config, stored }: Pick<Server, 'config' | 'stored'>, source: SettingsSource): void {
+    // The ingress domain is a binding.
+    const followsBindings = source.changesWithoutWrite || config.ingress !== 'off';
+    if (!followsBindings || stored?.state !== undefined || this.#checked === source) return;
+    this.#recheckAt = Number.POSITIVE_INFINITY;
     const restarted = this.#checked === undefined && this.source.restartsWithIsolate;
     this.#checked = source;
     const check = resyncIfStale(this.keyspace(), config, restarted).catch((error: unknown) => {
       this.#checked = undefined;
+      this.#recheckAt = Date.now() + RECHECK_MS;
       logPlatformError('checking for changed settings', error);
     });
     this.#deps.platform.keep(check);

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { LOG_BATCHING } from '../../../src/apiserver/audit/sink.ts';
 import { KUBELET_ADDRESS_TYPES, KUBELET_PORT } from '../../../src/apiserver/config/fields/keys.ts';
 import type { Config } from '../../../src/apiserver/config/index.ts';
@@ -95,4 +95,27 @@ test.each([
   await new MemoryDeployment(env, first.storage).defaultRuntime.server();
   await new Promise(setImmediate);
   expect(propose).toHaveBeenCalledTimes(expected);
+});
+
+test('a failed request for a resync is repeated once, after a pause', async () => {
+  const env = {
+    GUNWALE_CONFIG: JSON.stringify({ tenant: { uid: 'own', name: 'default', replicas: [1], local: true } }),
+  };
+  const first = new MemoryDeployment(env);
+  expect((await first.fetch(new Request('https://test/version'))).status).toBe(200);
+  await Promise.all(first.background);
+  const logged = vi.spyOn(console, 'error').mockImplementation(() => undefined);
+  const now = vi.spyOn(Date, 'now').mockReturnValue(Date.now());
+  onTestFinished(() => void vi.restoreAllMocks());
+  const propose = vi.spyOn(first.storage.shards.get('own')!, 'propose').mockRejectedValueOnce(new Error('no leader'));
+  const second = new MemoryDeployment(env, first.storage);
+  const proposals = [];
+  for (const pause of [0, 1000, 5000, 60_000]) {
+    now.mockReturnValue(Date.now() + pause);
+    await second.defaultRuntime.server();
+    await Promise.all(second.background);
+    proposals.push(propose.mock.calls.length);
+  }
+  expect(proposals).toEqual([1, 1, 2, 2]);
+  expect(logged).toHaveBeenCalledOnce();
 });
