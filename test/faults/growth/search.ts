@@ -133,8 +133,8 @@ class Suspect {
     return kind && this.#finding('CPU', kind, shown, before, least, hotSpot);
   }
 
-  async memory(hasty: boolean): Promise<Finding | undefined> {
-    const estimate = this.#rung.costs[this.#index]!.bytes;
+  async memory(hasty: boolean, isScreened: boolean): Promise<Finding | undefined> {
+    const estimate = isScreened ? this.#rung.costs[this.#index]!.bytes : Infinity;
     // Screening counts garbage, so it can only clear a step.
     // It also misses what a collection during the step has freed, such as the copies that any request makes of its body.
     const copies = this.#below === undefined ? 0 : BODY_COPIES * sizeOf(this.#below.steps);
@@ -211,8 +211,11 @@ export async function grow(subject: Subject, grown: Case, options: Options = {})
     for (const index of rung.costs.keys()) {
       const suspect = new Suspect(subject, rung, grown.isProgram ? undefined : below, index);
       const cpu = await suspect.cpu(hasty);
-      const skipsMemory = (hasty && cpu) || (grown.settles && rung.costs[index]!.status !== 0);
-      const memory = skipsMemory ? undefined : await suspect.memory(hasty);
+      const isStopped = rung.costs[index]!.status === 0;
+      const skipsMemory = (hasty && cpu) || (grown.settles && !isStopped);
+      // A stopped step reports no memory, and on a slow machine its CPU time may still be within the limit.
+      const isScreened = !isStopped || cpu !== undefined || grown.settles === true;
+      const memory = skipsMemory ? undefined : await suspect.memory(hasty, isScreened);
       const findings = [cpu, memory].filter((finding) => finding !== undefined);
       if (findings.length > 0) return findings;
     }
