@@ -68,8 +68,8 @@ function numberOrName(text: string, { min, names }: Bounds): number {
 /** Throws {@link ScheduleError} where an expression is not `number`, `*` or `low-high`, each with an optional `/step`. */
 function parseRange(expression: string, bounds: Bounds): { values: number[]; star: boolean } {
   const { min, max } = bounds;
-  const [range = '', stepText, ...moreSteps] = expression.split('/');
-  const [low = '', high, ...moreHighs] = range.split('-');
+  const [range = '', stepText, ...moreSteps] = expression.split('/', 3);
+  const [low = '', high, ...moreHighs] = range.split('-', 3);
   const star = low === '*' || low === '?';
   const start = star ? min : numberOrName(low, bounds);
   if (!star && moreHighs.length > 0) throw new ScheduleError(`too many hyphens: ${expression}`);

@@ -86,7 +86,7 @@ export function identifierFaults(id: string, at: string): StatusCause[] {
 
 /** Causes in the name of an attribute or capacity; names with more than one slash are let through, as upstream does. */
 export function attributeNameFaults(name: string, at: string): StatusCause[] {
-  const [first = '', second, ...others] = name.split('/');
+  const [first = '', second, ...others] = name.split('/', 3);
   if (second === undefined) return identifierFaults(first, at);
   if (others.length > 0) return [];
   return [

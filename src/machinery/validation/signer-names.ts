@@ -13,7 +13,7 @@ function labelFaults(half: string, at: string, rule: (label: string) => string[]
 
 export function signerFaults(signer: string, at = 'spec.signerName'): StatusCause[] {
   if (signer === '') return [causes.required(at)];
-  const [domain = '', path = '', ...more] = signer.split('/');
+  const [domain = '', path = '', ...more] = signer.split('/', 3);
   if (!signer.includes('/') || more.length > 0) {
     const why = "must be a fully qualified domain and path of the form 'example.com/signer-name'";
     return [causes.invalid(at, signer, why)];

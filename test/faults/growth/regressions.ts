@@ -8,4 +8,5 @@ export const REGRESSIONS: readonly string[] = [
   'settings .authorization.abacPolicy | "{\\"apiVersion\\":\\"abac.a..."+"a: b\\n"*n+"!" | store',
   'v1 Pod .metadata.managedFields | distinct | snapshot',
   'rbac.authorization.k8s.io/v1 ClusterRole grown .rules | distinct | settle alone',
+  'growth.test/v1 Widget .spec.formats.cidr | "10.0.0.0"+"/"*n+"/8!" | write',
 ];

@@ -82,7 +82,7 @@ async function resolveBound(config: Config, ctx: RequestContext, account: string
 
 /** Group and version; both empty where it is none, which counts as the core group. */
 function groupVersion(apiVersion: string): [string, string] {
-  const [first = '', second, ...more] = apiVersion.split('/');
+  const [first = '', second, ...more] = apiVersion.split('/', 3);
   if (more.length > 0) return ['', ''];
   return second === undefined ? ['', first] : [first, second];
 }

@@ -48,7 +48,7 @@ function extendedResourceErrors(name: string): string[] {
 
 /** A name with more than one slash passes, as it does upstream. */
 const fullyQualifiedName: Format = (name, path) => {
-  const [prefix = '', identifier, ...others] = name.split('/');
+  const [prefix = '', identifier, ...others] = name.split('/', 3);
   if (others.length > 0) return [];
   if (identifier === undefined) {
     const why = 'a fully qualified name must be a domain and a name separated by a slash';
