@@ -1,4 +1,5 @@
 /** Grows one case and judges its cost. */
+import { TOO_MANY_VALUES } from '../../../src/machinery/codec/limits.ts';
 import type { Cost, Mode, Step } from './protocol.ts';
 import type { Subject } from './subject.ts';
 
@@ -93,6 +94,10 @@ function judge(
   return peak > limit ? 'over the limit' : undefined;
 }
 
+/** A step that was refused earlier, or for its number of values, did different work. */
+const isSameWork = (a: Cost, b: Cost): boolean =>
+  a.status === b.status && a.error?.includes(TOO_MANY_VALUES) === b.error?.includes(TOO_MANY_VALUES);
+
 /** Measures step `index` of a rung again. A suspicion becomes a finding only if every repetition bears it out. */
 class Suspect {
   readonly #subject: Subject;
@@ -103,9 +108,8 @@ class Suspect {
   constructor(subject: Subject, rung: Rung, below: Rung | undefined, index: number) {
     this.#subject = subject;
     this.#rung = rung;
-    // A step that was refused earlier did different work.
-    this.#below =
-      below?.costs[index]?.status === rung.costs[index]!.status || rung.costs[index]!.status === 0 ? below : undefined;
+    const [cost, before] = [rung.costs[index]!, below?.costs[index]];
+    this.#below = cost.status === 0 || (before !== undefined && isSameWork(before, cost)) ? below : undefined;
     this.#index = index;
   }
 
