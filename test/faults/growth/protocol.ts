@@ -34,7 +34,7 @@ export interface Cost {
   stallMs?: number;
   /** Of `settle`: the controllers were still at work when their time was up. */
   isUnfinished?: boolean;
-  /** The start of an error response. */
+  /** The start of an error response. For `settle`, of one that refused a controller's write for its size. */
   error?: string;
   /** The functions that took most time. */
   hotSpot?: string;
@@ -80,3 +80,6 @@ export const TOKENS = { admin: 'growth-admin', user: 'growth-user' } as const;
 export const TOKEN_FILE: string = `${TOKENS.admin},admin,1,system:masters\n${TOKENS.user},user,2,writers`;
 export const CLUSTER = '/clusters/growth';
 export const SYSTEM = '/clusters/system';
+
+export const isTooLarge = (error = ''): boolean =>
+  /exceeded the limit of \d+ values|request is too large|larger than max/.test(error);

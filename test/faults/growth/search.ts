@@ -1,6 +1,5 @@
 /** Grows one case and judges its cost. */
-import { TOO_MANY_VALUES } from '../../../src/machinery/codec/limits.ts';
-import type { Cost, Mode, Step } from './protocol.ts';
+import { type Cost, isTooLarge, type Mode, type Step } from './protocol.ts';
 import type { Subject } from './subject.ts';
 
 export const MIB: number = 1 << 20;
@@ -94,9 +93,8 @@ function judge(
   return peak > limit ? 'over the limit' : undefined;
 }
 
-/** A step that was refused earlier, or for its number of values, did different work. */
-const isSameWork = (a: Cost, b: Cost): boolean =>
-  a.status === b.status && a.error?.includes(TOO_MANY_VALUES) === b.error?.includes(TOO_MANY_VALUES);
+/** A step that was refused earlier did different work. So did one that met a size limit, where controllers retry. */
+const isSameWork = (a: Cost, b: Cost): boolean => a.status === b.status && isTooLarge(a.error) === isTooLarge(b.error);
 
 /** Measures step `index` of a rung again. A suspicion becomes a finding only if every repetition bears it out. */
 class Suspect {
