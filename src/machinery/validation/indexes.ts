@@ -1,8 +1,18 @@
 const quote = (text: string) => JSON.stringify(text);
 
+/** Yields them one at a time, because a request can hold millions. */
+function* fragments(list: string): Generator<string, undefined> {
+  for (let start = 0; start <= list.length; ) {
+    const comma = list.indexOf(',', start);
+    const end = comma < 0 ? list.length : comma;
+    yield list.slice(start, end);
+    start = end + 1;
+  }
+}
+
 /** First and last index of `4` or `4-7`, or what is wrong with it. */
 function interval(fragment: string, completions: number): [number, number] | string {
-  const limits = fragment.split('-');
+  const limits = fragment.split('-', 3);
   if (limits.length > 2) {
     return `the fragment ${quote(fragment)} violates the requirement that an index interval can have at most two parts separated by '-'`;
   }
@@ -22,7 +32,7 @@ export function indexCount(indexes: string, completions: number): number | strin
   if (indexes === '') return 0;
   let previous: number | undefined;
   let total = 0;
-  for (const fragment of indexes.split(',')) {
+  for (const fragment of fragments(indexes)) {
     const found = interval(fragment, completions);
     if (typeof found === 'string') return found;
     const [first, last] = found;
@@ -35,16 +45,21 @@ export function indexCount(indexes: string, completions: number): number | strin
   return total;
 }
 
+function* validIntervals(list: string, completions: number): Generator<[number, number], undefined> {
+  for (const fragment of fragments(list)) {
+    const found = fragment && interval(fragment, completions);
+    if (typeof found !== 'string') yield found;
+  }
+}
+
 /** The first index that both of two lists hold; intervals that do not parse are passed over. */
 export function overlap(a: string, b: string, completions: number): number | undefined {
-  const intervals = (list: string) =>
-    (list === '' ? [] : list.split(',')).map((f) => interval(f, completions)).filter((i) => typeof i !== 'string');
-  const [xs, ys] = [intervals(a), intervals(b)];
-  for (let i = 0, j = 0; i < xs.length && j < ys.length; ) {
-    const [x, y] = [xs[i]!, ys[j]!];
+  const [xs, ys] = [validIntervals(a, completions), validIntervals(b, completions)];
+  let [x, y] = [xs.next().value, ys.next().value];
+  while (x !== undefined && y !== undefined) {
     if (x[0] <= y[1] && y[0] <= x[1]) return Math.max(x[0], y[0]);
-    if (x[0] <= y[0]) i++;
-    else j++;
+    if (x[0] <= y[0]) x = xs.next().value;
+    else y = ys.next().value;
   }
   return undefined;
 }
