@@ -31,6 +31,7 @@ import { traitsOf } from '../protocol/cluster-traits.ts';
 import { EPOCH_HEADER, EpochEndedError } from '../protocol/epoch.ts';
 import { type Revision, type StoredRecord, UnavailableError } from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
+import { elapsedSince } from '../util/elapsed.ts';
 import { type Platform, requireRootKey } from './environment.ts';
 import { notServing } from './not-serving.ts';
 import { observer } from './observer.ts';
@@ -83,8 +84,8 @@ export class TenantRuntime {
   #latest: { revision: Revision; source: SettingsSource; server: Server } | undefined;
   /** The source that the stored objects were last compared with. */
   #checked: SettingsSource | undefined;
-  /** When a request repeats a comparison that failed. */
-  #recheckAt = Number.POSITIVE_INFINITY;
+  /** Set from a failed comparison until a request repeats it. */
+  #checkFailedAt: number | undefined;
   #absent = false;
   #settingsBytes = 0;
 
@@ -227,7 +228,8 @@ export class TenantRuntime {
     const { source } = this.#deps.environment;
     if (this.#latest?.source !== source) this.resetServer();
     if (this.#latest !== undefined && this.#latest.revision >= revision) {
-      if (Date.now() >= this.#recheckAt) this.#checkSynced(this.#latest.server, source);
+      if (this.#checkFailedAt !== undefined && elapsedSince(this.#checkFailedAt) >= RECHECK_MS)
+        this.#checkSynced(this.#latest.server, source);
       return this.#latest.server;
     }
     const stored = record && (await this.decrypt(record));
@@ -249,12 +251,12 @@ export class TenantRuntime {
     // The ingress domain is a binding.
     const followsBindings = source.changesWithoutWrite || config.ingress !== 'off';
     if (!followsBindings || stored?.state !== undefined || this.#checked === source) return;
-    this.#recheckAt = Number.POSITIVE_INFINITY;
+    this.#checkFailedAt = undefined;
     const restarted = this.#checked === undefined && this.source.restartsWithIsolate;
     this.#checked = source;
     const check = resyncIfStale(this.keyspace(), config, restarted).catch((error: unknown) => {
       this.#checked = undefined;
-      this.#recheckAt = Date.now() + RECHECK_MS;
+      this.#checkFailedAt = Date.now();
       logPlatformError('checking for changed settings', error);
     });
     this.#deps.platform.keep(check);
