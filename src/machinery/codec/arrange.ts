@@ -6,7 +6,7 @@ import {
   type KubeObject,
   membersInOrder,
   omitEmpty,
-  sortedMap,
+  setKey,
 } from '../api/object.ts';
 import type { Release } from '../api/releases.ts';
 import { type Field, type Message, message, messageName } from './plan.ts';
@@ -52,8 +52,12 @@ function arrangeMember(plan: Message, f: Field, member: JsonValue): JsonValue | 
 function arrangeField(f: Field, value: JsonValue): JsonValue {
   if (typeof value !== 'object' || value === null) return value;
   if (f.label === 'map') {
-    if (f.scalar !== undefined) return membersInOrder(value as JsonObject);
-    return sortedMap(Object.entries(value).map(([key, item]) => [key, arrangeElement(f, item as JsonValue)]));
+    const map = value as JsonObject;
+    if (f.scalar !== undefined) return membersInOrder(map);
+    // `Object.entries` would allocate an array for each member.
+    const out: JsonObject = {};
+    for (const key of Object.keys(map).sort()) setKey(out, key, arrangeElement(f, map[key] as JsonValue));
+    return out;
   }
   if (f.scalar !== undefined) return value;
   return Array.isArray(value) ? value.map((item) => arrangeElement(f, item)) : arrangeElement(f, value);

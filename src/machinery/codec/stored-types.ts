@@ -91,8 +91,10 @@ function checkField(field: Field, value: JsonValue, place: Place, pending: Struc
     return;
   }
   if (field.label === 'list' ? !Array.isArray(value) : !isObject(value)) wrongType(value, place, field.label);
-  for (const [key, item] of Array.isArray(value) ? value.entries() : Object.entries(value as object))
+  for (const key of Array.isArray(value) ? value.keys() : Object.keys(value as object)) {
+    const item = (value as Record<string | number, JsonValue>)[key]!;
     if (item !== null || zeroElement(field) !== null) checkElement(field, item, below(place, key), pending);
+  }
 }
 
 function checkElement(field: Field, value: JsonValue, place: Place, pending: Struct[]): void {

@@ -26,6 +26,14 @@ const KIND_AT = '{"kind":"'.length;
  * have a kind, an apiVersion and at least one member of metadata besides resourceVersion.
  */
 export function encodeStored(object: KubeObject, schema = 0): { value: Uint8Array; tag: ValueTag } {
+  // Sizing a large value parses it again, so the text and the arranged copy must be unreachable by then.
+  const { value, tag } = encodeText(object, schema);
+  const { apiVersion = '', kind = '' } = object;
+  if (schema === 0 && hasProtobuf(apiVersion, kind)) tag.sizes = recordEncoder(apiVersion, kind).sizes(value);
+  return { value, tag };
+}
+
+function encodeText(object: KubeObject, schema: number): { value: Uint8Array; tag: ValueTag } {
   const {
     kind = '',
     apiVersion = '',
@@ -49,7 +57,6 @@ export function encodeStored(object: KubeObject, schema = 0): { value: Uint8Arra
       schema,
       typeMetaEnd: byteLength(typeMeta),
       resourceVersionAt: byteLength(before),
-      ...(schema === 0 && hasProtobuf(apiVersion, kind) && { sizes: recordEncoder(apiVersion, kind).sizes(value) }),
     },
   };
 }

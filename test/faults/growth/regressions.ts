@@ -10,4 +10,5 @@ export const REGRESSIONS: readonly string[] = [
   'rbac.authorization.k8s.io/v1 ClusterRole grown .rules | distinct | settle alone',
   'growth.test/v1 Widget .spec.formats.cidr | "10.0.0.0"+"/"*n+"/8!" | write',
   'batch/v1 Job .status.failedIndexes | "1"+","*n+",0!" | write',
+  'policy/v1 PodDisruptionBudget .status.disruptedPods | distinct | snapshot',
 ];
