@@ -49,6 +49,13 @@ export const EDITS: readonly Edit[] = [
   ...edit(['garbagecollector'], /return (!gc\.GraphHasUID)/g, 'time.Sleep(3 * time.Second); return $1'),
   ...edit(['garbagecollector'], /return (gc\.IsSynced)/g, 'return shim.HasBuiltIn() || $1'),
   ...edit(['job'], /^func validateCounterMetric\(.*\{$/m, '$& if shim.HasBuiltIn() { return }'),
+  // The clean-up deletes the pods of a running Job, and would wait forever for a replacement with the test's finalizer.
+  ...edit(
+    ['job'],
+    /(^func cleanUp\(.*\n.*removePodsFinalizers.*\n.*\n\t\})$/m,
+    '$1; if _, err := clientSet.BatchV1().Jobs(jobObj.Namespace).Patch(ctx, jobObj.Name, "application/merge-patch+json", ' +
+      '[]byte(`{"spec":{"suspend":true}}`), metav1.PatchOptions{}); err != nil { return err }',
+  ),
 
   // These emulate an older release only to unlock a gate, which a case that leaves it on does not need.
   ...edit(
