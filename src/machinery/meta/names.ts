@@ -1,5 +1,6 @@
 import { exceedsBytes } from '../../util/go-strings.ts';
 import { isOn } from '../api/features.ts';
+import { replaceMany } from '../codec/text-builder.ts';
 import { canonicalAddressErrors } from './cidr.ts';
 
 /** What is wrong with a name, one message each, in upstream's wording. `prefix`: a suffix will be appended to it. */
@@ -103,7 +104,7 @@ export const trustBundleName =
       return name.includes(':')
         ? ['ClusterTrustBundle without signer name must not have ":" in its name']
         : dnsSubdomain(name, prefix);
-    const start = `${signer.replaceAll('/', ':')}:`;
+    const start = `${replaceMany(signer, '/', ':')}:`;
     if (name.startsWith(start)) return dnsSubdomain(name.slice(start.length), prefix);
     return [`ClusterTrustBundle for signerName ${signer} must be named with prefix ${start}`];
   };

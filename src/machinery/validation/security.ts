@@ -115,7 +115,7 @@ function sysctlFaults(context: JsonObject, pod: JsonObject, path: string): Statu
       out.push(causes.invalid(at, name, `must have at most ${MAX_SYSCTL} characters and match regex ${SYSCTL}`));
     } else if (seen.has(name)) out.push(causes.duplicate(at, name));
     seen.add(name);
-    const dotted = name.replaceAll('/', '.');
+    const dotted = name.slice(0, MAX_SYSCTL).replaceAll('/', '.');
     if (pod.hostNetwork === true && dotted.startsWith('net.')) {
       out.push(causes.invalid(at, name, "may not be specified when 'hostNetwork' is true"));
     }

@@ -11,4 +11,5 @@ export const REGRESSIONS: readonly string[] = [
   'growth.test/v1 Widget .spec.formats.cidr | "10.0.0.0"+"/"*n+"/8!" | write',
   'batch/v1 Job .status.failedIndexes | "1"+","*n+",0!" | write',
   'policy/v1 PodDisruptionBudget .status.disruptedPods | distinct | snapshot',
+  'v1 Pod .spec.securityContext.sysctls[].name | "k"+"/"*n+"ernel.msgmax!" | write',
 ];

@@ -1,6 +1,7 @@
 import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { replaceMany } from '../../../machinery/codec/text-builder.ts';
 import { plainError, quote } from '../../../machinery/status/status.ts';
 import type { Attributes } from '../../context/context.ts';
 import { refusal } from '../chain.ts';
@@ -75,7 +76,7 @@ async function requireSignerInUse(attributes: Attributes, pod: KubeObject): Prom
     verb: 'request-serviceaccounts-podcertificate-signer',
     group: attributes.resource.group,
     version: attributes.resource.version,
-    resource: signer.replaceAll('/', ':'),
+    resource: replaceMany(signer, '/', ':'),
     namespace: attributes.namespace,
     name: specText(attributes, 'serviceAccountName'),
   };

@@ -1,3 +1,4 @@
+import { replaceMany } from '../../codec/text-builder.ts';
 import { hasFormat } from '../../meta/formats.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../../meta/labels.ts';
 import { dns1035LabelErrors, dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
@@ -77,7 +78,7 @@ function validate(format: Format, text: string): Optional {
   return errors.length === 0 ? NONE : new Optional(new TextList(errors));
 }
 
-const escapeKey = (key: string) => key.replaceAll('~', '~0').replaceAll('/', '~1');
+const escapeKey = (key: string) => replaceMany(replaceMany(key, '~', '~0'), '/', '~1');
 
 export const formats: readonly Definition[] = [
   ['format-validate', 'Format.validate(string): optional(list(string))', validate],

@@ -1,4 +1,5 @@
 import { allocate, spend } from '../../../util/work-meter.ts';
+import { replaceMany } from '../../codec/text-builder.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
 import { EntryMap, Fault, Opaque, TextList, type Value } from '../values.ts';
 
@@ -111,7 +112,7 @@ function query({ parts }: Url): EntryMap {
   const out = new Map<string, Value[]>();
   for (const pair of parts.query.split('&')) {
     if (pair === '' || pair.includes(';') || /%(?![0-9a-fA-F]{2})/.test(pair)) continue;
-    const [key = '', ...value] = pair.split('=').map((part) => decodeLeniently(part.replaceAll('+', ' ')));
+    const [key = '', ...value] = pair.split('=').map((part) => decodeLeniently(replaceMany(part, '+', ' ')));
     allocate(400);
     const values = out.get(key) ?? [];
     values.push(value.join('='));
