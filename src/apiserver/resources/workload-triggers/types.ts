@@ -19,7 +19,7 @@ export const controllerOf = ({ metadata }: KubeObject): OwnerReference | undefin
 
 /** An item about whatever selects these labels. Replicas of one template share it. */
 export const labelSubject = ({ metadata }: KubeObject): string =>
-  `${metadata.namespace}/${JSON.stringify(Object.entries(metadata.labels ?? {}).sort())}`;
+  `${metadata.namespace}/${JSON.stringify(Object.entries(metadata.labels ?? {}).sort(([a], [b]) => (a < b ? -1 : 1)))}`;
 
 export function parseLabelSubject(subject: string): { namespace: string; labels: Record<string, string> } {
   const slash = subject.indexOf('/');
