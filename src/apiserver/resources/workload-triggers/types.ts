@@ -1,5 +1,6 @@
 import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { compareText } from '../../../util/go-strings.ts';
 import type { Config } from '../../config/index.ts';
 import type { Change, Triggered } from '../change.ts';
 
@@ -19,7 +20,7 @@ export const controllerOf = ({ metadata }: KubeObject): OwnerReference | undefin
 
 /** An item about whatever selects these labels. Replicas of one template share it. */
 export const labelSubject = ({ metadata }: KubeObject): string =>
-  `${metadata.namespace}/${JSON.stringify(Object.entries(metadata.labels ?? {}).sort(([a], [b]) => (a < b ? -1 : 1)))}`;
+  `${metadata.namespace}/${JSON.stringify(Object.entries(metadata.labels ?? {}).sort(([a], [b]) => compareText(a, b)))}`;
 
 export function parseLabelSubject(subject: string): { namespace: string; labels: Record<string, string> } {
   const slash = subject.indexOf('/');
