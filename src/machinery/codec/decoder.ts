@@ -2,6 +2,7 @@
 
 import { base64Fault, toBase64 } from '../../util/base64.ts';
 import { isNumeric, throughJson } from '../../util/go-numbers.ts';
+import { replaceMany } from '../../util/text-builder.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { EmptyList, EmptyMap, membersInOrder, setKey, withPlainNumbers } from '../api/object.ts';
 import { quote } from '../status/status.ts';
@@ -13,7 +14,6 @@ import { LiteralCursor } from './literals.ts';
 import type { Field, Message, Scalar } from './plan.ts';
 import { assemble, goType, message, zeroElement } from './plan.ts';
 import { restoredInteger, restoreFault } from './restore.ts';
-import { replaceMany } from './text-builder.ts';
 
 /** A value of the wrong type; the message is Go's (`json: cannot unmarshal string into Go struct field …`). */
 export class DecodeError extends Error {}

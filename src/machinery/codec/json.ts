@@ -1,4 +1,5 @@
 import { byteString } from '../../util/base64.ts';
+import { replaceMany } from '../../util/text-builder.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, rawJSON, setKey, WrittenNumber } from '../api/object.ts';
 import { levelsToIndent } from './indentation.ts';
@@ -13,7 +14,6 @@ import {
 } from './json-parser.ts';
 import { MAX_VALUES } from './limits.ts';
 import { LiteralCursor } from './literals.ts';
-import { replaceMany } from './text-builder.ts';
 import { decodeUtf8 } from './utf8.ts';
 
 export { JsonSyntaxError, type ParsedValue };

@@ -1,4 +1,4 @@
-import { replaceMany } from './text-builder.ts';
+import { replaceMany } from '../../util/text-builder.ts';
 import { YamlSyntaxError } from './yaml-faults.ts';
 
 export const END = '';

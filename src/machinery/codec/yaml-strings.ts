@@ -1,5 +1,5 @@
 /** Reads the text of plain, quoted and block scalars. `indent` is the column of the enclosing block collection, or -1. */
-import { TextBuilder } from './text-builder.ts';
+import { TextBuilder } from '../../util/text-builder.ts';
 import { type Cursor, END, isBlank, isBreak, isSpaceOrEnd } from './yaml-cursor.ts';
 
 const EMPTY_LAST_LINE = /[ \t]*(?:#[^\n\u2028\u2029]*)?$/y;

@@ -1,6 +1,6 @@
 import { exceedsBytes } from '../../util/go-strings.ts';
+import { replaceMany } from '../../util/text-builder.ts';
 import { isOn } from '../api/features.ts';
-import { replaceMany } from '../codec/text-builder.ts';
 import { canonicalAddressErrors } from './cidr.ts';
 
 /** What is wrong with a name, one message each, in upstream's wording. `prefix`: a suffix will be appended to it. */

@@ -1,8 +1,8 @@
 import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { replaceMany } from '../../../machinery/codec/text-builder.ts';
 import { plainError, quote } from '../../../machinery/status/status.ts';
+import { replaceMany } from '../../../util/text-builder.ts';
 import type { Attributes } from '../../context/context.ts';
 import { refusal } from '../chain.ts';
 import { builtinRow, lookUp } from '../lookup.ts';

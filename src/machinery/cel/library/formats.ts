@@ -1,4 +1,4 @@
-import { replaceMany } from '../../codec/text-builder.ts';
+import { replaceMany } from '../../../util/text-builder.ts';
 import { hasFormat } from '../../meta/formats.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../../meta/labels.ts';
 import { dns1035LabelErrors, dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';

@@ -1,5 +1,5 @@
+import { replaceMany } from '../../../util/text-builder.ts';
 import { allocate, spend } from '../../../util/work-meter.ts';
-import { replaceMany } from '../../codec/text-builder.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
 import { EntryMap, Fault, Opaque, TextList, type Value } from '../values.ts';
 
