@@ -12,7 +12,7 @@
 #   --json                use JSON instead of protobuf for built-in resources
 #   --nodes N             fake nodes (default 3)
 #   --procs N             concurrent tests (default 8)
-#   --timeout SECONDS     for each test (default 120)
+#   --timeout SECONDS     for each test (default 150: a CronJob test waits up to two minutes for its second run)
 #   --no-controllers      the server has its own controllers and scheduler
 #   --out DIR             for logs and the JSON report (default: a temporary folder)
 #   --write FILE          save the names of the tests that passed
@@ -30,7 +30,7 @@ fail() {
 }
 
 tests= scope='\[Conformance\]' media=application/vnd.kubernetes.protobuf
-all= nodes=3 procs=8 limit=120 controllers=1 out= write= list=
+all= nodes=3 procs=8 limit=150 controllers=1 out= write= list=
 while [[ ${1-} == --* ]]; do
   case $1 in
     --tests) tests=$2; shift ;;
