@@ -51,7 +51,8 @@ export const referenceWithNodes: StartWithNodes = async (folder, nodes) => {
   ];
   for (const name of ['kube-controller-manager', 'kube-scheduler'])
     controllers.start(join(BINARIES, name), [target, ...CONTROLLER_FLAGS]);
-  controllers.start(join(BINARIES, 'fakenodes'), [target, `--nodes=${nodes}`]);
+  // Gunwale's simulated nodes do not wait for probes either.
+  controllers.start(join(BINARIES, 'fakenodes'), [target, `--nodes=${nodes}`, '--ready-at-once']);
   await controllers.waitFor(() => api.get('/api/v1/namespaces/default/serviceaccounts/default'));
   await untilNodesReady({ get: async (path) => (await api.get(path)).json }, nodes, new AbortController().signal);
   return {
