@@ -14,9 +14,12 @@ import { freePort } from '../support/ports.ts';
 import { buildPrograms } from '../upstream/programs.ts';
 import { bearer, Processes, type Server } from './processes.ts';
 
+/** The source of fakenodes is in this checkout, so only Go can tell whether it is up to date. */
+const isCached = (name: string): boolean => name !== 'fakenodes' && existsSync(join(BINARIES, name));
+
 /** Builds kube-apiserver, etcd and the other programs, where they are not cached. Building needs Go and the network. */
 export async function buildReference(others: readonly string[] = []): Promise<void> {
-  const missing = ['kube-apiserver', 'etcd', ...others].filter((name) => !existsSync(join(BINARIES, name)));
+  const missing = ['kube-apiserver', 'etcd', ...others].filter((name) => !isCached(name));
   if (missing.length === 0) return;
   if (!program('go').met()) throw new Error(`needs go on PATH to build ${missing.join(', ')}`);
   const { error } = await execute(buildPrograms(missing));
