@@ -1,7 +1,6 @@
 /** The reference of the benchmarks: kube-apiserver over three etcd members with synced writes. */
 
 import { randomUUID } from 'node:crypto';
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writePrivately } from '../../src/local/files.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
@@ -14,16 +13,12 @@ import { freePort } from '../support/ports.ts';
 import { buildPrograms } from '../upstream/programs.ts';
 import { bearer, Processes, type Server } from './processes.ts';
 
-/** The source of fakenodes is in this checkout, so only Go can tell whether it is up to date. */
-const isCached = (name: string): boolean => name !== 'fakenodes' && existsSync(join(BINARIES, name));
-
 /** Builds kube-apiserver, etcd and the other programs, where they are not cached. Building needs Go and the network. */
 export async function buildReference(others: readonly string[] = []): Promise<void> {
-  const missing = ['kube-apiserver', 'etcd', ...others].filter((name) => !isCached(name));
-  if (missing.length === 0) return;
-  if (!program('go').met()) throw new Error(`needs go on PATH to build ${missing.join(', ')}`);
-  const { error } = await execute(buildPrograms(missing));
-  if (error !== undefined) throw new Error(`could not build ${missing.join(', ')}: ${error}`);
+  const names = ['kube-apiserver', 'etcd', ...others];
+  const { error } = await execute(buildPrograms(names));
+  if (error === undefined) return;
+  throw new Error(`could not build ${names.join(', ')}: ${program('go').met() ? error : 'needs go on PATH'}`);
 }
 
 const flags = (values: Record<string, string | number>): string[] =>
