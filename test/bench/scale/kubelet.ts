@@ -92,7 +92,7 @@ export class Kubelet {
         this.wasTainted ||= objects(at(node, 'spec', 'taints')).some(({ key }) => text(key).endsWith('unreachable'));
       }),
       traffic.inform(caller, '/api/v1/services?fieldSelector=spec.clusterIP!%3DNone&'),
-      this.#every(PERIODS.lease, () => this.#renewLease()),
+      this.#every(PERIODS.lease, () => this.renewLease()),
       this.#every(PERIODS.nodeStatus, () => this.#reportNode()),
       this.#every(PERIODS.podStatus, () => this.#withAnyPod((pod) => this.#reportProbe(pod))),
       this.#every(PERIODS.token, () => this.#withAnyPod((pod) => this.#requestToken(pod))),
@@ -116,7 +116,7 @@ export class Kubelet {
     }
   }
 
-  async #renewLease(): Promise<void> {
+  async renewLease(): Promise<void> {
     const renewTime = new Date().toISOString().replace('Z', '000Z');
     const spec = { holderIdentity: this.name, leaseDurationSeconds: 40, renewTime };
     const known = this.#lease ?? (await this.#call('GET', `${LEASES}/${this.name}`));

@@ -79,6 +79,8 @@ class Run {
   /** The change of settings has the controllers check every object, as a restart of kube-controller-manager does. */
   async start(): Promise<void> {
     const { speed, rtt } = this.#options;
+    // The first node made the templates, and may have been silent since for longer than the new grace period.
+    await this.#kubelets[0]!.renewLease();
     await updateCluster(this.#rig, NAME, {
       settings: { nodeMonitorGracePeriodSeconds: Math.ceil(GRACE_SECONDS / speed) },
     });
