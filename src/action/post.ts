@@ -1,6 +1,6 @@
 /** The post step of action.yml. It reports on the workloads, and undoes as much as the main step got done. */
 
-import { rmSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { stopHosted } from './hosted.ts';
 import { stopLocal } from './local.ts';
 import { runStep, savedState } from './runner.ts';
@@ -14,6 +14,7 @@ await runStep(async () => {
     if (pid !== '') await stopLocal(folder, Number(pid));
     if (cluster !== '') stopHosted(folder, cluster);
   } finally {
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+    // A killed cluster's reaper may be removing files too. `rmSync` stops silently at the first one that is gone.
+    await rm(folder, { recursive: true, force: true, maxRetries: 5 });
   }
 });

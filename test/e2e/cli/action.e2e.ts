@@ -1,5 +1,8 @@
 /** The cases of action.yml that the documented workflows do not reach. */
-import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync, rmSync, watch } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { startDeployment } from './hosted-previews.ts';
@@ -82,6 +85,18 @@ test('a local cluster that was killed is reported, and leaves nothing', async ()
   await expect.poll(() => serversOf(job), { timeout: 60_000 }).toEqual([]);
   expect(await job.finish()).toEqual([expect.stringContaining('warning: The cluster stopped during the job.')]);
   for (const folder of [job.temp, workspace]) await expectNoTrace(folder);
+});
+
+test('the post step removes its folder while the reaper of a killed cluster removes a part of it', async () => {
+  const names = Array.from({ length: 3_000 }, (_, i) => `data/${i}`);
+  const folder = temporaryFolder(Object.fromEntries(names.map((name) => [name, ''])));
+  const watcher = watch(join(folder, 'data')).once('change', () => {
+    watcher.close();
+    for (const name of names) rmSync(join(folder, name), { force: true });
+  });
+  const post = join(import.meta.dirname, '../../../src/action/post.ts');
+  await promisify(execFile)(process.execPath, [post], { env: { STATE_folder: folder } });
+  expect(existsSync(folder)).toBe(false);
 });
 
 test('outside a pull request, previews end with the job, however old its tokens are', async () => {
