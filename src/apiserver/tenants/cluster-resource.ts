@@ -93,6 +93,8 @@ export interface ClusterSpec extends Partial<Placement> {
   version?: Release;
   /** A duration such as `2h`, counted from creation. */
   ttl?: string;
+  /** Refuses deletion, a TTL and a restore. Only `false` switches it off: an update that leaves it out keeps it. */
+  deletionProtection?: boolean;
   /** The cluster to clone. Immutable. */
   from?: string;
   /** Stops the cluster's requests and controllers, and keeps its data. */

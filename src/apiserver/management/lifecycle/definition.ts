@@ -5,7 +5,7 @@ import { SECRET_FORMATS, TENANCY_GROUP } from '../../tenants/cluster-resource.ts
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 8;
+export const DEFINITION_VERSION = 9;
 
 const field =
   (type: string) =>
@@ -60,6 +60,10 @@ const spec = object('The desired state. Every field is optional.', {
     { items: { type: 'string', maxLength: 253 }, maxItems: 16, 'x-kubernetes-list-type': 'set' },
   ),
   ttl: string('Deletes the cluster this long after its creation, for example 90m or 48h. Can be changed or removed.'),
+  deletionProtection: field('boolean')(
+    'Refuses deletion, a TTL and a restore until it is set to false. An update that leaves it out keeps it. ' +
+      'It does not stop someone with the verb "escalate" from deleting another user\'s cluster.',
+  ),
   from: string(
     'The cluster to clone. The clone has the same objects and new keys, and stays in its jurisdiction. Immutable.',
   ),

@@ -12,9 +12,10 @@ import { finalizerWait } from '../../tenants/conditions.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { readJson } from '../guarded-record.ts';
 import type { RunResult } from '../operations.ts';
+import { expiryOf } from './expiry.ts';
 import { callSystem, readCluster } from './objects.ts';
 import { mayEscalate } from './privileges.ts';
-import { expiryOf, RECONCILED, unmet, updateStatus } from './status.ts';
+import { RECONCILED, unmet, updateStatus } from './status.ts';
 
 /** The finalizers that someone with `escalate` added, separated by commas. Only the server sets it. */
 const OPERATOR_FINALIZERS = `${TENANCY_GROUP}/operator-finalizers`;

@@ -23,10 +23,11 @@ import {
 import { settingsStatus } from '../settings/status.ts';
 import { shardsStep } from '../shards/step.ts';
 import { steps as featureSteps } from '../steps.ts';
+import { expire, expiryOf, isExpired } from './expiry.ts';
 import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
 import { provision } from './provision.ts';
 import { applySettings } from './spec-settings.ts';
-import { type Condition, expiryOf, READY, RECONCILED, readyStatus, unmet, updateStatus } from './status.ts';
+import { type Condition, READY, RECONCILED, readyStatus, unmet, updateStatus } from './status.ts';
 import { lossConditions, storageStep } from './storage-loss.ts';
 import { applySuspension, suspensionStep } from './suspension.ts';
 import { tearDown } from './teardown.ts';
@@ -51,24 +52,15 @@ export async function reconcileHere(
   cluster: ClusterObject,
   options: RunOptions,
 ): Promise<RunResult> {
-  const expiry = expiryOf(cluster);
   const deleting = cluster.metadata.deletionTimestamp !== undefined;
-  const ending = deleting || expiry <= deployment.now().getTime();
+  const ending = deleting || isExpired(deployment, cluster);
   const run = ending ? (deleting ? tearDown : expire)(deployment, cluster) : converge(deployment, cluster, options);
   const result = await run.catch((error: unknown) =>
     error instanceof SupersededError || options.signal?.aborted
       ? { dueAt: Infinity, failed: true }
       : reportFailure(deployment, cluster, error),
   );
-  return ending ? result : { ...result, dueAt: Math.min(result.dueAt, expiry) };
-}
-
-/** The precondition lets a concurrent extension of the TTL win. */
-async function expire(deployment: Deployment, { metadata }: ClusterObject): Promise<RunResult> {
-  const { name, uid, resourceVersion } = metadata;
-  const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid, resourceVersion } };
-  await callSystem(deployment, 'DELETE', `${CLUSTERS_PATH}/${name}`, options);
-  return { dueAt: Infinity };
+  return ending ? result : { ...result, dueAt: Math.min(result.dueAt, expiryOf(cluster)) };
 }
 
 /** The other steps follow in a run of their own. */

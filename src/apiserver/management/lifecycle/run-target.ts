@@ -7,8 +7,8 @@ import { type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts
 import { failureOf } from '../../tenants/conditions.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { isApart } from '../jurisdiction.ts';
+import { expiryOf } from './expiry.ts';
 import { clusterKey, initialRef, ownerOf } from './objects.ts';
-import { expiryOf } from './status.ts';
 import { awaitsSuspension } from './suspension.ts';
 
 export interface RunTarget {

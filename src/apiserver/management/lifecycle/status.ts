@@ -4,7 +4,6 @@ import { at } from '../../../machinery/api/fields.ts';
 import { deepEqual, isObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { DEFAULT_RELEASE } from '../../../machinery/api/releases.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
-import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import {
   CLUSTERS_PATH,
   type ClusterCondition,
@@ -16,6 +15,7 @@ import { conditionOf, STORAGE_LOST } from '../../tenants/conditions.ts';
 import { ifAbsent } from '../../tenants/settings.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import { SupersededError } from '../operations.ts';
+import { expiryOf } from './expiry.ts';
 import { callSystem, initialRef, isConflict, readCluster } from './objects.ts';
 
 export type Condition = Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>;
@@ -32,10 +32,6 @@ export const unmet = ({ type }: Condition, reason: string, message: string): Con
   reason,
   message: message.slice(0, MAX_MESSAGE_LENGTH),
 });
-
-/** When the TTL ends, in ms since the epoch. Infinity without one. */
-export const expiryOf = ({ metadata, spec }: ClusterObject): number =>
-  Date.parse(metadata.creationTimestamp!) + (durationMilliseconds(spec.ttl ?? '') ?? Infinity);
 
 /** The status of a cluster that has just been provisioned. */
 export async function readyStatus(
