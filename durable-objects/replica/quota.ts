@@ -8,6 +8,7 @@ import { isEncrypted, isTerminating } from '../../src/protocol/encrypted-value.t
 import { EVENTS_PREFIX, REGISTRY_PREFIX, STAGING_PREFIX } from '../../src/protocol/keyspace.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { decodeRecord, HEADER, stampRecord } from '../../src/protocol/records.ts';
+import { EVENT_SHARE, MAX_QUOTA_BYTES } from '../../src/protocol/replica-settings.ts';
 import type { StateMachine } from '../keyspace/state.ts';
 import { FailoverReserve, MAX_RESERVE_BYTES, type Put } from './failover-reserve.ts';
 import { Refusal } from './refusal.ts';
@@ -19,9 +20,6 @@ const TERMINATION_BYTES = 4 << 10;
 /** Proposals in flight can pass the quota by this much, in the log and in the state. */
 const OVERSHOOT_BYTES = 32 << 20;
 const PUBLISHED_CAS = '/registry/configmaps/kube-system/extension-apiserver-authentication';
-
-/** Events may take a database to this share of its quota. The rest is kept for the other resources. */
-const EVENT_SHARE = 0.8;
 
 /** Far below the quota the size is read only once per this many proposals or bytes, because reading it runs a query. */
 const UNMEASURED = { proposals: 64, bytes: 1 << 20, below: 64 << 20 };
@@ -106,8 +104,9 @@ function permitted(
   // The server's own records include the settings that raise the quota.
   if (operation.type !== 'put' || ![REGISTRY_PREFIX, STAGING_PREFIX].some((prefix) => operation.key.startsWith(prefix)))
     return true;
-  // An upload is at most as large as the quota, and counts twice while it is in the log.
-  if (operation.key.startsWith(STAGING_PREFIX) && excess <= Math.min(HEADROOM_BYTES, 2 * quota)) return true;
+  // An upload has at most the quota of each of three shards, and counts twice while it is in the log.
+  const uploadRoom = Math.min(6 * quota, HEADROOM_BYTES + Math.max(0, MAX_QUOTA_BYTES - quota));
+  if (operation.key.startsWith(STAGING_PREFIX) && excess <= uploadRoom) return true;
   const current = excess <= HEADROOM_BYTES ? state.get(operation.key)?.record : undefined;
   if (current === undefined) return false;
   if (operation.key === PUBLISHED_CAS) return true;

@@ -1,4 +1,6 @@
 import type { Members, MembersRequest } from '../../src/protocol/members.ts';
+import { OPERATION_KEY, runNumberOf } from '../../src/protocol/operation.ts';
+import { decodeRecord } from '../../src/protocol/records.ts';
 import type { Driver } from './driver.ts';
 import { Refusal } from './refusal.ts';
 
@@ -7,6 +9,7 @@ const CLOSE = 64;
 
 /** Carries out a change of membership, as far as it is due, and tells what the membership is. */
 export function serveMembers(driver: Driver, request: MembersRequest): Members {
+  if (request.run !== undefined && request.run < lastRun(driver)) throw new Refusal('malformed');
   if (request.action === 'add') add(driver, request.id);
   else if (request.action === 'replace') replace(driver, request.id, request.old);
   else if (request.action === 'remove') remove(driver, request.id);
@@ -14,6 +17,11 @@ export function serveMembers(driver: Driver, request: MembersRequest): Members {
   else if (request.action === 'transfer') transfer(driver, request.to);
   else if (request.action !== 'show') throw new Refusal('malformed');
   return membersOf(driver);
+}
+
+function lastRun(driver: Driver): number {
+  const record = driver.state.get(OPERATION_KEY)?.record;
+  return runNumberOf(record && decodeRecord(record));
 }
 
 function membersOf(driver: Driver): Members {

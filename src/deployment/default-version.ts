@@ -1,5 +1,8 @@
 /** Changes of the version of `default` that do not come from its Cluster object. */
+
+import { betweenOperations } from '../apiserver/management/run.ts';
 import { ifAbsent } from '../apiserver/tenants/settings.ts';
+import type { SettingsChange } from '../apiserver/tenants/tenant.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { StatusError } from '../machinery/status/status.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
@@ -33,11 +36,12 @@ export async function applyConfiguredVersion(deployment: IsolateDeployment): Pro
   if (config === (deployment.environment.rootKey === undefined ? releaseOf(seen) : seen?.requestedVersions?.config))
     return;
   try {
-    await tenant.updateSettings((stored) =>
+    const change: SettingsChange = (stored) =>
       stored.requestedVersions?.config === config
         ? stored
-        : { ...stored, kubernetesVersion: config, requestedVersions: { ...stored.requestedVersions, config } },
-    );
+        : { ...stored, kubernetesVersion: config, requestedVersions: { ...stored.requestedVersions, config } };
+    if (releaseOf(seen) === config) await tenant.updateSettings(change);
+    else await betweenOperations(tenant, (fenced) => fenced.updateSettings(change));
     if (releaseOf(seen) !== config) reportVersion(deployment);
   } catch (error) {
     if (!(error instanceof StatusError) || ![409, 422].includes(error.status.code!)) throw error;

@@ -14,6 +14,6 @@ export async function serveReplicaSnapshot(
   id: string,
 ): Promise<Response> {
   const source = await openReplicaSource(deployment, runtime, Number(id));
-  const chunks = snapshotChunks(await ObjectReader.open(source), deployment.now(), request.signal);
+  const chunks = snapshotChunks(await ObjectReader.of(source), deployment.now(), request.signal);
   return snapshotResponse(chunks, request.signal, { [ORIGINS_HEADER]: JSON.stringify(source.origins) });
 }

@@ -17,6 +17,7 @@ import {
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { FirstBatch, SettingsChange, Tenant, TenantRef, UpdateOptions } from '../apiserver/tenants/tenant.ts';
+import { type Fence, fenced } from '../keyspace/fence.ts';
 import type { ShardSpec } from '../keyspace/shards.ts';
 import { SharedRound } from '../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
@@ -86,6 +87,7 @@ interface HandleOptions {
   map: { shards: readonly ShardSpec[] | undefined; isFixed?: true };
   round?: SharedRound | undefined;
   layer?: (store: Store) => Store;
+  fence?: Fence;
 }
 
 /** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
@@ -117,7 +119,9 @@ export class TenantHandle implements Tenant {
   keyspace(): KeyspaceView {
     const { map, layer } = this.#options;
     const open = (): KeyspaceView => this.#inRound(this.#mapped());
-    const keyspace = map.shards ? open() : withLazyMap(open, async (read) => map.shards ?? this.settings(read));
+    const keyspace = this.#fenced(
+      map.shards ? open() : withLazyMap(open, async (read) => map.shards ?? this.settings(read)),
+    );
     return layer ? Object.assign(layer(keyspace), { outboxOf: keyspace.outboxOf?.bind(keyspace) }) : keyspace;
   }
 
@@ -140,6 +144,11 @@ export class TenantHandle implements Tenant {
     return this.#options.round?.overStore(keyspace) ?? keyspace;
   }
 
+  #fenced(keyspace: KeyspaceView): KeyspaceView {
+    const { fence } = this.#options;
+    return fence ? fenced(keyspace, fence) : keyspace;
+  }
+
   #with(options: Partial<HandleOptions>): Tenant {
     return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, { ...this.#options, ...options });
   }
@@ -152,6 +161,10 @@ export class TenantHandle implements Tenant {
 
   withLayer(layer: (store: Store) => Store): Tenant {
     return this.#with({ layer });
+  }
+
+  withFence(fence: Fence): Tenant {
+    return this.#with({ fence });
   }
 
   withShards(shards: readonly ShardSpec[]): Tenant {
@@ -199,7 +212,7 @@ export class TenantHandle implements Tenant {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const existing = await this.#read();
       const state = existing?.stored.state;
-      const changed = await change(existing?.stored ?? (await this.#creation.settings()));
+      const changed = await change(existing?.stored ?? (await this.#creation.settings()), existing === undefined);
       const stored = normalized(changed);
       if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
       const versionChange = rebuild === 'begin' ? undefined : await this.#versionChange(existing?.stored, stored);
@@ -225,7 +238,7 @@ export class TenantHandle implements Tenant {
 
   /** False if the record has changed since it was read. */
   async #replace(existing: Existing | undefined, operations: Operation[]): Promise<boolean> {
-    const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
+    const result = await (existing ? this.keyspace() : this.#fenced(this.#runtime().creatingKeyspace())).propose({
       conditions: [atRevision(SETTINGS_KEY, existing?.revision)],
       operations,
     });

@@ -3,6 +3,7 @@ import type { JoinAnswer } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
 import type { Location } from '../protocol/placement.ts';
+import type { Fence } from './fence.ts';
 import { joinStep } from './join.ts';
 import type { LayoutStore } from './layout-store.ts';
 import { measureRoundTrip } from './nearest.ts';
@@ -53,12 +54,14 @@ export class ShardMembers {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
   readonly #layouts: LayoutStore | undefined;
+  readonly #fence: Fence | undefined;
   /** A replica that did not serve. Its followers replace it, or forward calls to it. */
   #suspect = 0;
   /** The follower that forwarded the last call, or 0. */
   #relay = 0;
 
-  constructor(route: Route, surroundings: Surroundings, layouts?: LayoutStore) {
+  constructor(route: Route, surroundings: Surroundings, layouts?: LayoutStore, fence?: Fence) {
+    this.#fence = fence;
     this.#layouts = layouts;
     this.#route = route;
     this.#surroundings = surroundings;
@@ -224,8 +227,10 @@ export class ShardMembers {
     return answer?.status === 'ok';
   }
 
-  #send(id: number, request: MembersRequest): ReturnType<typeof askMembers> {
-    return askMembers(this.#route, id, request, undefined, id === this.#suspect ? 0 : this.#suspect);
+  async #send(id: number, request: MembersRequest): ReturnType<typeof askMembers> {
+    const isFenced = this.#fence !== undefined && request.action !== 'show';
+    const sent = isFenced ? { ...request, run: await this.#fence.number() } : request;
+    return askMembers(this.#route, id, sent, undefined, id === this.#suspect ? 0 : this.#suspect);
   }
 
   /** Asks until the leader answers. */

@@ -1,13 +1,16 @@
 import { isFenced } from '../protocol/group.ts';
+import type { Keyspace } from '../protocol/keyspace.ts';
 import { firstLayout, type Layout } from '../protocol/layout.ts';
 import type { Members } from '../protocol/members.ts';
 import { type Placement, replicaLocations } from '../protocol/placement.ts';
 import { Client } from './client.ts';
+import { type Fence, fenced, fencedShard } from './fence.ts';
 import { LayoutStore } from './layout-store.ts';
 import { ShardMembers } from './members.ts';
 import { isHealthy, planMove } from './move-plan.ts';
 import { purgeFormerMembers } from './purge.ts';
 import type { Route } from './route.ts';
+import { MAIN } from './shards.ts';
 import type { Surroundings } from './surroundings.ts';
 
 const POLL_MS = 100;
@@ -22,6 +25,13 @@ export interface MoveProgress {
   pending: string | undefined;
 }
 
+export interface MoveOptions {
+  /** Every change is conditional on it. `main` is the keyspace that holds it. */
+  run?: { fence: Fence; main: Keyspace };
+  /** Called for each new replica. */
+  onAdded?: () => void;
+}
+
 /** Whether two placements put the same replicas in the same locations. */
 export const isSamePlacement = (a: Placement, b: Placement): boolean =>
   replicaLocations(a).join() === replicaLocations(b).join();
@@ -33,21 +43,33 @@ export const isSamePlacement = (a: Placement, b: Placement): boolean =>
 export class ShardMove {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
+  readonly #shard: Keyspace;
   readonly #layouts: LayoutStore;
   readonly #members: ShardMembers;
   readonly #onAdded: (() => void) | undefined;
 
-  /** `onAdded` is called for each new replica. */
-  constructor(route: Route, surroundings: Surroundings, onAdded?: () => void) {
+  constructor(route: Route, surroundings: Surroundings, { run, onAdded }: MoveOptions = {}) {
+    const client = new Client(route, surroundings);
     this.#onAdded = onAdded;
     this.#route = route;
     this.#surroundings = surroundings;
-    this.#layouts = new LayoutStore(new Client(route, surroundings));
-    this.#members = new ShardMembers(route, surroundings, this.#layouts);
+    if (run === undefined) this.#shard = client;
+    else this.#shard = route.shard === MAIN ? fenced(client, run.fence) : fencedShard(client, run.main, run.fence);
+    this.#layouts = new LayoutStore(this.#shard);
+    this.#members = new ShardMembers(route, surroundings, this.#layouts, run?.fence);
   }
 
   get name(): string {
     return this.#route.shard;
+  }
+
+  layout(): Promise<Layout | undefined> {
+    return this.#layouts.read();
+  }
+
+  /** Fences the earlier runs in this group, even if this one has nothing to write. */
+  async takeOver(): Promise<void> {
+    await this.#shard.propose({ conditions: [], operations: [] });
   }
 
   /** The current members and layout. */
@@ -78,10 +100,15 @@ export class ShardMove {
     }
   }
 
-  /** Purges the removed replicas and ends the move. It does not wait for `lost` ones, nor for those that a recovery fenced. */
-  async finish(members: Members, lost: readonly number[] = []): Promise<void> {
+  /** Purges the removed replicas. It does not wait for `lost` ones, nor for those that a recovery fenced. */
+  async purge(members: Members, lost: readonly number[]): Promise<void> {
     for (const [id, error] of await purgeFormerMembers(this.#route, members))
       if (!lost.includes(id) && !isFenced(members.group?.recovery, id, undefined)) throw error;
+  }
+
+  /** Purges the removed replicas and ends the move. */
+  async finish(members: Members, lost: readonly number[] = []): Promise<void> {
+    await this.purge(members, lost);
     const reached = JSON.stringify(members.layout);
     await this.#layouts.update((layout) =>
       layout && JSON.stringify(layout) === reached ? { ...layout, moving: undefined } : layout,

@@ -23,6 +23,7 @@ import {
 } from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { within } from '../protocol/within.ts';
+import { isFence, proposeInShard } from './fence.ts';
 import { MAIN, Placement, type ShardSpec } from './shards.ts';
 import { atLeader, type Floor, openNamespace, SideShard } from './side-shard.ts';
 import { isEmpty } from './single-page.ts';
@@ -233,6 +234,8 @@ export class ShardedKeyspace implements Store {
         part.operationsAt.push(i);
       }
     }
+    for (const part of parts.values())
+      if (part.shard !== HOME) part.batch.conditions.push(...conditions.filter(isFence));
     const confirmsPolicy = isUnderPolicy && this.#sides.some((side, i) => side.isExpendable && parts.has(i + 1));
     if (parts.size === 0 || confirmsPolicy) partOf(HOME);
     return [...parts.values()].sort((a, b) => a.shard - b.shard);
@@ -266,7 +269,7 @@ export class ShardedKeyspace implements Store {
   async #proposePart({ shard, batch }: Part, fences: Condition[], policyRevision?: Revision): Promise<ProposeResult> {
     if (shard !== HOME) {
       const fenced = { ...batch, conditions: [...batch.conditions, ...fences] };
-      return this.#side(shard).propose(fenced, policyRevision);
+      return proposeInShard(this.#main, fenced, (each) => this.#side(shard).propose(each, policyRevision));
     }
     for (const key of removedNamespaces(batch)) {
       const refusal = await this.#close(key, policyRevision);

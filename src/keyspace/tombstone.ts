@@ -1,8 +1,17 @@
 /** What a client does with the response of a purged replica. */
+
 import { forwardingIn } from '../protocol/join.ts';
-import { isTotalLoss, OverloadedError, ShardAbsentError, StorageLostError } from '../protocol/keyspace.ts';
+import {
+  isTotalLoss,
+  OutcomeUnknownError,
+  OverloadedError,
+  ShardAbsentError,
+  StorageLostError,
+  UnavailableError,
+} from '../protocol/keyspace.ts';
 import type { Answer } from '../protocol/messages.ts';
 import type { Route } from './route.ts';
+import { isExpendable, type ShardSpec } from './shards.ts';
 
 /** The shard was purged and will never serve again. */
 export class ShardDeletedError extends ShardAbsentError {
@@ -20,6 +29,19 @@ export class ShardRetiredError extends OverloadedError {
   constructor() {
     super("the cluster's shards have changed");
   }
+}
+
+/** Whether the operator has declared so many replicas lost that the others cannot form a quorum. */
+export const isAbandoned = ({ replicas }: ShardSpec, lost: readonly number[]): boolean =>
+  replicas.filter((id) => lost.includes(id)).length * 2 >= replicas.length;
+
+/**
+ * The one decision whether work goes on without a shard that has failed with `error`: its data is gone, or it is
+ * unreachable and either holds only events or was abandoned.
+ */
+export function canGiveUp(spec: ShardSpec, error: unknown, lost: readonly number[] = []): boolean {
+  const isUnreachable = error instanceof UnavailableError || error instanceof OutcomeUnknownError;
+  return isShardGone(error) || (isUnreachable && (isExpendable(spec) || isAbandoned(spec, lost)));
 }
 
 /** For `catch`. */

@@ -13,7 +13,12 @@ import type { Layout } from './layout.ts';
  * All but `show` are for the leader, and do nothing when what they ask for is so already. A leader refuses one that it
  * cannot carry out yet as `unavailable`: to be asked again.
  */
-export type MembersRequest =
+export type MembersRequest = MembersAction & {
+  /** The number of the run that asks. The leader rejects it once a later run has written to this group. */
+  run?: number | undefined;
+};
+
+type MembersAction =
   | { action: 'show' }
   | { action: 'add'; id: number }
   | { action: 'replace'; id: number; old: number }

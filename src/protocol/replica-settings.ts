@@ -29,3 +29,6 @@ export function replicaSettings(config = '{}'): StorageLimits & { together: bool
 export function encodeStorageLimits({ compactionIntervalSeconds, storageQuotaBytes }: StorageLimits): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ compactionIntervalSeconds, storageQuotaBytes }));
 }
+
+/** Events may take a database to this share of its quota. The rest is kept for the other resources. */
+export const EVENT_SHARE = 0.8;

@@ -1,4 +1,6 @@
+import { startRun } from '../../src/apiserver/management/lifecycle/supersession.ts';
 import type { ManagedCluster, StepResult, SubresourceRequest } from '../../src/apiserver/management/operations.ts';
+import { cloneInto } from '../../src/apiserver/management/snapshots/clone.ts';
 import { snapshot } from '../../src/apiserver/management/snapshots/download.ts';
 import {
   chunksOf,
@@ -7,6 +9,7 @@ import {
   linesOf,
   nextChecksum,
 } from '../../src/apiserver/management/snapshots/format.ts';
+import { beginOperation } from '../../src/apiserver/management/snapshots/jobs.ts';
 import { finishRestore } from '../../src/apiserver/management/snapshots/restore.ts';
 import type { RestoreStatus } from '../../src/apiserver/management/snapshots/restore-record.ts';
 import { restore } from '../../src/apiserver/management/snapshots/upload.ts';
@@ -29,6 +32,12 @@ export function fileOf(texts: string[]): Buffer {
 export async function runStep(step: () => Promise<StepResult>): Promise<StepResult> {
   const result = await step();
   return result.pending === undefined ? result : runStep(step);
+}
+
+/** One run of the controller that copies `source` into a cluster that is being provisioned. */
+export async function cloneStep(clone: ManagedCluster, source: Tenant): Promise<StepResult> {
+  const managed = startRun(clone);
+  return (await beginOperation(managed, 'provisioning')) ?? cloneInto(managed, source);
 }
 
 /** Starts `work` and stops it before its `nth` write to the shard. Undefined if it makes fewer. */
@@ -120,7 +129,7 @@ export class TestCluster implements ManagedCluster {
   }
 
   reconcile(): Promise<StepResult> {
-    return runStep(() => finishRestore(this));
+    return runStep(() => finishRestore(startRun(this)));
   }
 
   async restore(file: Uint8Array): Promise<void> {

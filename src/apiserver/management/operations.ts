@@ -1,15 +1,22 @@
 /** The two ways a feature joins the management API: as a subresource of `Cluster`, and as a step of its controller. */
+
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import type { Config } from '../config/index.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import type { ClusterCondition, ClusterObject, ClusterStatus } from '../tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../tenants/tenant.ts';
+import type { Run } from './run.ts';
 
 export interface ManagedCluster {
   deployment: Deployment;
   cluster: ClusterObject;
   tenant: Tenant;
-  /** This run of the controller has created the tenant, with the settings and placement of this spec. */
+}
+
+/** A run of the controller. The writes of `tenant` are conditional on its number. */
+export interface ClusterRun extends ManagedCluster {
+  run: Run;
+  /** This run has created the tenant, with the settings and placement of this spec. */
   isNew?: boolean;
 }
 
@@ -36,6 +43,8 @@ export interface StepResult {
   conditions?: Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>[];
   /** What is still in progress. The controller runs the step again soon. */
   pending?: string;
+  /** The step waits for another operation, whose end causes the next run. */
+  isBlocked?: true;
   /** A failure, reported and retried like a thrown error, from a step that also has conditions to set. */
   error?: string;
   /** When the step is next due, in ms since the epoch. */
@@ -52,8 +61,5 @@ export interface RunResult {
 /** A failure of provisioning that a retry cannot cure. The controller reports it, and waits for a change of the Cluster. */
 export class PermanentError extends Error {}
 
-/** Ends a run because a later one has taken over. It is not reported. */
-export class SupersededError extends Error {}
-
 /** Idempotent, and bounded to a few seconds. The controller reports an error in a condition and retries with backoff. */
-export type ReconcileStep = (managed: ManagedCluster) => Promise<StepResult>;
+export type ReconcileStep = (managed: ClusterRun) => Promise<StepResult>;

@@ -13,6 +13,7 @@ import { bootstrap } from '../bootstrap/index.ts';
 import { expressionLimitError } from '../config/expression-limits.ts';
 import { SETTING_NAMES } from '../config/index.ts';
 import { readBody } from '../context/body.ts';
+import { asOperation, betweenOperations } from '../management/run.ts';
 import type { Resharding } from '../management/shards/reshard.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { answerError } from '../request/error-response.ts';
@@ -67,7 +68,9 @@ export function serveVersion(request: ClientRequest, tenant: Tenant, changed: ()
     if (request.method === 'GET') return { kubernetesVersion: releaseOf(existing) };
     const { kubernetesVersion, dryRun } = await readJson(request, versionUpdateSchema);
     if (kubernetesVersion !== releaseOf(existing)) {
-      await tenant.updateSettings((stored) => ({ ...stored, kubernetesVersion }), [], { dryRun, warnings });
+      await betweenOperations(tenant, (fenced) =>
+        fenced.updateSettings((stored) => ({ ...stored, kubernetesVersion }), [], { dryRun, warnings }),
+      );
       if (!dryRun) changed();
     }
     return { kubernetesVersion };
@@ -145,12 +148,18 @@ async function apply(
       'a deploy cannot change its shards; suspend it and use "gunwale cluster update default --shard"',
     );
   const unchanged = existing !== undefined && JSON.stringify(existing) === JSON.stringify(change(existing));
-  const stored = unchanged ? existing : await tenant.updateSettings(change, [], { dryRun, warnings });
+  const store = (handle: Tenant): Promise<StoredSettings> => handle.updateSettings(change, [], { dryRun, warnings });
+  const isServed = existing !== undefined && existing.state !== 'provisioning';
+  const changesVersion = isServed && releaseOf(change(existing)) !== releaseOf(existing);
+  const stored = unchanged ? existing : await (changesVersion ? betweenOperations(tenant, store) : store(tenant));
   if (dryRun) return stored;
   if (stored.state === 'provisioning') {
     const { reshard } = await import('../management/shards/reshard.ts');
-    await allSteps(reshard({ deployment, tenant }, shards ?? []));
-    await tenant.updateSettings((current) => withState(current, undefined));
+    await asOperation(tenant, 'provisioning', async (fenced) => {
+      if ((await fenced.settings())?.state !== 'provisioning') return;
+      await allSteps(reshard({ deployment, tenant: fenced }, shards ?? []));
+      await fenced.updateSettings((current) => withState(current, undefined));
+    });
   }
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), new Date());
   // A deploy restarts the server. Changed settings have requested the resync already.

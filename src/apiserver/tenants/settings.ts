@@ -57,7 +57,7 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** In `default`, whose version has several sources: what each has last asked for. Each request is applied once. */
   requestedVersions?: { config?: Release; spec?: Release };
   fence?: VersionFence;
-  /** Of the Cluster object whose spec was last written here. Runs for earlier ones are refused. */
+  /** Of the Cluster object that last suspended it. Release 0.3.0 stops its runs for earlier ones by this. */
   generation?: number | undefined;
   /** A digest of the owner's name. Absent for the operator's clusters. */
   owner?: string;
@@ -68,7 +68,7 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** Besides `main`. Absent: those of the settings' source. */
   shards?: ShardSpec[] | undefined;
   /** While resources move between shards, the cluster must not serve. `to` is the next map, until that is in force. */
-  resharding?: { to?: ShardSpec[] | undefined; attempt?: string } | undefined;
+  resharding?: { to?: ShardSpec[] | undefined } | undefined;
   /** Groups that are still to be purged. */
   retiredShards?: ShardSpec[] | undefined;
   /** What the operator set: top-level fields of {@link Config}, before defaults. */

@@ -1,5 +1,6 @@
 /** What cluster management needs of a deployment and its tenants. `src/deployment` implements it. */
 
+import type { Fence } from '../../keyspace/fence.ts';
 import type { ShardSpec } from '../../keyspace/shards.ts';
 import type { SideGroups } from '../../keyspace/side-groups.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
@@ -14,7 +15,8 @@ import type { TenantRef } from './tenant-ref.ts';
 
 export type { TenantRef };
 
-export type SettingsChange = (current: StoredSettings) => StoredSettings | Promise<StoredSettings>;
+/** With `isFirst`, none are stored, and `current` has generated keys. */
+export type SettingsChange = (current: StoredSettings, isFirst?: boolean) => StoredSettings | Promise<StoredSettings>;
 
 export interface UpdateOptions {
   /** Validates and checks the change, and stores nothing. */
@@ -66,6 +68,8 @@ export interface Tenant {
   sharingRound(): Tenant;
   /** A handle whose storage calls pass through `layer`, instead of any earlier one. */
   withLayer(layer: (store: Store) => Store): Tenant;
+  /** A handle whose writes are conditional on `fence`, instead of any earlier one. */
+  withFence(fence: Fence): Tenant;
   /** A handle that places keys by this map, whatever the settings say. */
   withShards(shards: readonly ShardSpec[]): Tenant;
   /** Calls the tenant's Kubernetes API as the server itself. */

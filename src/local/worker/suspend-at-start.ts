@@ -30,7 +30,7 @@ export async function suspendAtStart(names: readonly string[], env: Bindings): P
     if (!response.ok) return response;
     // The controller is held too, because it may be what hangs. It sets the condition later.
     const tenant = await publishedTenant(deployment, await response.json<ClusterObject>());
-    if (tenant !== undefined) await storeSuspension(tenant, true);
+    if (tenant !== undefined) await storeSuspension({ tenant }, true);
   }
   hold?.resolve();
   hold = undefined;

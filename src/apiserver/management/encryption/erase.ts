@@ -7,7 +7,7 @@ import { WORKER } from '../../../keyspace/surroundings.ts';
 import { sweepReplicas } from '../../../keyspace/sweep.ts';
 import { shardRoute } from '../../../keyspace/tenant-routes.ts';
 import type { Members } from '../../../protocol/members.ts';
-import type { ManagedCluster, StepResult } from '../operations.ts';
+import type { ClusterRun, StepResult } from '../operations.ts';
 import { replaceReplicas } from '../placement/step.ts';
 
 const LEADER_WAIT_MS = 10_000;
@@ -19,7 +19,7 @@ export interface Eraser {
   replace(upToId: number): Promise<StepResult>;
 }
 
-export function eraserOf(managed: ManagedCluster): Eraser {
+export function eraserOf(managed: ClusterRun): Eraser {
   const route = shardRoute(managed.deployment.env, managed.tenant.ref);
   const members = (): Promise<Members> => new ShardMembers(route, WORKER).show(WORKER.now() + LEADER_WAIT_MS);
   return {

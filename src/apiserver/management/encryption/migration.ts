@@ -1,12 +1,15 @@
 /** Moves a cluster to a new data key. Its progress is a record in the cluster, and every phase can be repeated. */
+
 import { type Operation, PLAIN_META, REGISTRY_PREFIX, type StoredRecord } from '../../../protocol/keyspace.ts';
 import { keyVersionOf, withNewKey } from '../../tenants/encryption/settings.ts';
+import { ifAbsent } from '../../tenants/settings.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
+import { readJson } from '../guarded-record.ts';
+import { ENCRYPTION_KEY } from '../operation-state.ts';
 import type { StepResult } from '../operations.ts';
+import { commitTo } from '../snapshots/writer.ts';
 import type { Eraser } from './erase.ts';
 import { rewritePage } from './rewrite.ts';
-
-const PROGRESS_KEY = '/gunwale/encryption';
 
 type Progress =
   | { phase: 'rewrite'; version: number; hadPlaintext: boolean; count: number; cursor?: string }
@@ -20,24 +23,24 @@ export interface Advance extends StepResult {
 }
 
 function store(progress: Progress | undefined): Operation {
-  if (progress === undefined) return { type: 'delete', key: PROGRESS_KEY };
+  if (progress === undefined) return { type: 'delete', key: ENCRYPTION_KEY };
   return {
     type: 'put',
-    key: PROGRESS_KEY,
+    key: ENCRYPTION_KEY,
     value: new TextEncoder().encode(JSON.stringify(progress)),
     meta: PLAIN_META,
   };
 }
 
-/** One bounded step toward data key `version`. A migration in progress finishes first. */
+export const isMigrating = async (tenant: Tenant): Promise<boolean> =>
+  (await readJson(tenant, ENCRYPTION_KEY).catch(ifAbsent)) !== undefined;
+
+/** One bounded step toward data key `version`, through a fenced handle. A migration in progress finishes first. */
 export async function advanceMigration(tenant: Tenant, version: number, eraser: Eraser): Promise<Advance> {
-  const [record] = (await tenant.keyspace().get([PROGRESS_KEY], { type: 'linearizable' })).records;
+  const [record] = (await tenant.keyspace().get([ENCRYPTION_KEY], { type: 'linearizable' })).records;
   if (record === undefined) return begin(tenant, version);
   const { next, ...result } = await runPhase(tenant, record, eraser);
-  if (!result.waiting) {
-    const condition = { type: 'revision', key: PROGRESS_KEY, revision: record.modRevision } as const;
-    await tenant.keyspace().propose({ conditions: [condition], operations: [store(next)] });
-  }
+  if (!result.waiting) await commitTo(tenant)([store(next)]);
   return { pending: 'finishing the encryption', ...result };
 }
 
@@ -46,10 +49,7 @@ async function begin(tenant: Tenant, version: number): Promise<Advance> {
   const keyVersion = keyVersionOf((await tenant.settings())?.encryption);
   if (keyVersion >= version) return { status: { encryption: { keyVersion, migrating: false } } };
   await tenant.updateSettings(
-    (stored) => {
-      if (keyVersionOf(stored.encryption) !== keyVersion) throw new Error('the data key was changed concurrently');
-      return { ...stored, encryption: withNewKey(stored.encryption, version) };
-    },
+    (stored) => ({ ...stored, encryption: withNewKey(stored.encryption, version) }),
     [store({ phase: 'rewrite', version, hadPlaintext: keyVersion === 0, count: 0 })],
   );
   return { pending: 'encrypting Secrets' };
@@ -75,7 +75,8 @@ async function runPhase(tenant: Tenant, record: StoredRecord, eraser: Eraser): P
       return { next: { phase: 'replace', upToId: (await eraser.members()).highestId } };
     }
     case 'replace': {
-      const { pending, status } = await eraser.replace(progress.upToId);
+      const { pending, status, error } = await eraser.replace(progress.upToId);
+      if (error !== undefined) throw new Error(error);
       if (pending === undefined) return { status };
       return { status, waiting: true, pending: `replacing the replicas that held plaintext: ${pending}` };
     }

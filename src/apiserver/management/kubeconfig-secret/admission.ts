@@ -1,7 +1,9 @@
 /** Admission in `system` for `spec.kubeconfigSecret`, and for the labels that tie a Secret to its Cluster. */
 
+import { decodeStored } from '../../../machinery/codec/stored.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
 import { causes, invalid, type StatusCause } from '../../../machinery/status/status.ts';
+import { atRevision } from '../../../protocol/at-revision.ts';
 import { refusal } from '../../admission/chain.ts';
 import { requireAny } from '../../admission/permission.ts';
 import type { Attributes, Plugin } from '../../context/context.ts';
@@ -19,6 +21,7 @@ import {
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { mayIssueCredentials } from '../credentials/permission.ts';
+import { clusterKey } from '../lifecycle/objects.ts';
 import { isServer } from '../lifecycle/owners.ts';
 import { differs } from '../lifecycle/validation.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from './approval.ts';
@@ -109,5 +112,18 @@ export const kubeconfigSecretLabels: Plugin = {
         [CLUSTER_NAME_LABEL]: name,
         ...(format && { [FORMAT_LABEL]: format }),
       };
+  },
+  /** A late run of the controller must not create a Secret that the spec has ceased to name. */
+  async charge(attributes) {
+    const { ctx, object, old } = attributes;
+    const { labels, namespace, name } = object!.metadata;
+    if (old !== undefined || labels?.[CLUSTER_UID_LABEL] === undefined) return undefined;
+    const key = clusterKey(labels[CLUSTER_NAME_LABEL] ?? '');
+    const [record] = (await ctx.keyspace.get([key], { type: 'linearizable' })).records;
+    const cluster = record && (decodeStored(record) as unknown as ClusterObject);
+    const isCurrent = cluster?.metadata.uid === labels[CLUSTER_UID_LABEL] && !cluster.metadata.deletionTimestamp;
+    if (!isCurrent || differs(kubeconfigSecretOf(cluster), { namespace, name }))
+      throw refusal(attributes, `${FIELD} no longer names it`);
+    return { conditions: [atRevision(key, record?.modRevision)], operations: [] };
   },
 };

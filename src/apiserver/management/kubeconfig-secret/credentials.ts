@@ -4,7 +4,7 @@ import { tokenHash, tokenId } from '../../authn/issued-token-format.ts';
 import { Tunnels } from '../../nodes/tunnel.ts';
 import { credentialKey, parseCredential } from '../../policy/issued-credentials.ts';
 import type { CredentialInfo, NewCredential } from '../../tenants/credentials.ts';
-import { issueCredential, listCredentials, revokeCredentials, validity } from '../credentials/store.ts';
+import { addCredential, listCredentials, revokeCredentials, validity } from '../credentials/store.ts';
 import type { ManagedCluster } from '../operations.ts';
 
 export const USER = 'gunwale:gitops';
@@ -16,10 +16,14 @@ const isOwn = ({ user, issuedBy }: CredentialInfo): boolean => user === USER && 
 /** Halfway, so a token that was read just before a renewal lasts until the next one. */
 export const renewalOf = ({ expiresAt }: CredentialInfo): number => Date.parse(expiresAt) - LIFETIME_MS / 2;
 
-export function issue({ deployment, tenant }: ManagedCluster): Promise<NewCredential> {
+/** Not `issueCredential`, which may put clients' writes in the same batch, and so behind this run's fence. */
+export async function issue({ deployment, tenant }: ManagedCluster): Promise<NewCredential> {
   const now = deployment.now();
   const info = { user: USER, groups: ['system:masters'], issuedBy: ISSUER, ...validity(now, LIFETIME_MS) };
-  return issueCredential(tenant, info, now);
+  return {
+    ...info,
+    ...(await addCredential({ config: await tenant.config(), keyspace: tenant.keyspace(), now }, info)),
+  };
 }
 
 /** Undefined unless the kubeconfig has a token that the controller issued and nobody revoked. It may have expired. */

@@ -57,7 +57,11 @@ export async function writeSecret(
 export async function deleteSecrets(deployment: Deployment, secrets: Secret[]): Promise<void> {
   for (const { metadata } of secrets) {
     if (metadata.deletionTimestamp !== undefined) continue;
-    const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid: metadata.uid } };
+    const options = {
+      apiVersion: 'v1',
+      kind: 'DeleteOptions',
+      preconditions: { uid: metadata.uid, resourceVersion: metadata.resourceVersion },
+    };
     await callSystem(deployment, 'DELETE', `${collectionOf(metadata)}/${metadata.name}`, options);
   }
 }

@@ -3,6 +3,7 @@
 import { passiveOf } from '../../../keyspace/view.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
 import { StorageLostError } from '../../../protocol/keyspace.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import {
   type ClusterObject,
@@ -14,8 +15,8 @@ import { conditionOf, isSettled } from '../../tenants/conditions.ts';
 import type { NewCredential } from '../../tenants/credentials.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { readCluster } from '../lifecycle/objects.ts';
-import { type Condition, unmet, updateStatus } from '../lifecycle/status.ts';
-import type { ManagedCluster, StepResult } from '../operations.ts';
+import { type Condition, reportRun, unmet } from '../lifecycle/status.ts';
+import type { ClusterRun, ManagedCluster, StepResult } from '../operations.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from './approval.ts';
 import { contentsOf, hasContents, storedFormat, tokenTextIn } from './contents.ts';
 import { credentialIn, issue, renewalOf, revokeAllBut } from './credentials.ts';
@@ -34,15 +35,15 @@ const MAX_WORD_LENGTH = 100;
 const mayHaveSecret = (cluster: ClusterObject): boolean =>
   (conditionOf(cluster, READY.type) ?? REMOVED).reason !== REMOVED.reason;
 
-export async function reconcileKubeconfigSecret(managed: ManagedCluster): Promise<StepResult> {
+export async function reconcileKubeconfigSecret(managed: ClusterRun): Promise<StepResult> {
   const { deployment, cluster } = managed;
   const ref = kubeconfigSecretOf(cluster);
   if (ref === undefined && !mayHaveSecret(cluster)) return {};
   try {
-    if (!mayHaveSecret(cluster)) await updateStatus(deployment, cluster, {}, [PENDING]);
+    if (!mayHaveSecret(cluster)) await reportRun(deployment, cluster, {}, [PENDING]);
     return await converge(managed, ref);
   } catch (error) {
-    if (error instanceof StorageLostError) throw error;
+    if (error instanceof StorageLostError || error instanceof SupersededError) throw error;
     const message = describe(error, ref);
     return { conditions: [unmet(READY, 'Failed', message)], error: message };
   }
@@ -56,7 +57,7 @@ function describe(error: unknown, ref: SecretRef | undefined): string {
   return message.replace(/[\w+/=-]+/g, (word) => (word.length > MAX_WORD_LENGTH ? '[redacted]' : word));
 }
 
-async function converge(managed: ManagedCluster, ref: SecretRef | undefined): Promise<StepResult> {
+async function converge(managed: ClusterRun, ref: SecretRef | undefined): Promise<StepResult> {
   const { deployment, cluster } = managed;
   const approval = cluster.metadata.annotations?.[APPROVAL_ANNOTATION];
   const isWanted = ref !== undefined && approval === (await approvalOf(deployment, cluster));
@@ -69,10 +70,10 @@ async function converge(managed: ManagedCluster, ref: SecretRef | undefined): Pr
         isWanted && metadata.namespace === ref.namespace && metadata.name === ref.name && !immutable,
     );
   if (current === undefined && mayHaveSecret(cluster)) await revokeAllBut(managed);
-  await deleteSecrets(
-    deployment,
-    secrets.filter((secret) => secret !== current),
-  );
+  const surplus = secrets.filter((secret) => secret !== current);
+  // A later run may have written these.
+  if (surplus.length > 0) await managed.run.confirm();
+  await deleteSecrets(deployment, surplus);
   if (ref === undefined) return { conditions: [REMOVED] };
   if (!isWanted) throw new Error(NOT_APPROVED);
   if (cluster.spec.suspended) return { conditions: [SUSPENDED] };
@@ -95,7 +96,7 @@ async function unchanged(managed: ManagedCluster, current: Secret | undefined): 
 }
 
 /** Leaves at most two credentials, whichever call fails: the one that readers have, and the new one. */
-async function refresh(managed: ManagedCluster, ref: SecretRef, current: Secret | undefined): Promise<NewCredential> {
+async function refresh(managed: ClusterRun, ref: SecretRef, current: Secret | undefined): Promise<NewCredential> {
   const { deployment, cluster, tenant } = managed;
   let credential = await credentialIn(tokenTextIn(current), managed, tenant.keyspace());
   if (credential === undefined || !isFresh(managed, credential)) {

@@ -2,19 +2,22 @@
 
 import { withFounders } from '../../../keyspace/founders.ts';
 import { putLayout } from '../../../keyspace/layout-store.ts';
+import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
 import { firstLayout } from '../../../protocol/layout.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import { bootstrap, firstObjects } from '../../bootstrap/index.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { type StoredSettings, withState } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
-import type { ManagedCluster, StepResult } from '../operations.ts';
+import type { ClusterRun, ManagedCluster, StepResult } from '../operations.ts';
 import { settingsStatus } from '../settings/status.ts';
 import { applyShards } from '../shards/step.ts';
 import { cloneInto } from '../snapshots/clone.ts';
+import { beginOperation } from '../snapshots/jobs.ts';
 import { sourceOf } from './clone-source.ts';
 import { initialRef, publishedTenant } from './objects.ts';
 import { applySettings, withSpec } from './spec-settings.ts';
-import { fencedChange, publishUnlessDeleted, requireCurrent } from './supersession.ts';
+import { publishUnlessSuperseded, startRun } from './supersession.ts';
 import { applySuspension } from './suspension.ts';
 
 /** The first attempt stores all that it can in one batch. Undefined if `Tenant.create` declines. */
@@ -36,45 +39,56 @@ async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<
 }
 
 /**
- * Resumes from what is stored: a tenant that is not in the directory has never served a client, and one that is in it is
- * complete unless its state is `provisioning`. The caller has just read `cluster` with a quorum.
+ * Resumes from what is stored: a tenant that has settings is complete unless its state is `provisioning`. It never returns
+ * to that state, because `cluster` and the directory may have been read long ago.
  */
-export async function provision(deployment: Deployment, cluster: ClusterObject): Promise<ManagedCluster & StepResult> {
+export async function provision(
+  deployment: Deployment,
+  cluster: ClusterObject,
+): Promise<StepResult & { managed: ClusterRun }> {
   const published = await publishedTenant(deployment, cluster, 'asLastRead');
   const isFirstAttempt = published === undefined && cluster.status === undefined && !cluster.spec.suspended;
-  let opened = published ?? deployment.open(initialRef(cluster));
-  let tenant = opened.sharingRound();
+  let tenant = published ?? deployment.open(initialRef(cluster));
   const created = isFirstAttempt ? await create({ deployment, cluster, tenant }) : undefined;
-  if ((published ?? created) === undefined) {
-    opened = deployment.open(await withFounders(deployment.env, opened.ref));
-    tenant = opened.sharingRound();
-  }
-  const managed = { deployment, cluster, tenant };
+  if ((published ?? created) === undefined) tenant = deployment.open(await withFounders(deployment.env, tenant.ref));
+  const managed = { ...startRun({ deployment, cluster, tenant }), isNew: created !== undefined };
+  const sharing = { ...managed, tenant: managed.tenant.sharingRound() };
   if (published === undefined) {
     if (created === undefined)
-      await tenant.updateSettings(
-        fencedChange(managed, (current) => withState(withSpec(current, cluster), 'provisioning')),
+      await sharing.tenant.updateSettings((current, isFirst) =>
+        isFirst ? withState(withSpec(current, cluster), 'provisioning') : current,
       );
-    await publishUnlessDeleted(managed, tenant.ref);
-  } else if (!cluster.spec.suspended) {
-    const { error, pending } = await applySettings(managed);
-    if (error !== undefined) throw new Error(error);
-    if (pending !== undefined) return { ...managed, pending };
+    await publishUnlessSuperseded(managed, tenant.ref);
   }
-  const conditions = await applySuspension(managed);
-  const result = { deployment, cluster, tenant: opened, isNew: created !== undefined, conditions };
+  if (created === undefined && !cluster.spec.suspended) {
+    const { error, pending } = await applySettings(sharing);
+    if (error !== undefined) throw new Error(error);
+    if (pending !== undefined) return { managed, pending };
+  }
+  const conditions = await applySuspension(sharing);
   if (cluster.spec.suspended)
-    return { ...result, pending: 'provisioning continues when the cluster is resumed', dueAt: Infinity };
-  const stored = created !== undefined && created.state === undefined ? created : await tenant.settings();
-  await requireCurrent(managed, stored);
-  if (stored?.state !== 'provisioning') return { ...result, status: settingsStatus(tenant, stored) };
+    return { managed, conditions, pending: 'provisioning continues when the cluster is resumed', dueAt: Infinity };
+  const stored = created ?? (await sharing.tenant.settings());
+  if (stored?.state === 'provisioning') return { managed, conditions, ...(await complete(sharing)) };
+  // The run that created it may have ended before it woke the control loops.
+  if (created === undefined) await tenant.keyspace().propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
+  return { managed, conditions, status: settingsStatus(tenant, stored) };
+}
+
+/** Creates the shards, copies the source, and lets the cluster serve. */
+async function complete(managed: ClusterRun): Promise<StepResult> {
+  const { deployment, cluster, tenant } = managed;
+  const blocked = await beginOperation(managed, 'provisioning');
+  if (blocked !== undefined) return blocked;
+  const stored = await tenant.settings();
+  if (stored?.state !== 'provisioning') throw new SupersededError();
   const shards = cluster.spec.shards?.length ? await applyShards(managed) : {};
-  if (shards.pending !== undefined) return { ...result, pending: shards.pending };
+  if (shards.pending !== undefined) return shards;
   const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));
-  if (copy.pending !== undefined) return { ...result, pending: copy.pending };
+  if (copy.pending !== undefined) return copy;
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now(), {
     withLoopResults: true,
   });
-  const serving = await tenant.updateSettings(fencedChange(managed, (current) => withState(current, undefined)));
-  return { ...result, status: settingsStatus(tenant, serving) };
+  const serving = await tenant.updateSettings((current) => withState(current, undefined));
+  return { status: settingsStatus(tenant, serving) };
 }

@@ -1,8 +1,10 @@
 /** The Cluster controller. A run works only from what is stored, so it can be interrupted and repeated at any point. */
+
 import { MAIN } from '../../../keyspace/shards.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../../../machinery/api/releases.ts';
 import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
 import { StorageLostError } from '../../../protocol/keyspace.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import {
   CLUSTERS_PATH,
@@ -12,13 +14,14 @@ import {
   isReady,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { operationInProgress } from '../operation-state.ts';
 import {
+  type ClusterRun,
   type ManagedCluster,
   PermanentError,
   type ReconcileStep,
   type RunResult,
   type StepResult,
-  SupersededError,
 } from '../operations.ts';
 import { settingsStatus } from '../settings/status.ts';
 import { shardsStep } from '../shards/step.ts';
@@ -27,8 +30,9 @@ import { expire, expiryOf, isExpired } from './expiry.ts';
 import { callSystem, isConflict, publishedTenant, readCluster } from './objects.ts';
 import { provision } from './provision.ts';
 import { applySettings } from './spec-settings.ts';
-import { type Condition, READY, RECONCILED, readyStatus, unmet, updateStatus } from './status.ts';
+import { type Condition, READY, RECONCILED, readyStatus, reportRun, unmet } from './status.ts';
 import { lossConditions, storageStep } from './storage-loss.ts';
+import { startRun } from './supersession.ts';
 import { applySuspension, suspensionStep } from './suspension.ts';
 import { tearDown } from './teardown.ts';
 
@@ -43,6 +47,8 @@ interface RunOptions {
 }
 
 const PENDING_DELAY_MS = 100;
+/** The other run may be one that nothing waits for, so this one is repeated. */
+const SUPERSEDED: RunResult = { dueAt: Infinity, failed: true };
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
@@ -57,17 +63,17 @@ export async function reconcileHere(
   const run = ending ? (deleting ? tearDown : expire)(deployment, cluster) : converge(deployment, cluster, options);
   const result = await run.catch((error: unknown) =>
     error instanceof SupersededError || options.signal?.aborted
-      ? { dueAt: Infinity, failed: true }
+      ? SUPERSEDED
       : reportFailure(deployment, cluster, error),
   );
   return ending ? result : { ...result, dueAt: Math.min(result.dueAt, expiryOf(cluster)) };
 }
 
 /** The other steps follow in a run of their own. */
-async function suspend(managed: ManagedCluster): Promise<RunResult> {
+async function suspend(managed: ClusterRun): Promise<RunResult> {
   const { deployment, cluster } = managed;
   const conditions = await applySuspension(managed);
-  await updateStatus(deployment, cluster, {}, [unmet(RECONCILED, 'Progressing', ''), ...conditions]);
+  await reportRun(deployment, cluster, {}, [unmet(RECONCILED, 'Progressing', ''), ...conditions]);
   return { dueAt: deployment.now().getTime() };
 }
 
@@ -75,27 +81,29 @@ async function converge(deployment: Deployment, cluster: ClusterObject, options:
   if (options.stopOnly && !cluster.spec.suspended) return { dueAt: deployment.now().getTime() + PENDING_DELAY_MS };
   const published = isReady(cluster) ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
   if (published !== undefined)
-    return (options.stopOnly ? suspend : runSteps)({ deployment, cluster, tenant: published }, options);
-  const { tenant, isNew, pending, dueAt, conditions = [], status: settings } = await provision(deployment, cluster);
+    return (options.stopOnly ? suspend : runSteps)(startRun({ deployment, cluster, tenant: published }), options);
+  const { managed, pending, dueAt, conditions = [], status: settings } = await provision(deployment, cluster);
   if (pending !== undefined) {
     const ready = unmet(READY, cluster.spec.suspended ? 'Suspended' : 'Provisioning', pending);
-    await updateStatus(deployment, cluster, {}, [ready, unmet(RECONCILED, 'Progressing', pending), ...conditions]);
+    await reportRun(deployment, cluster, {}, [ready, unmet(RECONCILED, 'Progressing', pending), ...conditions]);
     return { dueAt: dueAt ?? deployment.now().getTime() };
   }
-  const status = { ...(await readyStatus(deployment, cluster, tenant.ref)), ...settings };
-  if (isNew) return finishNew({ deployment, cluster, tenant, isNew }, options, status);
-  const ready = await updateStatus(deployment, cluster, status, [
+  const status = { ...(await readyStatus(deployment, cluster, managed.tenant.ref)), ...settings };
+  if (managed.isNew) return finishNew(managed, options, status);
+  const ready = await reportRun(deployment, cluster, status, [
     READY,
     unmet(RECONCILED, 'Progressing', ''),
     ...conditions,
   ]);
-  return runSteps({ deployment, cluster: ready, tenant }, options);
+  return runSteps({ ...managed, cluster: ready }, options);
 }
 
 /** The steps have little to do for a new cluster, so one write reports it all. Its loops then report its size. */
-async function finishNew(managed: ManagedCluster, options: RunOptions, status: ClusterStatus): Promise<RunResult> {
+async function finishNew(managed: ClusterRun, options: RunOptions, status: ClusterStatus): Promise<RunResult> {
   const result = await runSteps(managed, options, status);
-  await managed.tenant.keyspace().propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
+  // This is harmless at any later time, so it needs no number.
+  const keyspace = managed.deployment.open(managed.tenant.ref).keyspace();
+  await keyspace.propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
   return result;
 }
 
@@ -106,7 +114,7 @@ function isBehind({ metadata, spec, status }: ClusterObject): boolean {
 }
 
 /** Applies the spec if that is due. Returns the parts of the status that it has had to read. */
-async function syncSettings(managed: ManagedCluster): Promise<StepResult> {
+async function syncSettings(managed: ClusterRun): Promise<StepResult> {
   const { cluster, tenant } = managed;
   const { metadata, status } = cluster;
   if (!isBehind(cluster)) {
@@ -137,7 +145,7 @@ async function withdrawVersion({ deployment, cluster: { metadata } }: ManagedClu
 
 /** A step that fails does not stop the later ones. */
 async function runSteps(
-  managed: ManagedCluster,
+  managed: ClusterRun,
   { steps = featureSteps, signal }: RunOptions,
   status: ClusterStatus = {},
 ): Promise<RunResult> {
@@ -146,6 +154,7 @@ async function runSteps(
   const pending: string[] = [];
   const errors: string[] = [];
   let dueAt = Infinity;
+  let isBlocked = false;
   // Changed limits are in force before a cluster resumes, and nothing delays its suspension.
   const first = cluster.spec.suspended
     ? { suspension: suspensionStep, settings: settingsStep, shards: shardsStep }
@@ -162,6 +171,7 @@ async function runSteps(
       conditions.push(...own, ...(result.conditions ?? []));
       if (result.error !== undefined) errors.push(`${name}: ${result.error}`);
       if (result.pending !== undefined) pending.push(result.pending);
+      isBlocked ||= result.isBlocked === true;
       const soon = result.pending === undefined ? Infinity : deployment.now().getTime() + PENDING_DELAY_MS;
       dueAt = Math.min(dueAt, result.dueAt ?? soon);
     } catch (error) {
@@ -172,29 +182,34 @@ async function runSteps(
       if (error instanceof StorageLostError && error.loss.shard === MAIN) break;
     }
   }
+  // A later step may have finished the operation that an earlier one waits for.
+  if (isBlocked && errors.length === 0 && (await operationInProgress(managed.tenant)) === undefined)
+    dueAt = deployment.now().getTime();
   const failed = errors.length > 0;
   const message = [...errors, ...pending].join('; ');
   const reconciled = message === '' ? RECONCILED : unmet(RECONCILED, failed ? 'Failed' : 'Progressing', message);
-  await updateStatus(deployment, cluster, status, [READY, reconciled, ...conditions]);
+  await reportRun(deployment, cluster, status, [READY, reconciled, ...conditions]);
   return { dueAt, failed };
 }
 
 export async function reportFailure(
   deployment: Deployment,
-  { metadata }: ClusterObject,
+  cluster: ClusterObject,
   error: unknown,
 ): Promise<RunResult> {
   logPlatformError('cluster controller', error);
-  const current = isConflict(error) ? undefined : await readCluster(deployment.system.keyspace(), metadata.name);
-  if (current !== undefined && current.metadata.uid === metadata.uid) {
+  const { name, uid, deletionTimestamp } = cluster.metadata;
+  const current = isConflict(error) ? undefined : await readCluster(deployment.system.keyspace(), name);
+  if (current !== undefined && current.metadata.uid === uid) {
     const message = messageOf(error);
-    const provisioning = !isReady(current) && metadata.deletionTimestamp === undefined;
-    const ready = provisioning ? [unmet(READY, 'ProvisioningFailed', message)] : [];
-    await updateStatus(deployment, { ...current, metadata }, {}, [
-      ...ready,
-      unmet(RECONCILED, 'Failed', message),
-      ...lossConditions(error),
-    ]);
+    const ready = isReady(cluster) || deletionTimestamp ? [] : [unmet(READY, 'ProvisioningFailed', message)];
+    const conditions = [...ready, unmet(RECONCILED, 'Failed', message), ...lossConditions(error)];
+    try {
+      await reportRun(deployment, cluster, {}, conditions);
+    } catch (cause) {
+      if (cause instanceof SupersededError) return SUPERSEDED;
+      throw cause;
+    }
   }
   return { dueAt: Infinity, failed: !(error instanceof PermanentError) };
 }

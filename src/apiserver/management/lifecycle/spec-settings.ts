@@ -1,18 +1,23 @@
 /** Brings a cluster's stored settings up to its spec. */
+
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
+import { allSteps } from '../../../util/steps.ts';
 import { stateOf } from '../../config/protections.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { type StoredSettings, withVersion } from '../../tenants/settings.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
 import { publishAuthentication } from '../authentication-config-map.ts';
-import type { ManagedCluster, StepResult } from '../operations.ts';
+import type { ClusterRun, ManagedCluster, StepResult } from '../operations.ts';
 import { withSpecSettings } from '../settings/resolve.ts';
 import { settingsStatus } from '../settings/status.ts';
-import { type Job, runJob } from '../snapshots/jobs.ts';
+import { withoutAbandoned } from '../shards/availability.ts';
+import { beginOperation, type Job, runOperationJob } from '../snapshots/jobs.ts';
 import { ownerOf } from './objects.ts';
-import { fencedChange } from './supersession.ts';
 import { differs } from './validation.ts';
+
+const NO_SETTINGS = { settings: {} } as StoredSettings;
 
 type Change = (stored: StoredSettings, cluster: ClusterObject) => StoredSettings;
 
@@ -53,29 +58,41 @@ export const withSpecExceptVersion: Change = (stored, cluster) => {
   return { ...next, requestedVersions, settings };
 };
 
-async function* apply(managed: ManagedCluster, change: Change): Job {
+async function* apply(managed: ManagedCluster, change: Change, read?: StoredSettings): Job {
   const { cluster, tenant } = managed;
-  let stored = await tenant.settings();
-  const current = stored ?? ({ settings: {} } as StoredSettings);
-  if (isChanged(current, change(current, cluster)))
-    stored = yield* tenant.updateSettingsInSteps(fencedChange(managed, (each) => change(each, cluster)));
+  let stored = read ?? (await tenant.settings());
+  const current = stored ?? NO_SETTINGS;
+  if (isChanged(current, change(current, cluster))) {
+    const writer = await withoutAbandoned(managed, shardsOf(tenant.source, stored));
+    stored = yield* writer.updateSettingsInSteps((each) => change(each, cluster));
+  }
   // Provisioning, a restore and a resumption write the ConfigMap themselves.
   if (!traitsOfName(cluster.metadata.name).hasDeploymentSettings && stored?.state === undefined)
     await publishAuthentication(tenant);
   return { status: { version: releaseOf(stored), ...settingsStatus(tenant, stored) } };
 }
 
+/** Of all settings, only a change of version is an operation. */
+async function applyChange(managed: ClusterRun, change: Change): Promise<StepResult> {
+  const { cluster, tenant } = managed;
+  const stored = await tenant.settings();
+  if (releaseOf(change(stored ?? NO_SETTINGS, cluster)) === releaseOf(stored))
+    return allSteps(apply(managed, change, stored));
+  const activity = `applying the version of generation ${cluster.metadata.generation}`;
+  return (await beginOperation(managed, 'version')) ?? runOperationJob(managed, activity, (job) => apply(job, change));
+}
+
 /**
- * A version that is refused or still being checked holds back no other setting, and no setting holds back the operator's
+ * A version that is refused, waits or is still being checked holds back no other setting, and no setting holds back the operator's
  * limits. The status has what is in force.
  */
-export async function applySettings(managed: ManagedCluster): Promise<StepResult> {
-  const attempt = (what: string, change: Change): Promise<StepResult> =>
-    runJob(managed, `applying the ${what} of generation ${managed.cluster.metadata.generation}`, (counted) =>
-      apply(counted, change),
-    ).catch((error: unknown) => (error instanceof StatusError ? { error: error.message } : Promise.reject(error)));
-  const whole = await attempt('version', withWholeSpec);
+export async function applySettings(managed: ClusterRun): Promise<StepResult> {
+  const attempt = (change: Change): Promise<StepResult> =>
+    applyChange(managed, change).catch((error: unknown) =>
+      error instanceof StatusError ? { error: error.message } : Promise.reject(error),
+    );
+  const whole = await attempt(withWholeSpec);
   if (whole.status !== undefined) return whole;
-  const rest = await attempt('settings', withSpecExceptVersion);
-  return { ...whole, status: rest.status ?? (await attempt('limits', withRestrictions)).status };
+  const rest = await attempt(withSpecExceptVersion);
+  return { ...whole, status: rest.status ?? (await attempt(withRestrictions)).status };
 }

@@ -4,6 +4,7 @@ import { at } from '../../../machinery/api/fields.ts';
 import { deepEqual, isObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { DEFAULT_RELEASE } from '../../../machinery/api/releases.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import {
   CLUSTERS_PATH,
   type ClusterCondition,
@@ -11,12 +12,12 @@ import {
   type ClusterStatus,
   isBuiltIn,
 } from '../../tenants/cluster-resource.ts';
-import { conditionOf, STORAGE_LOST } from '../../tenants/conditions.ts';
+import { conditionOf, isSettled, STORAGE_LOST } from '../../tenants/conditions.ts';
 import { ifAbsent } from '../../tenants/settings.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
-import { SupersededError } from '../operations.ts';
 import { expiryOf } from './expiry.ts';
 import { callSystem, initialRef, isConflict, readCluster } from './objects.ts';
+import { isOvertaken } from './supersession.ts';
 
 export type Condition = Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>;
 
@@ -67,11 +68,34 @@ const formatSize = (bytes: number): string =>
  * Writes the fields that differ; an undefined one is removed. The result keeps the spec and generation of `cluster`, so a
  * run of the controller never reports a generation that it has not applied.
  */
-export async function updateStatus(
+export function updateStatus(
   deployment: Deployment,
   cluster: ClusterObject,
   fields: ClusterStatus,
   conditions: Condition[] = [],
+): Promise<ClusterObject> {
+  return writeStatus(deployment, cluster, fields, conditions, () => false);
+}
+
+/** As {@link updateStatus}, for a run of the controller. Throws {@link SupersededError} if another has reported meanwhile. */
+export async function reportRun(
+  deployment: Deployment,
+  cluster: ClusterObject,
+  fields: ClusterStatus,
+  conditions: Condition[],
+): Promise<ClusterObject> {
+  const reported = await writeStatus(deployment, cluster, fields, conditions, (latest) => isOvertaken(cluster, latest));
+  // Nothing may be waiting for this run's result any more, and then no other would correct the status.
+  if (isSettled(cluster) && !isSettled(reported)) await deployment.requestReconcile(cluster.metadata.name);
+  return reported;
+}
+
+async function writeStatus(
+  deployment: Deployment,
+  cluster: ClusterObject,
+  fields: ClusterStatus,
+  conditions: Condition[],
+  isSuperseded: (latest: ClusterObject) => boolean,
 ): Promise<ClusterObject> {
   for (let [current, attempt] = [cluster, 1]; ; attempt++) {
     try {
@@ -80,19 +104,10 @@ export async function updateStatus(
       if (!isConflict(error) || attempt === ATTEMPTS) throw error;
       const latest = await readCluster(deployment.system.keyspace(), cluster.metadata.name);
       if (latest === undefined || latest.metadata.uid !== cluster.metadata.uid) throw error;
-      if (isSuperseded(cluster, latest, conditions)) throw new SupersededError();
+      if (isSuperseded(latest)) throw new SupersededError();
       current = withStatusOf(latest, cluster);
     }
   }
-}
-
-/** Whether one of the conditions has been reported for a later spec. */
-function isSuperseded({ metadata }: ClusterObject, latest: ClusterObject, conditions: Condition[]): boolean {
-  const isLater = (generation = 0): boolean => generation > (metadata.generation ?? 0);
-  return (
-    isLater(latest.metadata.generation) &&
-    conditions.some(({ type }) => isLater(conditionOf(latest, type)?.observedGeneration))
-  );
 }
 
 const withStatusOf = (
@@ -140,7 +155,7 @@ async function patchStatus(
   if (status.settings) status.settings = replacing(cluster.status?.settings as JsonValue, status.settings);
   if ('shards' in status) status.shardSizes = withoutFormerSizes(cluster, fields);
   // A patch replaces the whole list of conditions, to which the cluster's control loops write too.
-  const patch = { metadata: { uid, ...('conditions' in status && { resourceVersion }) }, status };
+  const patch = { metadata: { uid, ...(conditions.length > 0 && { resourceVersion }) }, status };
   const path = `${CLUSTERS_PATH}/${name}/status`;
   return withStatusOf(await callSystem<ClusterObject>(deployment, 'PATCH', path, patch), cluster);
 }

@@ -1,9 +1,12 @@
 /** The condition `StorageLost`. No timer maintains it: it changes when a request or the controller meets the storage. */
+
 import { isTotalLoss, StorageLostError } from '../../../protocol/keyspace.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { conditionOf, STORAGE_LOST } from '../../tenants/conditions.ts';
-import type { Deployment, Tenant, TenantRef } from '../../tenants/tenant.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
+import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import type { ReconcileStep } from '../operations.ts';
+import { ifGivenUp, type ShardOwner } from '../shards/availability.ts';
 import { type Condition, liveCluster, updateStatus } from './status.ts';
 
 const INTACT: Condition = { type: STORAGE_LOST, status: 'False', reason: 'QuorumRestored', message: '' };
@@ -18,12 +21,21 @@ export function lossConditions(error: unknown): Condition[] {
   return [{ type: STORAGE_LOST, status: 'True', reason, message: error.message }];
 }
 
-/** Throws if the cluster is unavailable for another reason. */
-async function probe(tenant: Tenant): Promise<Condition> {
+/** Undefined if a shard that can be given up does not say. Throws if the cluster is unavailable for another reason. */
+async function probe(owner: ShardOwner): Promise<Condition | undefined> {
+  const { tenant } = owner;
   try {
-    // Only `work` reaches every shard, and only `settings` needs a quorum.
-    await Promise.all([tenant.settings(), tenant.keyspace().work(1)]);
-    return INTACT;
+    const shards = shardsOf(tenant.source, await tenant.settings());
+    const responses = shards.map((spec) =>
+      tenant
+        .withShards([spec])
+        .keyspace()
+        .work(1)
+        .catch((error: unknown) =>
+          error instanceof StorageLostError ? Promise.reject(error) : ifGivenUp(owner, spec)(error),
+        ),
+    );
+    return (await Promise.all(responses)).includes(undefined) ? undefined : INTACT;
   } catch (error) {
     const [condition] = lossConditions(error);
     if (condition === undefined) throw error;
@@ -33,10 +45,13 @@ async function probe(tenant: Tenant): Promise<Condition> {
 
 /** For a cluster in which a request found no quorum. */
 export async function checkStorage(deployment: Deployment, ref: TenantRef): Promise<void> {
-  const condition = await probe(deployment.open(ref));
-  const cluster = condition === INTACT ? undefined : await liveCluster(deployment, ref);
+  const condition = await probe({ tenant: deployment.open(ref) });
+  if (condition === undefined || condition === INTACT) return;
+  const cluster = await liveCluster(deployment, ref);
   if (cluster !== undefined) await updateStatus(deployment, cluster, {}, [condition]);
 }
 
-export const storageStep: ReconcileStep = async ({ cluster, tenant }) =>
-  hasLostStorage(cluster) ? { conditions: [await probe(tenant)] } : {};
+export const storageStep: ReconcileStep = async (managed) => {
+  const condition = hasLostStorage(managed.cluster) ? await probe(managed) : undefined;
+  return condition === undefined ? {} : { conditions: [condition] };
+};

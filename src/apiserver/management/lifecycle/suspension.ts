@@ -1,16 +1,17 @@
 /** Applies `spec.suspended`. It reads none of the cluster's objects and runs none of its policy. */
-import { ifShardGone } from '../../../keyspace/tombstone.ts';
-import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
+
+import { prefixesOf } from '../../../keyspace/shards.ts';
+import { type Operation, PLAIN_META, REGISTRY_PREFIX } from '../../../protocol/keyspace.ts';
 import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { conditionOf, isSettled } from '../../tenants/conditions.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
-import type { Tenant } from '../../tenants/tenant.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
-import { shardKeys } from '../snapshots/reader.ts';
+import { ifGivenUp, type ShardOwner, withoutAbandoned } from '../shards/availability.ts';
+import { commitTo } from '../snapshots/writer.ts';
 import type { Condition } from './status.ts';
 import { closeStreams } from './streams.ts';
-import { fencedChange } from './supersession.ts';
 
 const SUSPENDED: Condition = {
   type: 'Suspended',
@@ -32,45 +33,60 @@ function resumed({ interrupted, ...stored }: StoredSettings): StoredSettings {
 
 class ReshardingError extends Error {}
 
-export function awaitsSuspension(cluster: ClusterObject): boolean {
+function isSuspensionReported(cluster: ClusterObject): boolean {
   const reported = conditionOf(cluster, SUSPENDED.type);
-  const isReported = reported?.status === 'True' && reported.observedGeneration === cluster.metadata.generation;
-  return cluster.spec.suspended === true && !isReported;
+  return reported?.status === 'True' && reported.observedGeneration === cluster.metadata.generation;
 }
 
+export const awaitsSuspension = (cluster: ClusterObject): boolean =>
+  cluster.spec.suspended === true && !isSuspensionReported(cluster);
+
 /** Stops requests and control loops in every isolate, or lets them continue. Returns whether that took a write. */
-export async function storeSuspension(tenant: Tenant, wanted: boolean, run?: ManagedCluster): Promise<boolean> {
-  const stored = await tenant.settings();
-  // An earlier run may be about to resume the cluster, so a suspension always records its generation.
-  const needsFence = wanted && run !== undefined && stored?.generation !== run.cluster.metadata.generation;
-  if ((stored?.state === 'suspended') === wanted && !needsFence) return false;
+export async function storeSuspension(owner: ShardOwner, wanted: boolean): Promise<boolean> {
+  const stored = await owner.tenant.settings();
+  if ((stored?.state === 'suspended') === wanted) return false;
   const marker: Operation = wanted
     ? { type: 'put', key: SUSPENDED_KEY, value: new Uint8Array(), meta: PLAIN_META }
     : { type: 'delete', key: SUSPENDED_KEY };
-  const change = wanted ? suspended : resumed;
-  await tenant.updateSettings(run ? fencedChange(run, change) : change, [marker]);
+  const generation = owner.cluster?.metadata.generation;
+  const tenant = await withoutAbandoned(owner, shardsOf(owner.tenant.source, stored));
+  await tenant.updateSettings(
+    (current) => (wanted ? { ...suspended(current), generation } : resumed(current)),
+    [marker],
+  );
   return true;
 }
 
 /** A compaction that advances the revision ends every watch, in isolates of the previous release too. */
-async function endWatches(tenant: Tenant): Promise<void> {
-  const end = (key: string): Promise<unknown> =>
-    tenant.keyspace().propose({ conditions: [], operations: [{ type: 'compact', key, advanceTo: 1 }] });
-  const [main, ...others] = shardKeys((await tenant.config()).tenant.shards);
-  await Promise.all([end(main!), ...others.map((key) => end(key).catch(ifShardGone))]);
+async function endWatches(managed: ManagedCluster): Promise<void> {
+  const { tenant } = managed;
+  const end = (key: string): Promise<unknown> => commitTo(tenant)([{ type: 'compact', key, advanceTo: 1 }]);
+  const { shards } = (await tenant.config()).tenant;
+  await Promise.all([
+    end(REGISTRY_PREFIX),
+    ...shards.map((spec) => end(prefixesOf(spec)[0]!).catch(ifGivenUp(managed, spec))),
+  ]);
+}
+
+/** Stops the cluster whatever its spec says, and ends its watches and streams. */
+export async function suspend(managed: ManagedCluster): Promise<void> {
+  const { deployment, cluster, tenant } = managed;
+  const isChanged = await storeSuspension(managed, true);
+  if (!isChanged && isSuspensionReported(cluster)) return;
+  // A shard that does not respond must not delay the streams.
+  const ends = [endWatches(managed), closeStreams(deployment, tenant, 'the cluster is suspended')];
+  await Promise.allSettled(ends);
+  await Promise.all(ends);
 }
 
 /** The `Suspended` condition, which only a cluster that has been suspended has. */
 export async function applySuspension(managed: ManagedCluster): Promise<Condition[]> {
-  const { deployment, cluster, tenant } = managed;
-  const wanted = cluster.spec.suspended === true;
-  if (!wanted && cluster.metadata.generation === 1) return [];
-  const changed = await storeSuspension(tenant, wanted, managed);
-  const reported = conditionOf(cluster, SUSPENDED.type);
-  if (!wanted) return reported === undefined ? [] : [RESUMED];
-  if (changed || awaitsSuspension(cluster))
-    await endWatches(tenant).finally(() => closeStreams(deployment, tenant, 'the cluster is suspended'));
-  return [SUSPENDED];
+  const { cluster } = managed;
+  if (cluster.spec.suspended === true) return suspend(managed).then(() => [SUSPENDED]);
+  // Only a change of shards suspends a cluster that its spec has never suspended.
+  if (cluster.metadata.generation === 1 && !cluster.spec.shards?.length) return [];
+  await storeSuspension(managed, false);
+  return conditionOf(cluster, SUSPENDED.type) === undefined ? [] : [RESUMED];
 }
 
 /** A run that a TTL or a size report causes must not wake the cluster. */

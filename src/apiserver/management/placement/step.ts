@@ -3,20 +3,25 @@
 import { areFoundersReachable, lacksFounders } from '../../../keyspace/founders.ts';
 import { LayoutStore } from '../../../keyspace/layout-store.ts';
 import { isSamePlacement, ShardMove } from '../../../keyspace/move.ts';
+import { PurgeError } from '../../../keyspace/purge.ts';
 import { MAIN, type ShardSpec } from '../../../keyspace/shards.ts';
 import { WORKER } from '../../../keyspace/surroundings.ts';
 import { TenantMemory } from '../../../keyspace/tenant-memory.ts';
 import { routeOf, type ShardRef } from '../../../keyspace/tenant-routes.ts';
 import { traitsOf } from '../../../protocol/cluster-traits.ts';
-import { firstLayout } from '../../../protocol/layout.ts';
+import { firstLayout, type Layout } from '../../../protocol/layout.ts';
 import type { Members } from '../../../protocol/members.ts';
 import type { Placement } from '../../../protocol/placement.ts';
-import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource.ts';
-import { publishUnlessDeleted } from '../lifecycle/supersession.ts';
-import type { ManagedCluster, StepResult } from '../operations.ts';
+import { lostReplicas } from '../../tenants/cluster-resource.ts';
+import { isSettled } from '../../tenants/conditions.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
+import { publishUnlessSuperseded } from '../lifecycle/supersession.ts';
+import type { ClusterRun, StepResult } from '../operations.ts';
 import { shardsStatus } from '../settings/status.ts';
+import { ifGivenUp, lostIn, withoutAbandoned } from '../shards/availability.ts';
 import { sideRef } from '../shards/groups.ts';
 import { storeMembers } from '../shards/members.ts';
+import { beginOperation } from '../snapshots/jobs.ts';
 import { recordCopy } from '../usage/transfers.ts';
 import { withRemedy } from './lost-replicas.ts';
 import { isSameMembers } from './members.ts';
@@ -27,17 +32,22 @@ const FOUNDERS_MS = 60_000;
 /** A move never founds a group. */
 const EXISTING = { create: false, existed: async () => true };
 
-export async function reconcilePlacement(managed: ManagedCluster): Promise<StepResult> {
+export async function reconcilePlacement(managed: ClusterRun): Promise<StepResult> {
   if (managed.isNew) return {};
-  const isComplete = !isRepaired(managed) && !groupsOf(managed).some(lacksFounders);
-  return isReconciled(managed.cluster) && isComplete ? {} : replaceReplicas(managed, 0);
+  const isComplete = !isRepaired(managed) && groupsOf(managed).every(hasAllReplicas);
+  return isSettled(managed.cluster) && isComplete ? {} : replaceReplicas(managed, 0);
 }
 
+const hasAllReplicas = ({ members, placement }: ShardRef): boolean => members.length === placement.replicas;
+
+const isAt = (layout: Layout, placement: Placement): boolean =>
+  !layout.moving && isSamePlacement(layout.placement, placement);
+
 /**
- * Moves the cluster as its spec says, and replaces the replicas of `main` up to `upToId` even if they are in place. Pending
- * until the storage of every removed replica is deleted.
+ * Moves every group that is not where the spec wants it, and replaces the replicas of `main` up to `upToId` even if they are
+ * in place. Pending until the storage of every removed replica is deleted.
  */
-export async function replaceReplicas(managed: ManagedCluster, upToId: number): Promise<StepResult> {
+export async function replaceReplicas(managed: ClusterRun, upToId: number): Promise<StepResult> {
   const { cluster, tenant } = managed;
   const { ref } = tenant;
   const { replicas = ref.placement.replicas, locations = ref.placement.locations } = cluster.spec;
@@ -46,8 +56,16 @@ export async function replaceReplicas(managed: ManagedCluster, upToId: number): 
   // The replicas of `default` and `system` find their first placement in the bindings.
   const initial = traitsOf(ref.uid).inDirectory ? first : undefined;
   const layout = (await new LayoutStore(tenant.keyspace()).update((stored) => stored ?? initial)) ?? first;
-  if (layout.moving || !isSamePlacement(layout.placement, placement) || upToId > (layout.replaceThrough ?? 0))
-    return move(managed, placement, upToId);
+  if (!isAt(layout, placement) || upToId > (layout.replaceThrough ?? 0)) return move(managed, placement, upToId);
+  const sides = cluster.status?.shards === undefined ? [] : (await shardsOf(managed)).others;
+  const arePlaced = sides.map(({ spec, shard }) =>
+    shard.layout().then(
+      (own) => isAt(own ?? first, placement),
+      // A move does not end in `main` without it, so only its creation can have left it elsewhere.
+      (error: unknown) => ifGivenUp(managed, spec)(error).then(() => true),
+    ),
+  );
+  if ((await Promise.all(arePlaced)).includes(false)) return move(managed, placement, 0);
   if (groupsOf(managed).some(lacksFounders)) return addFounders(managed, placement);
   const moved = (await tenant.settings())?.moved;
   const { members } = moved ?? ref;
@@ -59,13 +77,13 @@ export async function replaceReplicas(managed: ManagedCluster, upToId: number): 
   return { status: { placement, members: current.voters } };
 }
 
-function groupsOf({ cluster: { status }, tenant: { ref } }: ManagedCluster): ShardRef[] {
+function groupsOf({ cluster: { status }, tenant: { ref } }: ClusterRun): ShardRef[] {
   const placement = status?.placement ?? ref.placement;
   return [ref, ...(status?.shards ?? []).map((spec) => sideRef({ ...ref, placement }, spec))];
 }
 
 /** The cluster counts as reconciled meanwhile, so that those who wait for it can use it. */
-async function addFounders(managed: ManagedCluster, placement: Placement): Promise<StepResult> {
+async function addFounders(managed: ClusterRun, placement: Placement): Promise<StepResult> {
   const { deployment, tenant } = managed;
   const lacking = groupsOf(managed).filter(lacksFounders);
   if ((await Promise.all(lacking.map((ref) => areFoundersReachable(deployment.env, ref)))).every(Boolean))
@@ -74,16 +92,15 @@ async function addFounders(managed: ManagedCluster, placement: Placement): Promi
 }
 
 /** A repair reports the new members in the status, ahead of the directory. */
-const isRepaired = ({ cluster, tenant: { ref } }: ManagedCluster): boolean =>
+const isRepaired = ({ cluster, tenant: { ref } }: ClusterRun): boolean =>
   traitsOf(ref.uid).inDirectory && !isSameMembers(ref.members, cluster.status?.members ?? ref.members);
 
-/** A run that a TTL or a schedule causes must not wake the cluster. */
-function isReconciled({ metadata, status }: ClusterObject): boolean {
-  const condition = status?.conditions?.find(({ type }) => type === 'Reconciled');
-  return condition?.status === 'True' && condition.observedGeneration === metadata.generation;
+interface Groups {
+  main: ShardMove;
+  others: { spec: ShardSpec; shard: ShardMove }[];
 }
 
-async function shardsOf({ deployment, tenant }: ManagedCluster): Promise<{ main: ShardMove; others: ShardMove[] }> {
+async function shardsOf({ deployment, tenant, run }: ClusterRun): Promise<Groups> {
   const { members: replicas, placement } = tenant.ref;
   const sharded = {
     ...(await tenant.config()).tenant,
@@ -94,42 +111,64 @@ async function shardsOf({ deployment, tenant }: ManagedCluster): Promise<{ main:
     ...EXISTING,
   };
   const open = (side?: ShardSpec): ShardMove =>
-    new ShardMove(routeOf(deployment.env, sharded, side?.name ?? MAIN)!, WORKER, () =>
-      deployment.keep(recordCopy({ deployment, tenant }, side)),
-    );
-  return { main: open(), others: sharded.shards.map((side) => open(side)) };
+    new ShardMove(routeOf(deployment.env, sharded, side?.name ?? MAIN)!, WORKER, {
+      run: { fence: run, main: tenant.keyspace() },
+      onAdded: () => deployment.keep(recordCopy({ deployment, tenant }, side)),
+    });
+  return { main: open(), others: sharded.shards.map((spec) => ({ spec, shard: open(spec) })) };
 }
 
 /** `main` begins first and ends last, so its layout shows whether any shard is still moving. */
-async function move(managed: ManagedCluster, placement: Placement, upToId: number): Promise<StepResult> {
+async function move(managed: ClusterRun, placement: Placement, upToId: number): Promise<StepResult> {
+  const blocked = await beginOperation(managed, 'move');
+  if (blocked !== undefined) return blocked;
   const deadline = WORKER.now() + WORK_MS;
   const first = managed.tenant.ref.placement;
   const { main, others } = await shardsOf(managed);
-  const finish = (shard: ShardMove, members: Members): Promise<void> =>
-    shard.finish(members, lostReplicas(managed.cluster, shard.name)).catch((error: unknown) => {
-      throw withRemedy(error, managed.cluster);
-    });
-  await main.begin(first, placement, upToId);
-  for (const shard of others) {
+  const obstacles: string[] = [];
+  const notePurgeError = (error: unknown): void => {
+    if (!(error instanceof PurgeError)) throw error;
+    obstacles.push((withRemedy(error, managed.cluster) as Error).message);
+  };
+  const moveSide = async (spec: ShardSpec, shard: ShardMove): Promise<string | undefined> => {
+    await shard.takeOver();
     await shard.begin(first, placement);
     const { members, pending } = await shard.advance(deadline);
+    if (pending !== undefined) return pending;
+    await storeMembers(await settingsWriter(managed), shard.name, members.voters);
+    await shard.finish(members, lostIn(managed, spec)).catch(notePurgeError);
+    return undefined;
+  };
+  await main.begin(first, placement, upToId);
+  for (const { spec, shard } of others) {
+    const pending = await moveSide(spec, shard).catch(async (error: unknown) => {
+      await ifGivenUp(managed, spec)(error);
+      obstacles.push(
+        `shard ${spec.name} cannot move until it responds again or is removed: ${(error as Error).message}`,
+      );
+    });
     if (pending !== undefined) return { pending };
-    await storeMembers(managed.tenant, shard.name, members.voters);
-    await finish(shard, members);
   }
   const { members, pending } = await main.advance(deadline);
   if (pending !== undefined) return { pending, status: { members: members.voters } };
   await publish(managed, placement, members);
-  await finish(main, members);
+  const lost = lostReplicas(managed.cluster);
+  await (obstacles.length > 0 ? main.purge(members, lost) : main.finish(members, lost)).catch(notePurgeError);
+  // Another operation may be the remedy.
+  if (obstacles.length > 0) await managed.run.release();
   const shards = others.length > 0 && shardsStatus(managed.tenant, await managed.tenant.settings());
-  return { status: { placement, members: members.voters, ...shards } };
+  const status = { placement, members: members.voters, ...shards };
+  return obstacles.length > 0 ? { status, error: obstacles.join('; ') } : { status };
 }
 
+const settingsWriter = (managed: ClusterRun): Promise<Tenant> =>
+  withoutAbandoned(managed, managed.cluster.status?.shards ?? []);
+
 /** The settings reach running isolates with their next request, and the directory reaches new ones. */
-async function publish(managed: ManagedCluster, placement: Placement, { voters }: Members): Promise<void> {
+async function publish(managed: ClusterRun, placement: Placement, { voters }: Members): Promise<void> {
   const { tenant } = managed;
   const moved = { placement, members: voters };
   if (JSON.stringify((await tenant.settings())?.moved) !== JSON.stringify(moved))
-    await tenant.updateSettings((stored) => ({ ...stored, moved }));
-  await publishUnlessDeleted(managed, { ...tenant.ref, ...moved });
+    await (await settingsWriter(managed)).updateSettings((stored) => ({ ...stored, moved }));
+  await publishUnlessSuperseded(managed, { ...tenant.ref, ...moved });
 }

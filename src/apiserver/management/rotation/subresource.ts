@@ -1,4 +1,5 @@
 /** `clusters/NAME/rotate`. Both phases are idempotent, so repeating a request completes an interrupted one. */
+
 import * as v from 'valibot';
 import { conflict, serviceUnavailable } from '../../../machinery/status/status.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
@@ -6,7 +7,9 @@ import { KEY_KINDS, type KeyKind, type RotationResult } from '../../tenants/cred
 import type { Tenant } from '../../tenants/tenant.ts';
 import { publishAuthentication } from '../authentication-config-map.ts';
 import { readJson, respondJson } from '../json.ts';
+import { requireNoOperation } from '../lifecycle/unfinished.ts';
 import type { Subresource } from '../operations.ts';
+import { betweenOperations } from '../run.ts';
 import { type Keys, rotations } from './keys.ts';
 
 const requestSchema = v.strictObject({
@@ -23,13 +26,15 @@ const HOW_TO_ROTATE: Record<KeyKind, string> = {
 
 export const rotate: Subresource = {
   GET: async ({ tenant }) => respondJson({ rotating: inProgress((await tenant.settings())?.keys) }),
-  async POST({ request, tenant }) {
+  async POST(call) {
+    const { request, tenant } = call;
     const wanted = await readJson(request, requestSchema);
     const stored = await tenant.settings();
     const supplied = wanted.keys.filter((kind) => tenant.source.suppliesKey(kind, stored));
     if (supplied.length > 0) throw notGenerated(tenant, supplied);
-    const result = await applyPhase(tenant, wanted, stored?.keys);
-    // A cluster that is suspended or being restored publishes its CAs when it serves again.
+    await requireNoOperation(call);
+    const result = await betweenOperations(tenant, (fenced) => applyPhase(fenced, wanted, stored?.keys));
+    // A cluster that is suspended publishes its CAs when it serves again.
     if (wanted.keys.includes('ca') && stored?.state === undefined)
       await publishAuthentication(tenant).catch(askToRepeat);
     return respondJson(result);

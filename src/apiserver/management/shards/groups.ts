@@ -6,11 +6,13 @@
 import { PurgeError } from '../../../keyspace/purge.ts';
 import { SHARDABLE, type ShardSpec } from '../../../keyspace/shards.ts';
 import type { SideRef, Sighting } from '../../../keyspace/side-groups.ts';
+import { isAbandoned } from '../../../keyspace/tombstone.ts';
 import { UnavailableError } from '../../../protocol/keyspace.ts';
 import { firstMembers } from '../../../protocol/placement.ts';
 import { type ClusterObject, lostReplicas } from '../../tenants/cluster-resource.ts';
 import type { Deployment, TenantRef } from '../../tenants/tenant.ts';
 import { lostForDeletion, withRemedy } from '../placement/lost-replicas.ts';
+import { lostIn } from './availability.ts';
 
 export const sideRef = (ref: TenantRef, { name, replicas }: ShardSpec): SideRef => ({
   ...ref,
@@ -18,31 +20,45 @@ export const sideRef = (ref: TenantRef, { name, replicas }: ShardSpec): SideRef 
   members: replicas,
 });
 
-/** A resource's groups, and last the first name that is unused. `known` ones count as used even if their storage is lost. */
+interface Searcher {
+  deployment: Deployment;
+  cluster?: ClusterObject | undefined;
+}
+
+/**
+ * A resource's groups, and last the first name that is unused. `known` ones count as used even if their storage is lost, and
+ * abandoned ones as purged.
+ */
 async function groupsOf(
-  { sideGroups }: Deployment,
+  searcher: Searcher,
   ref: TenantRef,
   resource: string,
   known: readonly ShardSpec[],
 ): Promise<(Sighting & { spec: ShardSpec })[]> {
   const groups: (Sighting & { spec: ShardSpec })[] = [];
-  while (groups.at(-1)?.state !== 'unused') {
+  const isAhead = ({ name }: ShardSpec): boolean =>
+    name.startsWith(`${resource}-`) && Number(name.slice(resource.length + 1)) > groups.length;
+  while (groups.at(-1)?.state !== 'unused' || known.some(isAhead)) {
     const name = groups.length === 0 ? resource : `${resource}-${groups.length + 1}`;
     const listed = known.find((spec) => spec.name === name);
     const spec = listed ?? { name, resources: [resource], replicas: firstMembers(ref.placement) };
-    groups.push({ spec, ...(listed ? { state: 'used', unreachable: [] } : await sideGroups.look(sideRef(ref, spec))) });
+    const seen: Sighting = listed
+      ? { state: 'used', unreachable: [] }
+      : await searcher.deployment.sideGroups.look(sideRef(ref, spec));
+    const isGone = seen.state === 'unused' && isAbandoned(spec, lostIn(searcher, spec));
+    groups.push({ spec, ...seen, ...(isGone && { state: 'purged' }) });
   }
   return groups;
 }
 
 /** `orphans` are groups that lost settings have named. */
 export async function nextShard(
-  deployment: Deployment,
+  searcher: Searcher,
   ref: TenantRef,
   resource: string,
   known: readonly ShardSpec[],
 ): Promise<{ next: ShardSpec; orphans: ShardSpec[] }> {
-  const groups = await groupsOf(deployment, ref, resource, known);
+  const groups = await groupsOf(searcher, ref, resource, known);
   const { spec: next, unreachable } = groups.at(-1)!;
   if (unreachable.length * 2 >= next.replicas.length)
     throw new UnavailableError(`replicas ${unreachable.join(', ')} of the new shard ${next.name} do not respond`);
@@ -55,7 +71,7 @@ export async function nextShard(
 /** A retired group that was never founded, or is lost, would hide the later ones from the search. */
 export async function markRetired({ sideGroups }: Deployment, ref: SideRef): Promise<void> {
   const { state, unreachable } = await sideGroups.look(ref);
-  if (state === 'unused') await sideGroups.purge(ref, unreachable.length * 2 < ref.members.length ? unreachable : []);
+  if (state === 'unused' && unreachable.length * 2 < ref.members.length) await sideGroups.purge(ref, unreachable);
 }
 
 export async function purgeSide(deployment: Deployment, cluster: ClusterObject, ref: SideRef): Promise<void> {
@@ -67,7 +83,7 @@ export async function purgeSide(deployment: Deployment, cluster: ClusterObject, 
 /** For a deleted cluster. */
 export async function purgeAllShards(deployment: Deployment, cluster: ClusterObject, ref: TenantRef): Promise<void> {
   for (const resource of Object.keys(SHARDABLE)) {
-    const groups = await groupsOf(deployment, ref, resource, cluster.status?.shards ?? []);
+    const groups = await groupsOf({ deployment, cluster }, ref, resource, cluster.status?.shards ?? []);
     const { spec: unused, unreachable } = groups.pop()!;
     for (const { spec } of groups) await purgeSide(deployment, cluster, sideRef(ref, spec));
     const doubtful = unreachable.find((id) => !lostReplicas(cluster, unused.name).includes(id));

@@ -28,6 +28,7 @@ const BATCH_MARGIN = 16 << 10;
 
 /** What an object takes of the target's limits. */
 export interface ObjectSize {
+  key: string;
   bytes: number;
   policyBytes: number;
 }
@@ -85,7 +86,7 @@ async function measure(line: ParsedLine, { target = defaultTarget(), inspect }: 
     throw new SnapshotError('it is too large');
   inspect?.(entry);
   const policy = isPolicyKey(entry.key) ? await compile({ ...entry, createRevision: 0, modRevision: 0 }) : undefined;
-  return { bytes, policyBytes: policy?.bytes ?? 0 };
+  return { key: entry.key, bytes, policyBytes: policy?.bytes ?? 0 };
 }
 
 function isStorable(operation: Operation): boolean {

@@ -5,7 +5,7 @@ import { mapOf } from '../../../machinery/api/fields.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
 import { controllerWork, enqueue, resyncOperation } from '../../../protocol/controller-work.ts';
-import { type Condition, compactEveryShard, type Operation, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { compactEveryShard, EVENTS_PREFIX, type Operation, type StoredRecord } from '../../../protocol/keyspace.ts';
 import { markerOperation, parseMarker, syncedFor } from '../../bootstrap/marker.ts';
 import { MARKER as BOOTSTRAP_MARKER } from '../../config/bootstrap-marker.ts';
 import { requestFields } from '../../config/fields/requests.ts';
@@ -17,17 +17,17 @@ import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { KEEP_NODES_ANNOTATION } from '../../tenants/cluster-resource.ts';
 import { formatBytes } from '../../tenants/limits.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
-import { type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
+import { type ClusterRun, PermanentError, type StepResult } from '../operations.ts';
 import { withInherited } from '../settings/inherit.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { addFinding, messagesOf, noFindings } from '../versions/check.ts';
 import { adaptedEntries, entryBlocker } from '../versions/copies.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
-import { type Job, runJob } from './jobs.ts';
+import { type Job, runOperationJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
 import { countNode, emptyCensus, type NodeCensus, withoutRealNodes } from './real-nodes.ts';
-import { addObject, type CopySize, fitsQuota, storedBytes } from './storage-limit.ts';
-import { type Commit, clearObjects, putJson, writeEntries } from './writer.ts';
+import { addObject, type CopySize, eventsFit, fitsQuota, isEvent, storedBytes } from './storage-limit.ts';
+import { type Commit, clearObjects, clearPrefix, commitTo, writeEntries } from './writer.ts';
 
 const INHERITED: readonly (keyof Config)[] = [
   'serviceClusterIPRange',
@@ -83,27 +83,17 @@ function* entriesOf(records: StoredRecord[]): Generator<Entry> {
 /** As in a restore, it frees the space of an earlier attempt and lifts the storage quota. */
 const ADVANCE: Operation = compactEveryShard(1);
 
-const ATTEMPT_KEY = '/gunwale/clone';
-
-/** The writes of an earlier attempt fail from now on: they would mix two revisions of the source. */
-async function beginAttempt(target: Tenant): Promise<Commit> {
-  const begun = await target.keyspace().propose({ conditions: [], operations: [putJson(ATTEMPT_KEY, {})] });
-  if (!begun.ok) throw new TypeError('a batch without conditions was refused');
-  const conditions: Condition[] = [{ type: 'revision', key: ATTEMPT_KEY, revision: begun.revisions[0]! }];
-  return async (operations) => {
-    const { ok } = await target.keyspace().propose({ conditions, operations: [...operations, ADVANCE] });
-    if (!ok) throw new Error('another attempt has taken over the copy');
-  };
-}
+/** Release 0.3.0 makes the writes of a copy conditional on this record, so deleting it stops them. */
+const END_OLDER_COPY: Operation = { type: 'delete', key: '/gunwale/clone' };
 
 async function* copy(cluster: ClusterObject, target: Tenant, source: Tenant): Job {
+  const commit: Commit = (operations) => commitTo(target)([...operations, ADVANCE]);
   // With the marker, bootstrap adds nothing that the source does not have.
-  const [
-    commit,
-    {
-      records: [marker],
-    },
-  ] = await Promise.all([beginAttempt(target), source.keyspace().get([BOOTSTRAP_MARKER], { type: 'linearizable' })]);
+  const [, { records }] = await Promise.all([
+    commit([END_OLDER_COPY]),
+    source.keyspace().get([BOOTSTRAP_MARKER], { type: 'linearizable' }),
+  ]);
+  const [marker] = records;
   // An earlier attempt may have copied a part of another revision.
   yield* clearObjects(target.keyspace(), commit);
   const reader = await ObjectReader.open(source);
@@ -121,7 +111,7 @@ async function* copy(cluster: ClusterObject, target: Tenant, source: Tenant): Jo
   }
   if ((await target.config()).kubernetesVersion !== config.kubernetesVersion)
     throw new Error('the version of the clone has changed during the copy');
-  await commit([{ type: 'delete', key: ATTEMPT_KEY }, ...(marker === undefined ? [] : bootstrapped(marker, config))]);
+  if (marker !== undefined) await commit(bootstrapped(marker, config));
   return {};
 }
 
@@ -143,7 +133,11 @@ async function* copyObjects(
   census: NodeCensus | undefined,
 ): AsyncGenerator<void, void> {
   const size: CopySize = { bytes: 0 };
-  const measure = (operations: Operation[]): void => addObject(size, storedBytes(operations));
+  let [limits, keepsEvents] = [config, true];
+  const admit = (entry: Entry, operations: Operation[]): boolean => {
+    addObject(size, entry.key, storedBytes(operations));
+    return keepsEvents || !isEvent(entry);
+  };
   const change =
     reader.config.kubernetesVersion === config.kubernetesVersion ? undefined : { from: reader.config, to: config };
   const blockers = noFindings();
@@ -157,14 +151,18 @@ async function* copyObjects(
     const entries = adaptedEntries(checked(records), change);
     return census ? withoutRealNodes(entries, config.simulatedNodes, census) : entries;
   };
-  for (let quota = config.storageQuotaBytes; !reader.done; yield) {
-    await reader.nextPage((records) => writeEntries(copied(records), config, commit, measure));
+  for (; !reader.done; yield) {
+    await reader.nextPage((records) => writeEntries(copied(records), config, commit, admit));
     // The limit may have been raised meanwhile.
-    if (!fitsQuota(size, quota)) quota = (await target.config()).storageQuotaBytes;
-    if (fitsQuota(size, quota)) continue;
+    if (!fitsQuota(size, limits) || (keepsEvents && !eventsFit(size, limits))) limits = await target.config();
+    if (keepsEvents && !eventsFit(size, limits)) {
+      keepsEvents = false;
+      yield* clearPrefix(target, EVENTS_PREFIX);
+    }
+    if (fitsQuota(size, limits)) continue;
     yield* clearObjects(target.keyspace(), commit);
     throw new PermanentError(
-      `the source's objects do not fit the storage limit of ${formatBytes(quota)}: raise spec.limits.storage, or delete this cluster`,
+      `the source's objects do not fit the storage limit of ${formatBytes(limits.storageQuotaBytes)}: raise spec.limits.storage, or delete this cluster`,
     );
   }
   if (blockers.count === 0) return;
@@ -185,8 +183,9 @@ function bootstrapped(marker: StoredRecord, config: Config): Operation[] {
   ];
 }
 
-export function cloneInto(managed: ManagedCluster, source: Tenant): Promise<StepResult> {
-  return runJob(managed, `copying cluster ${source.ref.name}`, ({ cluster, tenant }, meter) =>
+/** The run has begun the cluster's provisioning. */
+export function cloneInto(managed: ClusterRun, source: Tenant): Promise<StepResult> {
+  return runOperationJob(managed, `copying cluster ${source.ref.name}`, ({ cluster, tenant }, meter) =>
     copy(cluster, tenant.sharingRound(), meter.over(source).sharingRound()),
   );
 }

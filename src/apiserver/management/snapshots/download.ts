@@ -78,7 +78,7 @@ export const snapshot: Subresource = {
     const meter = new TransferMeter(request);
     const source =
       name === null
-        ? snapshotChunks(await ObjectReader.open(meter.over(tenant)), deployment.now(), signal)
+        ? snapshotChunks(await ObjectReader.open(meter.over(tenant), request.cluster), deployment.now(), signal)
         : await new SnapshotBucket(request, meter).open(name);
     return snapshotResponse(flushing(source, meter), signal);
   },

@@ -20,6 +20,8 @@ export type PlainRecord = Pick<StoredRecord, 'key' | 'value' | 'meta'>;
 /** An object with the record that stores it. */
 export interface Entry extends PlainRecord {
   object: KubeObject;
+  /** Shortens the lifetime of an object that expires. */
+  maxTtlSeconds?: number;
 }
 
 const OBJECT_META = 'k8s.io.apimachinery.pkg.apis.meta.v1.ObjectMeta';

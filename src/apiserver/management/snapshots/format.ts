@@ -8,7 +8,8 @@
  *   `settings` have `offline`, `skipSimulatedWebhooks` and `simulatedNodes`. A copy's file lists its `protections` there.
  * - One line per object. It starts with `{"resource":` and the plural name, and its `object` has no resourceVersion. A
  *   custom resource also has `definition`: its CRD's `generation`, and the `selectableFields` when it was last written.
- * - Trailer: `objects` (the count) and `checksum`. A download that fails ends with `error` instead.
+ * - Trailer: `objects` (the count) and `checksum`. `omitted` lists the resources of shards that were lost or
+ *   unreachable. A download that fails ends with `error` instead.
  *
  * The checksum starts as the empty string. For each line before the trailer it becomes `hex(SHA-256(checksum + line))`.
  * Line ends, trailing whitespace, blank lines and a byte order mark do not count. `envelope.ts` describes encrypted files.
@@ -77,6 +78,8 @@ export interface ReadState {
   objects: number;
   checksum: string;
   complete: boolean;
+  /** Events or leases that the file lacks, wholly or in part. */
+  omitted?: string[];
 }
 
 export const initialReadState = (): ReadState => ({ objects: 0, checksum: '', complete: false });
@@ -122,13 +125,14 @@ function parseHeader(line: Buffer): SnapshotHeader {
 }
 
 function checkTrailer(state: ReadState, line: Buffer): void {
-  const { objects, checksum, error } = fieldsOf(line);
+  const { objects, checksum, error, omitted } = fieldsOf(line);
   if (typeof error === 'string')
     throw new SnapshotError(`the snapshot is incomplete: ${error.replace(/\p{Cc}/gu, ' ')}`);
   if (checksum === undefined)
     throw new SnapshotError(`the snapshot is damaged, edited or truncated after ${state.objects} objects`);
   if (objects !== state.objects || checksum !== state.checksum)
     throw new SnapshotError('the snapshot is damaged or edited: its checksum does not match');
+  if (Array.isArray(omitted)) state.omitted = ['events', 'leases'].filter((resource) => omitted.includes(resource));
 }
 
 /** Advances `state` by one line. Returns whether the line holds an object. */

@@ -17,8 +17,10 @@ import {
 } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { passedProtections } from '../../config/protections.ts';
+import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
+import { ifGivenUp } from '../shards/availability.ts';
 import { isApiObject, lineOf, type PlainRecord } from './entries.ts';
 import { formatFor, joinLines, jsonLine, nextChecksum, type SnapshotHeader } from './format.ts';
 
@@ -28,8 +30,13 @@ export interface ObjectSource extends Pick<Tenant, 'ref' | 'source' | 'config' |
   keyspace(): Pick<Keyspace, 'get' | 'list'>;
 }
 
+/** Rethrows the error of a shard that cannot be left out. */
+type OnFailure = (spec: ShardSpec, error: unknown) => Promise<undefined>;
+
 interface Range {
   prefix: string;
+  /** Undefined for `main`. */
+  shard: ShardSpec | undefined;
   revision: Revision;
   pin: number;
   after?: string;
@@ -39,12 +46,6 @@ interface Range {
 export const isBootstrapToken = ({ key, meta }: PlainRecord): boolean =>
   key.startsWith('/registry/secrets/kube-system/') && meta.fields.type === 'bootstrap.kubernetes.io/token';
 
-/** One key in each shard. */
-export const shardKeys = (shards: readonly ShardSpec[]): string[] => [
-  REGISTRY_PREFIX,
-  ...shards.flatMap((shard) => prefixesOf(shard).slice(0, 1)),
-];
-
 export async function revisionAt(keyspace: Pick<Keyspace, 'get'>, key: string): Promise<Revision> {
   return (await keyspace.get([key], { type: 'linearizable' })).revision;
 }
@@ -53,20 +54,39 @@ export class ObjectReader {
   readonly config: Config;
   /** The highest among the shards. */
   readonly revision: Revision;
+  /** The resources that are missing or incomplete, because their shard was given up. */
+  readonly omitted: Set<string>;
   readonly #tenant: ObjectSource;
+  readonly #onFailure: OnFailure;
   readonly #ranges: Range[];
 
-  private constructor(tenant: ObjectSource, config: Config, ranges: Range[]) {
+  private constructor(tenant: ObjectSource, onFailure: OnFailure, config: Config, ranges: Range[]) {
     this.config = config;
     this.revision = Math.max(...ranges.map(({ revision }) => revision));
+    const missing = config.tenant.shards.filter((spec) => !ranges.some(({ shard }) => shard === spec));
+    this.omitted = new Set(missing.flatMap(({ resources }) => resources));
     this.#tenant = tenant;
+    this.#onFailure = onFailure;
     this.#ranges = ranges;
   }
 
-  static async open(tenant: ObjectSource): Promise<ObjectReader> {
+  /** Leaves out a shard that can be given up. `cluster` names the abandoned replicas. */
+  static open(tenant: Tenant, cluster?: ClusterObject): Promise<ObjectReader> {
+    return ObjectReader.of(tenant, (spec, error) => ifGivenUp({ tenant, cluster }, spec)(error));
+  }
+
+  static async of(
+    tenant: ObjectSource,
+    onFailure: OnFailure = (_, error) => Promise.reject(error),
+  ): Promise<ObjectReader> {
     const config = await tenant.config();
-    const shards = [[REGISTRY_PREFIX], ...config.tenant.shards.map(prefixesOf)];
-    const revisions = await Promise.all(shards.map(([key = '']) => revisionAt(tenant.keyspace(), key)));
+    const rangesIn = async (shard: ShardSpec | undefined): Promise<Range[]> => {
+      const prefixes = shard === undefined ? [REGISTRY_PREFIX] : prefixesOf(shard);
+      const revision = await revisionAt(tenant.keyspace(), prefixes[0] ?? '');
+      return prefixes.map((prefix) => ({ prefix, shard, revision, pin: randomInt(1, 2 ** 32) }));
+    };
+    const sides = config.tenant.shards.map((spec) => rangesIn(spec).catch((error: unknown) => onFailure(spec, error)));
+    const ranges = (await Promise.all([rangesIn(undefined), ...sides])).flatMap((each) => each ?? []);
     // Checked second: a restore that is not seen here has compacted any revision that shows a part of it.
     const stored = await tenant.settings();
     const state = stored?.state === 'suspended' ? stored.interrupted : stored?.state;
@@ -76,10 +96,7 @@ export class ObjectReader {
       throw serviceUnavailable(`the shards of cluster ${tenant.ref.name} have just changed: try again`);
     if (releaseOf(stored) !== config.kubernetesVersion)
       throw serviceUnavailable(`the version of cluster ${tenant.ref.name} has just changed: try again`);
-    const ranges = shards.flatMap((prefixes, i) =>
-      prefixes.map((prefix) => ({ prefix, revision: revisions[i]!, pin: randomInt(1, 2 ** 32) })),
-    );
-    return new ObjectReader(tenant, config, ranges);
+    return new ObjectReader(tenant, onFailure, config, ranges);
   }
 
   get done(): boolean {
@@ -89,7 +106,10 @@ export class ObjectReader {
   /** Holds memory only until `visit` is finished. The ranges take turns, so that each keeps renewing its pin. */
   async nextPage(visit: (records: StoredRecord[]) => unknown, signal?: AbortSignal): Promise<void> {
     const range = this.#ranges[0]!;
-    const list = (request: ListRequest) => this.#list(range, request).catch(explainCompaction);
+    const list = (request: ListRequest): Promise<ListPage> =>
+      this.#list(range, request)
+        .catch((error: unknown) => this.#giveUp(range, error))
+        .catch(explainCompaction);
     // While resources move, `main` also has keys that belong to another shard.
     const placement = new Placement(this.config.tenant.shards);
     const isCopied = (record: StoredRecord): boolean =>
@@ -98,6 +118,17 @@ export class ObjectReader {
     const after = await visitPage({ list }, query, (records) => visit(records.filter(isCopied)), signal);
     this.#ranges.shift();
     if (after !== undefined) this.#ranges.push({ ...range, after });
+  }
+
+  /** Returns the range's last page. */
+  async #giveUp({ shard, revision }: Range, error: unknown): Promise<ListPage> {
+    if (shard === undefined) throw error;
+    await this.#onFailure(shard, error);
+    // A shard that a change of the map has just retired has handed its objects to another.
+    if (!shardsOf(this.#tenant.source, await this.#tenant.settings()).some(({ name }) => name === shard.name))
+      throw error;
+    for (const resource of shard.resources) this.omitted.add(resource);
+    return { records: [], revision, policyRevision: 0, more: false };
   }
 
   /** Gives up an unfinished read by asking for its last page. If that fails, the pins expire. */
@@ -161,5 +192,5 @@ export async function* snapshotChunks(
   } finally {
     await reader.close();
   }
-  yield joinLines([jsonLine(trailer)]);
+  yield joinLines([jsonLine({ ...trailer, ...(reader.omitted.size > 0 && { omitted: [...reader.omitted] }) })]);
 }

@@ -1,18 +1,19 @@
-/** The state of a cluster's latest restore. Every write of a restore is conditional on this record. */
+/** The state of a cluster's latest restore. Each change is conditional on the last, because the client and the controller both make them. */
 
 import type { Release } from '../../../machinery/api/releases.ts';
 import { applyConflict } from '../../../machinery/status/status.ts';
 import { STAGING_PREFIX } from '../../../protocol/keyspace.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { GuardedRecord, readJson } from '../guarded-record.ts';
+import { RESTORE_KEY } from '../operation-state.ts';
 import type { Findings } from '../versions/check.ts';
 import type { ReadState } from './format.ts';
 import type { NodeCensus } from './real-nodes.ts';
 import type { CopySize } from './storage-limit.ts';
 
-export const RESTORE_KEY = '/gunwale/restore';
-
 export const VERSION_CHANGED = "the cluster's Kubernetes version has changed since the upload began";
+
+export const EVENTS_DROPPED = "the snapshot's events do not fit the storage limit, and are left out";
 
 export const partKey = (index: number): string => `${STAGING_PREFIX}${index}`;
 
@@ -34,6 +35,8 @@ export interface Restore extends RestoreStatus, CopySize {
   /** The snapshot is of another cluster, whose real nodes give way to simulated ones. */
   replacesNodes?: boolean;
   census?: NodeCensus;
+  /** The events do not fit, so none is restored. */
+  dropsEvents?: boolean;
   /** The cluster's version, for which the objects are checked. Absent in the uploads of earlier releases. */
   kubernetesVersion?: Release;
   /** The objects so far that do not fit that version. */
@@ -44,6 +47,11 @@ export interface Restore extends RestoreStatus, CopySize {
   expiresAt: number;
   /** The last restore that finished before this one began. Its client may still be polling. */
   previous: RestoreStatus | undefined;
+}
+
+export function addNotice(restore: RestoreStatus, notice: string | undefined): void {
+  if (notice === undefined) return;
+  restore.message = restore.message === undefined ? notice : `${restore.message}; ${notice}`;
 }
 
 export const isCommitted = ({ phase }: RestoreStatus): boolean => phase === 'Clearing' || phase === 'Writing';

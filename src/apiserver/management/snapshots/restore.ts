@@ -3,7 +3,6 @@
 import { gunzipSync } from 'node:zlib';
 import { visitPage } from '../../../keyspace/single-page.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
-import { applyConflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import {
   compactEveryShard,
@@ -12,119 +11,164 @@ import {
   type StoredRecord,
   UnavailableError,
 } from '../../../protocol/keyspace.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
-import type { Config } from '../../config/index.ts';
+import { isSettled } from '../../tenants/conditions.ts';
 import { type StoredSettings, withState } from '../../tenants/settings.ts';
-import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { operationInProgress, RESTORE_KEY } from '../operation-state.ts';
+import type { ClusterRun, ManagedCluster, ReconcileStep, StepResult } from '../operations.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { settingsStatus } from '../settings/status.ts';
+import { givenUpAmong } from '../shards/availability.ts';
+import { dropGivenUpShards, without } from '../shards/shard-map.ts';
 import { changeInto } from '../versions/change.ts';
 import { adaptedEntries } from '../versions/copies.ts';
 import { type Entry, entryOf } from './entries.ts';
 import { linesOf, snapshotProtections } from './format.ts';
-import { type Job, runJob } from './jobs.ts';
+import { beginOperation, type Job, runOperationJob } from './jobs.ts';
 import { restoreMarker } from './marker.ts';
 import { withoutRealNodes } from './real-nodes.ts';
-import { isCommitted, partKey, RESTORE_KEY, RestoreRecord, VERSION_CHANGED } from './restore-record.ts';
-import { clearObjects, deletesOf, PART_MEMORY, putJson, writeEntries } from './writer.ts';
+import {
+  addNotice,
+  EVENTS_DROPPED,
+  isCommitted,
+  partKey,
+  RestoreRecord,
+  type RestoreStatus,
+  VERSION_CHANGED,
+} from './restore-record.ts';
+import { eventsFit, fitsQuota, isEvent } from './storage-limit.ts';
+import { clearObjects, commitTo, deletesOf, PART_MEMORY, putJson, writeEntries } from './writer.ts';
+
+const TIMED_OUT: Partial<Record<RestoreStatus['phase'], string>> = {
+  Uploading: 'the upload timed out',
+  Verified: 'the upload timed out while the cluster was suspended or in another operation',
+};
 
 export const finishRestore: ReconcileStep = async (managed) => {
   if (managed.isNew) return {};
   const system = managed.deployment.system.keyspace();
   const key = restoreMarker(managed.tenant.ref);
   const [marker] = (await system.get([key], { type: 'linearizable' })).records;
-  if (marker === undefined) return {};
-  return runJob(managed, 'restoring a snapshot', async function* (metered): Job {
-    const result = yield* settle(metered);
-    if (result.dueAt !== undefined) return result;
-    const removed = await system.propose({
-      conditions: [{ type: 'revision', key, revision: marker.modRevision }],
-      operations: [{ type: 'delete', key }],
-    });
-    return removed.ok ? result : { ...result, dueAt: managed.deployment.now().getTime() };
+  // The marker can be lost with the storage of `system`, and the restore would then hold up the other operations.
+  const isLeft = async (): Promise<boolean> => (await operationInProgress(managed.tenant)) === 'restore';
+  if (marker === undefined && (isSettled(managed.cluster) || !(await isLeft()))) return {};
+  const result = await settle(managed);
+  if (marker === undefined || result.pending !== undefined || result.dueAt !== undefined) return result;
+  const removed = await system.propose({
+    conditions: [{ type: 'revision', key, revision: marker.modRevision }],
+    operations: [{ type: 'delete', key }],
   });
+  return removed.ok ? result : { ...result, dueAt: managed.deployment.now().getTime() };
 };
 
-async function* settle(managed: ManagedCluster): Job {
+async function settle(managed: ClusterRun): Promise<StepResult> {
   const { tenant, deployment } = managed;
   const record = await RestoreRecord.read(tenant);
   if (record === undefined) return {};
   const { phase, expiresAt } = record.value;
-  if ((phase === 'Uploading' || phase === 'Verified') && expiresAt <= deployment.now().getTime())
-    await record.update({ phase: 'Aborted', message: 'the upload timed out' });
+  if (Object.hasOwn(TIMED_OUT, phase) && expiresAt <= deployment.now().getTime())
+    await record.update({ phase: 'Aborted', message: TIMED_OUT[phase] });
   if (record.value.phase === 'Uploading') return { dueAt: expiresAt };
-  const config = await tenant.config();
-  if (record.value.phase === 'Verified') await decide(record, config);
-  if (isCommitted(record.value)) return yield* rollForward(managed, record, config);
+  const isDue = record.value.phase === 'Verified' || isCommitted(record.value);
+  const blocked = isDue ? await beginOperation(managed, 'restore') : undefined;
+  if (blocked !== undefined) return { ...blocked, dueAt: isCommitted(record.value) ? Infinity : expiresAt };
+  return runOperationJob(managed, 'restoring a snapshot', (job) => restore(job, isDue));
+}
+
+/** `hasBegun`: whether the run has begun the operation, which it has not for an upload that completes meanwhile. */
+async function* restore(managed: ManagedCluster, hasBegun: boolean): Job {
+  const record = (await RestoreRecord.read(managed.tenant))!;
+  if (hasBegun && record.value.phase === 'Verified') await decide(managed, record);
+  if (hasBegun && isCommitted(record.value)) return yield* rollForward(managed, record);
+  if (!['Done', 'Aborted'].includes(record.value.phase)) return { dueAt: managed.deployment.now().getTime() };
   yield* removeStaged(managed, record);
   return {};
 }
 
-/** The last point at which a restore can fail: every replica must be able to advance its revision. */
-async function decide(record: RestoreRecord, config: Config): Promise<void> {
-  if (releaseOf(record.value) !== config.kubernetesVersion)
-    return record.update({ phase: 'Aborted', message: VERSION_CHANGED });
+/**
+ * The last point at which a restore can fail. The cluster may have changed since the upload began, and every replica must be
+ * able to advance its revision.
+ */
+async function decide(managed: ManagedCluster, record: RestoreRecord): Promise<void> {
+  const { tenant } = managed;
+  const config = await tenant.config();
+  const abort = (message: string): Promise<void> => record.update({ phase: 'Aborted', message });
+  if (releaseOf(record.value) !== config.kubernetesVersion) return abort(VERSION_CHANGED);
+  const shards = without(config.tenant.shards, await givenUpAmong(managed, config.tenant.shards));
+  const limits = { ...config, tenant: { shards } };
+  if (!fitsQuota(record.value, limits))
+    return abort(`the snapshot does not fit the cluster's storage limit of ${config.storageQuotaBytes} bytes`);
   try {
-    await record.commit([compactEveryShard()]);
+    await commitTo(tenant.withShards(shards))([compactEveryShard()]);
   } catch (error) {
     if (!(error instanceof UnavailableError)) throw error;
-    return record.update({ phase: 'Aborted', message: 'a replica is unreachable or runs an older version' });
+    return abort('a replica is unreachable or runs an older version');
   }
-  await record.update({ phase: 'Clearing' });
+  const committed = { ...record.value, phase: 'Clearing' } as const;
+  if (!committed.dropsEvents && !eventsFit(committed, limits))
+    addNotice(Object.assign(committed, { dropsEvents: true }), EVENTS_DROPPED);
+  await record.update(committed);
 }
 
 /** Every batch advances the revision. That hides the states in between, frees their space and lifts the storage quota. */
-async function* rollForward(managed: ManagedCluster, record: RestoreRecord, config: Config): Job {
+async function* rollForward(managed: ManagedCluster, record: RestoreRecord): Job {
   const { tenant, deployment, cluster } = managed;
   const protections = snapshotProtections(record.value.read.header!);
   const advance = (): Operation[] => {
     const advanceTo = Math.max(deployment.now().getTime() * REVISIONS_PER_MS, record.value.read.header!.revision + 1);
     return [compactEveryShard(advanceTo)];
   };
-  const commit = (operations: Operation[]) => record.commit([...operations, ...advance()]);
+  const commit = (operations: Operation[]) => commitTo(tenant)([...operations, ...advance()]);
   // Only once: the spec may change while the objects are written.
   const protectedForSnapshot = (current: StoredSettings): StoredSettings =>
     protections.every((each) => current.protections?.includes(each))
       ? current
       : withProtections(current, protections, cluster);
-  // The last step changes the settings and the record together, so a run that another has overtaken changes neither.
   const enter = (state: 'restoring' | undefined, alongside: Operation[]): Promise<StoredSettings> =>
     tenant.updateSettings(
-      (current) => record.confirm().then(() => withState(protectedForSnapshot(current), state)),
+      (current) => withState(protectedForSnapshot(current), state),
       [beginEpoch(Date.now()), ...alongside],
     );
+
+  await dropGivenUpShards(managed, (current) => withState(current, 'restoring'), advance());
+  // Also fences the earlier runs in every shard.
+  await enter('restoring', advance());
   if (record.value.phase === 'Clearing') {
-    await enter('restoring', advance());
     yield* clearObjects(tenant.keyspace(), commit);
     await record.update({ phase: 'Writing' });
   }
-  // The version cannot change from here on.
-  const change = changeInto(await tenant.config(), record.value.read.header!.settings.kubernetesVersion);
+  // The version and the keys cannot change from here on.
+  const config = await tenant.config();
+  const admit = (entry: Entry): boolean => !(record.value.dropsEvents && isEvent(entry));
+  const change = changeInto(config, record.value.read.header!.settings.kubernetesVersion);
   for (let part = record.value.partsWritten; part < record.value.parts; part++) {
     const memory = await isolateMemory.reserve(PART_MEMORY);
     const staged = adaptedEntries(stagedEntries(managed, part), change);
     const entries = record.value.replacesNodes
       ? withoutRealNodes(staged, config.simulatedNodes, record.value.census)
       : staged;
-    await writeEntries(entries, config, commit).finally(memory.release);
+    await writeEntries(entries, config, commit, admit).finally(memory.release);
     await record.update({ partsWritten: part + 1 }, [{ type: 'delete', key: partKey(part) }]);
     yield;
   }
   yield* removeStaged(managed, record);
-  // Another shard learns of the end only after `main`, so an earlier run's late writes are fenced there first.
-  if (config.tenant.shards.length > 0) await enter('restoring', advance());
   const stored = await enter(undefined, [putJson(RESTORE_KEY, { ...record.value, phase: 'Done' })]);
+  const { shards = [] } = cluster.status ?? {};
+  // The next run replaces a shard that was given up.
+  if (shards.length > config.tenant.shards.length)
+    return { status: settingsStatus(tenant, stored), pending: 'replacing a lost shard' };
   return protections.length > 0 ? { status: settingsStatus(tenant, stored) } : {};
 }
 
 async function* stagedEntries({ tenant }: ManagedCluster, part: number): AsyncGenerator<Entry> {
   const [staged] = (await tenant.keyspace().get([partKey(part)], { type: 'linearizable' })).records;
-  // A late write of an earlier run has finished this part.
-  if (staged === undefined) throw applyConflict('another request has changed the restore of this cluster', []);
+  if (staged === undefined) throw new SupersededError();
   for await (const line of linesOf([gunzipSync(staged.value)])) yield entryOf(line);
 }
 
+/** The record's condition keeps it from removing the parts of a new upload. */
 async function* removeStaged({ tenant }: ManagedCluster, record: RestoreRecord): AsyncGenerator<void, void> {
   const remove = (records: StoredRecord[]) => records.length > 0 && record.commit(deletesOf(records));
   while ((await visitPage(tenant.keyspace(), { prefix: STAGING_PREFIX }, remove)) !== undefined) yield;

@@ -1,7 +1,9 @@
 /** The controller step for `spec.snapshots`. */
 
+import { prefixesOf } from '../../../keyspace/shards.ts';
 import { passiveOf } from '../../../keyspace/view.ts';
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
+import { REGISTRY_PREFIX } from '../../../protocol/keyspace.ts';
 import { isFromFuture } from '../../../util/elapsed.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import type { Limits } from '../../config/restrictions.ts';
@@ -9,13 +11,14 @@ import type { ClusterCondition } from '../../tenants/cluster-resource.ts';
 import { conditionOf } from '../../tenants/conditions.ts';
 import { DAY_MS, demandOf, formatBytes, limitsOf } from '../../tenants/limits.ts';
 import { shardsOf } from '../../tenants/settings-source.ts';
-import type { Tenant } from '../../tenants/tenant.ts';
 import { scheduleRefusal } from '../jurisdiction.ts';
-import type { ManagedCluster, ReconcileStep, StepResult } from '../operations.ts';
+import { requireLatestSpec } from '../lifecycle/supersession.ts';
+import type { ManagedCluster, StepResult } from '../operations.ts';
+import { ifGivenUp } from '../shards/availability.ts';
 import { type ScheduledSnapshot, SnapshotBucket, snapshotName } from './bucket.ts';
 import { encrypted } from './envelope.ts';
 import { runJob } from './jobs.ts';
-import { ObjectReader, revisionAt, shardKeys, snapshotChunks } from './reader.ts';
+import { ObjectReader, revisionAt, snapshotChunks } from './reader.ts';
 import { faultIn } from './verify.ts';
 
 const DEFAULT_RETAIN = 7;
@@ -26,7 +29,7 @@ const PRUNING = 'checking a snapshot before older ones are removed';
 
 type Plan = { retain: number; limits: Limits; isExplicit: boolean; countedSince?: string };
 
-export const scheduledSnapshots: ReconcileStep = async (managed) => {
+export const scheduledSnapshots = async (managed: ManagedCluster): Promise<StepResult> => {
   const { metadata, spec, status } = managed.cluster;
   if (spec.snapshots === undefined) return reported(managed, {}, undefined);
   const outside = scheduleRefusal(managed.deployment, spec);
@@ -53,7 +56,10 @@ export const scheduledSnapshots: ReconcileStep = async (managed) => {
     if (verdict?.passed === undefined) return reported(managed, result, slowed, verdict);
     const { passed } = verdict;
     const { obsolete, limitation } = await planPruning(bucket, current);
-    await bucket.remove(obsolete.filter(({ name }) => name < passed));
+    const removed = obsolete.filter(({ name }) => name < passed);
+    // A later spec may retain more.
+    if (removed.length > 0) await requireLatestSpec(managed);
+    await bucket.remove(removed);
     return reported(managed, result, limitation ?? slowed, verdict);
   };
   const unsaved = async (dueAt: number): Promise<StepResult> => {
@@ -72,7 +78,7 @@ export const scheduledSnapshots: ReconcileStep = async (managed) => {
   const dueAt =
     last === undefined || isFromFuture(Date.parse(last.time), now) ? now : Date.parse(last.time) + intervalMs;
   if (now < dueAt) return unsaved(dueAt);
-  const revision = await passiveRevision(managed.tenant);
+  const revision = await passiveRevision(managed);
   if (revision === last?.revision && !hasFailed(managed))
     return unsaved(now + intervalMs - ((now - dueAt) % intervalMs));
   const result = await runJob(managed, 'saving a snapshot', (metered, meter) =>
@@ -141,23 +147,27 @@ async function planPruning(
 }
 
 /** Rises with every write, and is read without waking the Raft group. */
-async function passiveRevision(tenant: Tenant): Promise<number> {
-  const keys = shardKeys(shardsOf(tenant.source, await tenant.settings('passive')));
-  const keyspace = tenant.keyspace();
-  const revisions = await Promise.all(keys.map((key) => revisionAt(passiveOf(keyspace), key)));
-  return revisions.reduce((sum, revision) => sum + revision);
+async function passiveRevision(managed: ManagedCluster): Promise<number> {
+  const { tenant } = managed;
+  const shards = shardsOf(tenant.source, await tenant.settings('passive'));
+  const keyspace = passiveOf(tenant.keyspace());
+  const revisions = await Promise.all([
+    revisionAt(keyspace, REGISTRY_PREFIX),
+    ...shards.map((spec) => revisionAt(keyspace, prefixesOf(spec)[0]!).catch(ifGivenUp(managed, spec))),
+  ]);
+  return revisions.reduce((sum: number, revision) => sum + (revision ?? 0), 0);
 }
 
 /** Nothing is pruned while files fail, so another that would fail is not stored as a copy, or beyond the limit. */
 async function* knownFault(
-  { deployment, tenant }: ManagedCluster,
+  { deployment, cluster, tenant }: ManagedCluster,
   bucket: SnapshotBucket,
   revision: number,
   limits: Limits,
 ): AsyncGenerator<void, string | undefined> {
   const all = await bucket.list();
   if (sizeOf(all) <= limits.snapshotStorage && all.at(-1)?.revision !== revision) return undefined;
-  return yield* faultIn(snapshotChunks(await ObjectReader.open(tenant), deployment.now()));
+  return yield* faultIn(snapshotChunks(await ObjectReader.open(tenant, cluster), deployment.now()));
 }
 
 /** Of the file as the bucket returns it. */
@@ -184,7 +194,7 @@ async function* saveAndCheck(
   const saved = failed ? undefined : (await bucket.list()).find((each) => each.revision === revision);
   const name = saved?.name ?? snapshotName(now, revision);
   if (saved === undefined) {
-    const chunks = snapshotChunks(await ObjectReader.open(tenant), now);
+    const chunks = snapshotChunks(await ObjectReader.open(tenant, managed.cluster), now);
     yield* bucket.write(name, encrypted(chunks, 'root-key', deployment.env.GUNWALE_ROOT_KEY!));
   }
   return { ...(yield* check(bucket, name)), status: { lastSnapshot: { name, time: now.toISOString(), revision } } };

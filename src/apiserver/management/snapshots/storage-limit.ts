@@ -1,20 +1,52 @@
-/** Whether copied objects fit a cluster. Their batches bypass the replicas' quota, which would count the log too. */
+/**
+ * Whether copied objects fit a cluster. Their batches bypass the replicas' quota, which would count the log too. Each shard
+ * has the whole limit, so an object counts against the shard that it is copied to. Events never prevent a copy: they are
+ * left out if they do not fit.
+ */
+import { Placement, type ShardSpec } from '../../../keyspace/shards.ts';
 import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../../protocol/commands.ts';
-import type { Operation } from '../../../protocol/keyspace.ts';
+import { EVENTS_PREFIX, LEASES_PREFIX, type Operation } from '../../../protocol/keyspace.ts';
+import { EVENT_SHARE } from '../../../protocol/replica-settings.ts';
 
 export interface CopySize {
+  /** Of all but events and leases. Release 0.3.0 counts those here too. */
   bytes: number;
+  eventBytes?: number;
+  leaseBytes?: number;
   /** Of one object. */
   largest?: number;
+}
+
+interface Limits {
+  storageQuotaBytes: number;
+  tenant: { shards: readonly ShardSpec[] };
 }
 
 export const storedBytes = (operations: Operation[]): number =>
   encodeProposal(new Uint8Array(PROPOSAL_ID_LENGTH), { conditions: [], operations }, undefined).length;
 
-export function addObject(size: CopySize, bytes: number): void {
-  size.bytes += bytes;
+export const isEvent = ({ key }: { key: string }): boolean => key.startsWith(EVENTS_PREFIX);
+
+export function addObject(size: CopySize, key: string, bytes: number): void {
+  const part = isEvent({ key }) ? 'eventBytes' : key.startsWith(LEASES_PREFIX) ? 'leaseBytes' : 'bytes';
+  size[part] = (size[part] ?? 0) + bytes;
   size.largest = Math.max(size.largest ?? 0, bytes);
 }
 
-/** The quota is checked before a write, so a full cluster exceeds it by up to one object. */
-export const fitsQuota = ({ bytes, largest = 0 }: CopySize, quota: number): boolean => bytes - largest <= quota;
+/** Without events, in the shard that holds `key`. */
+function bytesBeside({ bytes, leaseBytes = 0 }: CopySize, { tenant }: Limits, key: string): number {
+  const placement = new Placement(tenant.shards);
+  const shard = placement.of(key);
+  return (shard === placement.of('') ? bytes : 0) + (shard === placement.of(LEASES_PREFIX) ? leaseBytes : 0);
+}
+
+/** The quota is checked before a write, so a full shard exceeds it by up to one object. */
+export const fitsQuota = (size: CopySize, limits: Limits): boolean =>
+  ['', LEASES_PREFIX].every((key) => bytesBeside(size, limits, key) - (size.largest ?? 0) <= limits.storageQuotaBytes);
+
+/** Beside other objects, events get the share that a replica gives them. */
+export function eventsFit(size: CopySize, limits: Limits): boolean {
+  const others = bytesBeside(size, limits, EVENTS_PREFIX);
+  const room = limits.storageQuotaBytes * (others === 0 ? 1 : EVENT_SHARE) - others;
+  return size.eventBytes === undefined || size.eventBytes - (size.largest ?? 0) <= room;
+}

@@ -11,6 +11,8 @@ import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
 import { receiveBody } from '../../request/upload.ts';
 import { CLUSTER_RESOURCE, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
+import { requireNoOperation } from '../lifecycle/unfinished.ts';
+import { operationInProgress, waitMessage } from '../operation-state.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
 import { admitOperation } from '../quotas/operations.ts';
 import { restrictRestore } from '../quotas/retained.ts';
@@ -36,6 +38,8 @@ import {
 import { markRestore } from './marker.ts';
 import { countNode, emptyCensus } from './real-nodes.ts';
 import {
+  addNotice,
+  EVENTS_DROPPED,
   isCommitted,
   partKey,
   type Restore,
@@ -44,7 +48,7 @@ import {
   VERSION_CHANGED,
 } from './restore-record.ts';
 import { resumeRestore } from './resume.ts';
-import { addObject, fitsQuota } from './storage-limit.ts';
+import { addObject, eventsFit, fitsQuota, isEvent } from './storage-limit.ts';
 
 /** An upload is abandoned after this long without a part. */
 export const UPLOAD_IDLE_MS = 300_000;
@@ -76,6 +80,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     await resumeRestore(managed, current);
     throw conflictOf(managed, 'another restore is in progress');
   }
+  await requireNoOperation(managed);
   await admitOperation(managed, 'change');
   const { simulatedNodes, kubernetesVersion } = await tenant.config();
   const isClone = managed.url.searchParams.get('clone') === 'true';
@@ -110,7 +115,10 @@ async function status(request: SubresourceRequest): Promise<RestoreStatus> {
   const record = await RestoreRecord.read(request.tenant);
   if (record !== undefined) await resumeRestore(request, record);
   const previous = record?.value.previous;
-  return previous?.id === request.url.searchParams.get('id') ? previous : requireOwn(request, record).value;
+  if (previous?.id === request.url.searchParams.get('id')) return previous;
+  const { value } = requireOwn(request, record);
+  const met = value.phase === 'Verified' ? await operationInProgress(request.tenant) : undefined;
+  return met === undefined || met === 'restore' ? value : { ...value, message: waitMessage('restore', met) };
 }
 
 async function abort(request: SubresourceRequest): Promise<RestoreStatus> {
@@ -184,10 +192,11 @@ async function acceptLines(
       restore.message = 'the objects of a CRD that is named like a built-in resource are left out';
       continue;
     }
-    const { bytes, policyBytes } = size;
-    addObject(restore, bytes);
-    if (!fitsQuota(restore, config.storageQuotaBytes))
-      throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
+    const { key, bytes, policyBytes } = size;
+    addObject(restore, key, bytes);
+    restore.dropsEvents ||= !eventsFit(restore, config);
+    if (restore.dropsEvents && isEvent(size)) continue;
+    if (!fitsQuota(restore, config)) throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
     restore.policyBytes += policyBytes;
     if (restore.policyBytes > policySize * SERVER_FACTOR)
       throw overLimit(config, `policy size limit of ${policySize} bytes`);
@@ -201,6 +210,7 @@ async function acceptLines(
   const [saved, own] = [read.header?.settings.serviceClusterIPRange, config.serviceClusterIPRange];
   if (saved !== undefined && saved !== own)
     restore.message ??= `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
+  if (read.complete && restore.dropsEvents) addNotice(restore, EVENTS_DROPPED);
   checkProtections(request.cluster, restore, config);
   if (read.complete) addNotice(restore, await restrictRestore(request, read.header!.cluster));
   return accepted;
@@ -221,11 +231,6 @@ function checkProtections({ metadata: { name }, spec }: ClusterObject, restore: 
   const added = missing.filter((each) => !isRequestedOff(each));
   if (added.length === 0 || !restore.read.complete) return;
   addNotice(restore, `the snapshot is of a protected copy, so the cluster now has ${flagsFor(added)}`);
-}
-
-function addNotice(restore: Restore, notice: string | undefined): void {
-  if (notice === undefined) return;
-  restore.message = restore.message === undefined ? notice : `${restore.message}; ${notice}`;
 }
 
 const responding =

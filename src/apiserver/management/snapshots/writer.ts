@@ -6,6 +6,7 @@ import { mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { ENCRYPTION_OVERHEAD } from '../../../protocol/encrypted-value.ts';
 import {
+  compactEveryShard,
   type Keyspace,
   type Operation,
   type Outbox,
@@ -14,6 +15,7 @@ import {
   type StoredRecord,
 } from '../../../protocol/keyspace.ts';
 import { MAX_VALUE } from '../../../protocol/value-limit.ts';
+import type { Steps } from '../../../util/steps.ts';
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import { rootCA } from '../../config/agents.ts';
 import type { Config } from '../../config/index.ts';
@@ -24,6 +26,7 @@ import { TOKEN_SECRET } from '../../resources/controlled.ts';
 import { portKey } from '../../resources/keys.ts';
 import { ttlOf, workOfPut } from '../../resources/meta.ts';
 import { workloadWork } from '../../resources/workload-triggers/index.ts';
+import type { Tenant } from '../../tenants/tenant.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { jsonLine } from './format.ts';
 import { isBootstrapToken } from './reader.ts';
@@ -44,6 +47,12 @@ const SERVER_FIELDS: Readonly<Record<string, (own: JsonObject, copied: JsonObjec
 };
 
 export type Commit = (operations: Operation[]) => Promise<unknown>;
+
+/** Writes without conditions of its own, for a handle that is fenced. */
+export const commitTo =
+  (tenant: Tenant): Commit =>
+  (operations) =>
+    tenant.keyspace().propose({ conditions: [], operations });
 
 export const putJson = (key: string, value: object): Extract<Operation, { type: 'put' }> => ({
   type: 'put',
@@ -85,7 +94,10 @@ export function operationsOf(entry: Entry, config: Config): Operation[] {
   const fits = adapted && adapted.value.length <= Math.max(MAX_VALUE - ENCRYPTION_OVERHEAD, entry.value.length);
   const { key, value, meta, object } = fits ? adapted : entry;
   const { namespace = '', name = '' } = object.metadata;
-  const ttlSeconds = (resource && ttlOf(resource, config.eventTTLSeconds)) ?? 0;
+  const ttlSeconds = Math.min(
+    (resource && ttlOf(resource, config.eventTTLSeconds)) ?? 0,
+    entry.maxTtlSeconds ?? Infinity,
+  );
   const ports = resource?.kind === 'Service' ? nodePortsOf(specOf(object)) : [];
   return [
     {
@@ -105,7 +117,8 @@ export async function writeEntries(
   entries: AsyncIterable<Entry> | Iterable<Entry>,
   config: Config,
   commit: Commit,
-  measure?: (ofObject: Operation[]) => void,
+  /** Sees what each object takes, and returns false to leave it out. */
+  admit?: (entry: Entry, operations: Operation[]) => boolean,
 ): Promise<void> {
   const batch: Operation[] = [];
   let bytes = 0;
@@ -118,7 +131,7 @@ export async function writeEntries(
     const goesAlone = entry.value.length >= BATCH.bytes / 4;
     if (goesAlone) await flush();
     const operations = operationsOf(entry, config);
-    measure?.(operations);
+    if (admit?.(entry, operations) === false) continue;
     for (const operation of operations) {
       batch.push(operation);
       if (operation.type === 'put') bytes += operation.value.length;
@@ -136,6 +149,13 @@ function withUniqueWork(operations: Operation[]): Operation[] {
   return operations.map((operation) =>
     operation.type === 'put' ? { ...operation, work: operation.work?.filter(isNew) ?? [] } : operation,
   );
+}
+
+/** Deletes the records below a prefix where the handle's map places them. */
+export async function* clearPrefix(tenant: Tenant, prefix: string): Steps<void> {
+  const remove = (records: StoredRecord[]): unknown =>
+    records.length > 0 && commitTo(tenant)([...deletesOf(records), compactEveryShard(1)]);
+  while ((await visitPage(tenant.keyspace(), { prefix }, remove)) !== undefined) yield;
 }
 
 /** Deletes all objects and pending work, yielding between batches. */

@@ -1,7 +1,11 @@
 // Save, restore and clone.
 
-import { PermanentError, type SubresourceRequest } from '../../../../src/apiserver/management/operations.ts';
-import { cloneInto } from '../../../../src/apiserver/management/snapshots/clone.ts';
+import { startRun } from '../../../../src/apiserver/management/lifecycle/supersession.ts';
+import {
+  PermanentError,
+  type StepResult,
+  type SubresourceRequest,
+} from '../../../../src/apiserver/management/operations.ts';
 import { initialReadState, joinLines, verifiedLines } from '../../../../src/apiserver/management/snapshots/format.ts';
 import { restoreMarker } from '../../../../src/apiserver/management/snapshots/marker.ts';
 import {
@@ -19,7 +23,9 @@ import { purgeShard } from '../../../../src/keyspace/purge.ts';
 import { MAIN } from '../../../../src/keyspace/shards.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import { REGISTRY_PREFIX } from '../../../../src/protocol/keyspace.ts';
+import { SupersededError } from '../../../../src/protocol/operation.ts';
 import { firstMembers, tenantUidOf } from '../../../../src/protocol/placement.ts';
+import { cloneStep } from '../../../support/snapshots.ts';
 import type { ReplicaObject } from '../replica-object.ts';
 import { Violation } from '../world.ts';
 import { objectsOf } from './history.ts';
@@ -58,7 +64,7 @@ export async function saveFromReplica(stage: Stage, worker: Worker, id: number):
 
 async function saveFrom(stage: Stage, source: ObjectSource, since: number | undefined): Promise<void> {
   const { site, ledger } = stage;
-  const reader = await ObjectReader.open(source);
+  const reader = await ObjectReader.of(source);
   const chunks: Buffer[] = [];
   for await (const chunk of snapshotChunks(reader, new Date(Date.now()))) {
     chunks.push(chunk);
@@ -134,6 +140,12 @@ async function request(
   return response.json();
 }
 
+/** The first write of an earlier run has arrived late. */
+function ifSuperseded(error: unknown): StepResult {
+  if (!(error instanceof SupersededError)) throw error;
+  return { pending: error.message };
+}
+
 /** The cluster controller, as far as restores need it. It runs only when asked to, or when a step said it is due. */
 export function controller(stage: Stage): Task {
   let dueAt = Number.POSITIVE_INFINITY;
@@ -147,7 +159,7 @@ export function controller(stage: Stage): Task {
       while (!stage.reconcile && Date.now() < dueAt) await sleep(POLL_MS);
       stage.reconcile = false;
       dueAt = 0;
-      const result = await finishRestore(worker.managed(stage.ledger.cluster));
+      const result = await finishRestore(startRun(worker.managed(stage.ledger.cluster))).catch(ifSuperseded);
       if (result.pending === undefined) dueAt = result.dueAt ?? Number.POSITIVE_INFINITY;
     }
   };
@@ -179,10 +191,10 @@ export const clone: Operation = (stage) => {
 async function copy(stage: Stage, worker: Worker, target: Cluster, since: number): Promise<void> {
   const { site, ledger } = stage;
   try {
-    while ((await cloneInto(worker.managed(target), worker.tenant(ledger.cluster))).pending) await sleep(POLL_MS);
+    while ((await cloneStep(worker.managed(target), worker.tenant(ledger.cluster))).pending) await sleep(POLL_MS);
   } catch (error) {
     // The first write of an earlier attempt has arrived late.
-    if (String(error).includes('another attempt')) return copy(stage, worker, target, since);
+    if (error instanceof SupersededError) return copy(stage, worker, target, since);
     if (!(error instanceof PermanentError)) throw error;
     const sizes = ledger.historyOf(REGISTRY_PREFIX).timelines.map(({ peakBytes }) => peakBytes);
     if (Math.max(...sizes) > target.config.storageQuotaBytes * FITTING_SHARE) return site.count('clone refused');

@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
-import { RESTORE_KEY, type RestoreStatus } from '../../../../src/apiserver/management/snapshots/restore-record.ts';
+import { RESTORE_KEY } from '../../../../src/apiserver/management/operation-state.ts';
+import type { RestoreStatus } from '../../../../src/apiserver/management/snapshots/restore-record.ts';
 import type { StoredSettings } from '../../../../src/apiserver/tenants/settings.ts';
 import { MAIN, Placement } from '../../../../src/keyspace/shards.ts';
 import { REGISTRY_PREFIX, SETTINGS_KEY, type StoredRecord } from '../../../../src/protocol/keyspace.ts';

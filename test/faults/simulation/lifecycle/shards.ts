@@ -1,5 +1,6 @@
 // Changes of the shard map, in a cluster of their own.
 
+import { startRun } from '../../../../src/apiserver/management/lifecycle/supersession.ts';
 import { purgeAllShards } from '../../../../src/apiserver/management/shards/groups.ts';
 import { reshard } from '../../../../src/apiserver/management/shards/reshard.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
@@ -12,6 +13,7 @@ import {
   type StoredRecord,
   type Operation as Write,
 } from '../../../../src/protocol/keyspace.ts';
+import { SupersededError } from '../../../../src/protocol/operation.ts';
 import { firstMembers, tenantUidOf } from '../../../../src/protocol/placement.ts';
 import { Violation } from '../world.ts';
 import { anyPlacement } from './moves.ts';
@@ -69,9 +71,11 @@ export const changeShards: Operation = (stage) => {
   const change: Task = async (worker) => {
     if (site.world.chance(0.6)) wanted = site.world.pick(MAPS);
     try {
-      for await (const _ of reshard(worker.managed(cluster), wanted));
+      const managed = startRun(worker.managed(cluster));
+      await managed.run.begin('shards');
+      for await (const _ of reshard(managed, wanted));
     } catch (error) {
-      if (!String(error).includes('another attempt')) throw error;
+      if (!(error instanceof SupersededError)) throw error;
       return change(worker);
     }
   };

@@ -5,6 +5,7 @@ import { ifAbsent, type StoredSettings } from '../../../../src/apiserver/tenants
 import { storedTenantSource } from '../../../../src/apiserver/tenants/stored-source.ts';
 import type { Deployment, SettingsChange, Tenant, TenantRef } from '../../../../src/apiserver/tenants/tenant.ts';
 import { keyspaceClient } from '../../../../src/keyspace/connect.ts';
+import { type Fence, fenced } from '../../../../src/keyspace/fence.ts';
 import type { Route } from '../../../../src/keyspace/route.ts';
 import type { ShardSpec } from '../../../../src/keyspace/shards.ts';
 import { SharedRound } from '../../../../src/keyspace/shared-round.ts';
@@ -126,15 +127,22 @@ type Open = (shards: readonly ShardSpec[]) => KeyspaceView;
 class PlainTenant implements Tenant {
   readonly ref: TenantRef;
   readonly source: Tenant['source'];
-  readonly keyspace = (): KeyspaceView => this.#open(this.#map.shards);
+  readonly #fence: Fence | undefined;
+  readonly #fixed: readonly ShardSpec[] | undefined;
   readonly #cluster: Cluster;
   readonly #config: Config;
   readonly #open: Open;
   readonly #map: Pick<Cluster, 'shards'>;
 
-  constructor(cluster: Cluster, open: Open, map: Pick<Cluster, 'shards'>) {
+  constructor(cluster: Cluster, open: Open, map: Pick<Cluster, 'shards'>, fence?: Fence, isFixed = false) {
+    [this.#fence, this.#fixed] = [fence, isFixed ? map.shards : undefined];
     [this.ref, this.#cluster, this.#config, this.#open, this.#map] = [cluster.ref, cluster, cluster.config, open, map];
     this.source = { ...storedTenantSource(), shards: [...cluster.shards] };
+  }
+
+  keyspace(): KeyspaceView {
+    const view = this.#open(this.#fixed ?? this.#map.shards);
+    return this.#fence ? fenced(view, this.#fence) : view;
   }
 
   async config(): Promise<Config> {
@@ -173,11 +181,16 @@ class PlainTenant implements Tenant {
   }
 
   withLayer(layer: (store: KeyspaceView) => KeyspaceView): Tenant {
-    return new PlainTenant(this.#cluster, (shards) => layer(this.#open(shards)), this.#map);
+    const overlay = (view: KeyspaceView) => Object.assign(layer(view), { outboxOf: view.outboxOf?.bind(view) });
+    return new PlainTenant(this.#cluster, (shards) => overlay(this.#open(shards)), this.#map, this.#fence);
+  }
+
+  withFence(fence: Fence): Tenant {
+    return new PlainTenant(this.#cluster, this.#open, this.#map, fence);
   }
 
   withShards(shards: readonly ShardSpec[]): Tenant {
-    return new PlainTenant(this.#cluster, () => this.#open(shards), { shards });
+    return new PlainTenant(this.#cluster, this.#open, { shards }, this.#fence, true);
   }
 
   create(): never {

@@ -1,7 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { cloneInto } from '../../../../../src/apiserver/management/snapshots/clone.ts';
 import { memoryDeployment } from '../../../../support/memory-deployment.ts';
-import { CORE, hold, runStep, TestCluster } from '../../../../support/snapshots.ts';
+import { CORE, cloneStep, hold, runStep, TestCluster } from '../../../../support/snapshots.ts';
 import { enforceQuota } from '../lifecycle/operations/quota.ts';
 import { Management } from '../lifecycle/support.ts';
 
@@ -53,11 +52,11 @@ it('refuses a late write of an earlier attempt', async () => {
   const deployment = await memoryDeployment();
   const [source, clone] = [await TestCluster.create(deployment), await TestCluster.create(deployment)];
   await source.api(`${CORE}/configmaps`, { metadata: { name: 'deleted' } });
-  const attempt = () => runStep(() => cloneInto(clone, source.tenant));
+  const attempt = () => runStep(() => cloneStep(clone, source.tenant));
   const release = await hold(deployment.storage, clone.tenant.ref.uid, 5, attempt);
   expect(await clone.records()).toEqual({});
   await source.tenant.api(new Request(`https://test${CORE}/configmaps/deleted`, { method: 'DELETE' }));
   await attempt();
-  await expect(release!()).rejects.toThrow('another attempt');
+  await expect(release!()).rejects.toThrow('another run');
   expect(Object.keys(await clone.records())).toEqual(Object.keys(await source.records()));
 });

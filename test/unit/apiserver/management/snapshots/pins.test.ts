@@ -31,7 +31,7 @@ async function busyShard() {
     const keyspace = { get: client.get.bind(client), list: (request: ListRequest) => client.list(change(request)) };
     const ref = shard.ref as Tenant['ref'];
     return run(
-      ObjectReader.open({
+      ObjectReader.of({
         ref,
         source: storedTenantSource(),
         config: async () => config,

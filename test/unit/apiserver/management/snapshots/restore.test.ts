@@ -2,14 +2,13 @@ import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { signLegacyToken } from '../../../../../src/apiserver/authn/legacy-token.ts';
 import { storeSuspension } from '../../../../../src/apiserver/management/lifecycle/suspension.ts';
-import { cloneInto } from '../../../../../src/apiserver/management/snapshots/clone.ts';
 import { partKey } from '../../../../../src/apiserver/management/snapshots/restore-record.ts';
 import { UPLOAD_IDLE_MS } from '../../../../../src/apiserver/management/snapshots/upload.ts';
 import { isEncrypted } from '../../../../../src/protocol/encrypted-value.ts';
 import { NoSpaceError, STAGING_PREFIX, UnavailableError } from '../../../../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../../../../support/memory-deployment.ts';
 import type { MemoryKeyspace } from '../../../../support/memory-keyspace.ts';
-import { CORE, fileOf, hold, runStep, TestCluster } from '../../../../support/snapshots.ts';
+import { CORE, cloneStep, fileOf, hold, runStep, TestCluster } from '../../../../support/snapshots.ts';
 
 const FILE = readFileSync(`${import.meta.dirname}/testdata/v1.jsonl`);
 const [HEADER, , CONFIG_MAP, WIDGET] = FILE.toString().split('\n') as [string, string, string, string];
@@ -161,10 +160,10 @@ describe('restore', () => {
     const cluster = await create();
     await cluster.upload(FILE);
     const finish = await hold(deployment.storage, cluster.tenant.ref.uid, nth, () => cluster.reconcile());
-    await storeSuspension(cluster.tenant, true);
+    await storeSuspension(cluster, true);
     await finish!();
     expect((await cluster.tenant.settings())?.state).toBe('suspended');
-    await storeSuspension(cluster.tenant, false);
+    await storeSuspension(cluster, false);
     expect((await cluster.tenant.settings())?.state).toBeUndefined();
   });
 
@@ -270,7 +269,7 @@ it('clones objects and settings, but no credentials and nothing of an earlier at
   await source.api(`${CORE}/configmaps`, { metadata: { name: 'kube-root-ca.crt' }, data: { 'ca.crt': 'source' } });
   await source.api(`${SYSTEM}/secrets`, bootstrapToken('source'));
   const clone = await create();
-  await runStep(() => cloneInto(clone, source.tenant));
+  await runStep(() => cloneStep(clone, source.tenant));
 
   const [original, copy, config] = [await source.records(), await clone.records(), await clone.tenant.config()];
   expect(Object.keys({ ...original, ...copy }).filter((key) => original[key] !== copy[key])).toEqual([

@@ -1,0 +1,48 @@
+/** Reads and changes the shard map in a cluster's settings. */
+import type { ShardSpec } from '../../../keyspace/shards.ts';
+import { beginEpoch } from '../../../protocol/epoch.ts';
+import type { Operation } from '../../../protocol/keyspace.ts';
+import type { StoredSettings } from '../../tenants/settings.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
+import type { Tenant, TenantRef } from '../../tenants/tenant.ts';
+import { givenUpAmong, type ShardOwner } from './availability.ts';
+
+export const without = (specs: readonly ShardSpec[], others: readonly ShardSpec[]): ShardSpec[] =>
+  specs.filter(({ name }) => !others.some((other) => other.name === name));
+
+/** Undefined for `main`. */
+export const homeOf = (shards: readonly ShardSpec[], resource: string): ShardSpec | undefined =>
+  shards.find(({ resources }) => resources.includes(resource));
+
+/** Where the replicas are now. */
+export const currentRef = ({ ref }: Tenant, stored: StoredSettings | undefined): TenantRef => ({
+  ...ref,
+  ...stored?.moved,
+});
+
+/** Records groups that are to be purged. */
+export const retiring = (stored: StoredSettings, specs: readonly ShardSpec[]): StoredSettings =>
+  specs.length === 0 ? stored : { ...stored, retiredShards: [...(stored.retiredShards ?? []), ...specs] };
+
+/** Puts another map in force, and retires the groups that it lacks. */
+export function withMap({ source }: Tenant, stored: StoredSettings, shards: ShardSpec[]): StoredSettings {
+  const retired = without(shardsOf(source, stored), shards);
+  return { ...retiring(stored, retired), shards: shards.length + source.shards.length > 0 ? shards : undefined };
+}
+
+/**
+ * For work that replaces every object: takes the shards that can be given up out of the map, so that their old objects
+ * cannot return. The controller creates new ones afterwards. `stop` keeps the cluster from serving.
+ */
+export async function dropGivenUpShards(
+  owner: ShardOwner,
+  stop: (stored: StoredSettings) => StoredSettings,
+  alongside: Operation[],
+): Promise<void> {
+  const { tenant } = owner;
+  const shards = shardsOf(tenant.source, await tenant.settings());
+  const kept = without(shards, await givenUpAmong(owner, shards));
+  if (kept.length === shards.length) return;
+  const operations = [beginEpoch(Date.now()), ...alongside];
+  await tenant.withShards(kept).updateSettings((stored) => withMap(tenant, stop(stored), kept), operations);
+}
