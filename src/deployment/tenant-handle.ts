@@ -34,6 +34,7 @@ import {
   SETTINGS_KEY,
   type Store,
 } from '../protocol/keyspace.ts';
+import { OPERATION_KEY } from '../protocol/operation.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { allSteps, type Steps } from '../util/steps.ts';
@@ -171,21 +172,22 @@ export class TenantHandle implements Tenant {
     return this.#with({ map: { shards, isFixed: true }, round: undefined });
   }
 
-  async create(batchOf: FirstBatch): Promise<boolean> {
+  async create(batchOf: FirstBatch): Promise<Revision | undefined> {
     const prepare = async (): Promise<Operation[]> => {
       const { stored, alongside } = await batchOf(await this.#creation.settings(), (each) => this.#validate(each));
       return [...(await this.#operations(stored, false)), ...alongside];
     };
     const keyspace = this.#runtime().creatingKeyspace({ isNew: true });
     const [isFounded, operations] = await Promise.all([keyspace.found?.(), prepare()]);
-    if (isFounded === false) return false;
+    if (isFounded === false) return undefined;
     const result = await this.#inRound(keyspace).propose({
-      conditions: [{ type: 'absent', key: SETTINGS_KEY }],
+      conditions: [SETTINGS_KEY, OPERATION_KEY].map((key) => ({ type: 'absent', key })),
       operations,
     });
     notePolicyRevision(this.ref.uid, result.policyRevision);
-    if (result.ok) this.#noteMap(undefined);
-    return result.ok;
+    if (!result.ok) return undefined;
+    this.#noteMap(undefined);
+    return result.revisions.at(-1);
   }
 
   async config(): Promise<Config> {

@@ -50,6 +50,11 @@ export class Run implements Fence {
     this.tenant = tenant.withFence(this);
   }
 
+  /** For the run that has written `record` with the cluster's first batch, at revision `number`. */
+  adopt(record: OperationRecord, number: Revision): void {
+    [this.#record, this.#found, this.#own] = [record, 0, number];
+  }
+
   open(): Promise<void> {
     return this.#inOrder(() => this.#open());
   }

@@ -5,7 +5,7 @@ import type { ShardSpec } from '../../keyspace/shards.ts';
 import type { SideGroups } from '../../keyspace/side-groups.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Batch, Store } from '../../protocol/keyspace.ts';
+import type { Batch, Revision, Store } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import type { Steps } from '../../util/steps.ts';
 import type { Config } from '../config/index.ts';
@@ -58,10 +58,10 @@ export interface Tenant {
   /** The same, with a step for each page of objects that a change of version reads. */
   updateSettingsInSteps(change: SettingsChange): Steps<StoredSettings>;
   /**
-   * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. False if it
-   * has settings already, or a replica is unreachable.
+   * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. Returns the
+   * revision of the last write, or undefined if it has settings already or a replica is unreachable.
    */
-  create(batchOf: FirstBatch): Promise<boolean>;
+  create(batchOf: FirstBatch): Promise<Revision | undefined>;
   /** Waits until every replica that serves the policy has applied what is acknowledged. Returns how many did not confirm that. */
   awaitReplicas(): Promise<number>;
   /** A handle for one task, whose reads share a quorum round (`SharedRound`). */

@@ -3,27 +3,39 @@
 import { withFounders } from '../../../keyspace/founders.ts';
 import { putLayout } from '../../../keyspace/layout-store.ts';
 import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
+import type { Revision } from '../../../protocol/keyspace.ts';
 import { firstLayout } from '../../../protocol/layout.ts';
-import { SupersededError } from '../../../protocol/operation.ts';
+import { OPERATION_KEY, SupersededError } from '../../../protocol/operation.ts';
 import { bootstrap, firstObjects } from '../../bootstrap/index.ts';
 import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { type StoredSettings, withState } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import type { OperationRecord } from '../operation-state.ts';
 import type { ClusterRun, ManagedCluster, StepResult } from '../operations.ts';
 import { settingsStatus } from '../settings/status.ts';
 import { applyShards } from '../shards/step.ts';
 import { cloneInto } from '../snapshots/clone.ts';
 import { beginOperation } from '../snapshots/jobs.ts';
+import { putJson } from '../snapshots/writer.ts';
 import { sourceOf } from './clone-source.ts';
 import { initialRef, publishedTenant } from './objects.ts';
 import { applySettings, withSpec } from './spec-settings.ts';
 import { publishUnlessSuperseded, startRun } from './supersession.ts';
 import { applySuspension } from './suspension.ts';
 
-/** The first attempt stores all that it can in one batch. Undefined if `Tenant.create` declines. */
-async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<StoredSettings | undefined> {
+const firstRecord = ({ metadata }: ClusterObject): OperationRecord => ({
+  operation: 'provisioning',
+  generation: metadata.generation,
+});
+
+/** The first attempt stores all that it can in one batch, and takes its number there. Undefined if `Tenant.create` declines. */
+async function create({
+  deployment,
+  cluster,
+  tenant,
+}: ManagedCluster): Promise<{ stored: StoredSettings; number: Revision } | undefined> {
   let record: StoredSettings | undefined;
-  const created = await tenant.create(async (first, configOf) => {
+  const number = await tenant.create(async (first, configOf) => {
     const stored = withSpec(first, cluster);
     const config = await configOf(stored);
     // Simulated nodes are work for the control loops, which the end of `provisioning` wakes.
@@ -32,10 +44,14 @@ async function create({ deployment, cluster, tenant }: ManagedCluster): Promise<
     record = isComplete ? stored : withState(stored, 'provisioning');
     return {
       stored: record,
-      alongside: [putLayout(firstLayout(tenant.ref.placement)), ...objects],
+      alongside: [
+        putLayout(firstLayout(tenant.ref.placement)),
+        ...objects,
+        putJson(OPERATION_KEY, firstRecord(cluster)),
+      ],
     };
   });
-  return created ? record : undefined;
+  return record === undefined || number === undefined ? undefined : { stored: record, number };
 }
 
 /**
@@ -49,10 +65,15 @@ export async function provision(
   const published = await publishedTenant(deployment, cluster, 'asLastRead');
   const isFirstAttempt = published === undefined && cluster.status === undefined && !cluster.spec.suspended;
   let tenant = published ?? deployment.open(initialRef(cluster));
-  const created = isFirstAttempt ? await create({ deployment, cluster, tenant }) : undefined;
-  if ((published ?? created) === undefined) tenant = deployment.open(await withFounders(deployment.env, tenant.ref));
+  let inRound = tenant.sharingRound();
+  const created = isFirstAttempt ? await create({ deployment, cluster, tenant: inRound }) : undefined;
+  if ((published ?? created) === undefined) {
+    tenant = deployment.open(await withFounders(deployment.env, tenant.ref));
+    inRound = tenant.sharingRound();
+  }
   const managed = { ...startRun({ deployment, cluster, tenant }), isNew: created !== undefined };
-  const sharing = { ...managed, tenant: managed.tenant.sharingRound() };
+  if (created !== undefined) managed.run.adopt(firstRecord(cluster), created.number);
+  const sharing = { ...managed, tenant: inRound.withFence(managed.run) };
   if (published === undefined) {
     if (created === undefined)
       await sharing.tenant.updateSettings((current, isFirst) =>
@@ -68,7 +89,7 @@ export async function provision(
   const conditions = await applySuspension(sharing);
   if (cluster.spec.suspended)
     return { managed, conditions, pending: 'provisioning continues when the cluster is resumed', dueAt: Infinity };
-  const stored = created ?? (await sharing.tenant.settings());
+  const stored = created?.stored ?? (await sharing.tenant.settings());
   if (stored?.state === 'provisioning') return { managed, conditions, ...(await complete(sharing)) };
   // The run that created it may have ended before it woke the control loops.
   if (created === undefined) await tenant.keyspace().propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
@@ -78,10 +99,11 @@ export async function provision(
 /** Creates the shards, copies the source, and lets the cluster serve. */
 async function complete(managed: ClusterRun): Promise<StepResult> {
   const { deployment, cluster, tenant } = managed;
-  const blocked = await beginOperation(managed, 'provisioning');
-  if (blocked !== undefined) return blocked;
-  const stored = await tenant.settings();
-  if (stored?.state !== 'provisioning') throw new SupersededError();
+  if (!managed.isNew) {
+    const blocked = await beginOperation(managed, 'provisioning');
+    if (blocked !== undefined) return blocked;
+    if ((await tenant.settings())?.state !== 'provisioning') throw new SupersededError();
+  }
   const shards = cluster.spec.shards?.length ? await applyShards(managed) : {};
   if (shards.pending !== undefined) return shards;
   const copy = cluster.spec.from === undefined ? {} : await cloneInto(managed, await sourceOf(managed));

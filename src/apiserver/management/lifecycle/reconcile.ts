@@ -101,9 +101,7 @@ async function converge(deployment: Deployment, cluster: ClusterObject, options:
 /** The steps have little to do for a new cluster, so one write reports it all. Its loops then report its size. */
 async function finishNew(managed: ClusterRun, options: RunOptions, status: ClusterStatus): Promise<RunResult> {
   const result = await runSteps(managed, options, status);
-  // This is harmless at any later time, so it needs no number.
-  const keyspace = managed.deployment.open(managed.tenant.ref).keyspace();
-  await keyspace.propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
+  await managed.tenant.keyspace().propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] });
   return result;
 }
 

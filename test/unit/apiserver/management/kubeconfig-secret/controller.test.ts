@@ -56,8 +56,8 @@ test('a renewal overlaps the previous token, at a fixed cost', async () => {
     await m.settle(12 * HOUR - 1);
     expect(writes).toEqual([]);
     await m.settle(1);
-    // The credential, the Secret, the status and the next timer.
-    expect(writes).toEqual(['a', 'system', 'system', 'system']);
+    // The run's number, the credential, the Secret, the status and the next timer.
+    expect(writes).toEqual(['a', 'a', 'system', 'system', 'system']);
     expect(await tokenOf(m, 'a')).not.toBe(before);
     expect([await works(), await statusWith(m, 'a', before), await credentialCount(m, 'a')]).toEqual([true, 200, 2]);
   }

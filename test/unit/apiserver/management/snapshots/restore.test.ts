@@ -5,7 +5,7 @@ import { storeSuspension } from '../../../../../src/apiserver/management/lifecyc
 import { partKey } from '../../../../../src/apiserver/management/snapshots/restore-record.ts';
 import { UPLOAD_IDLE_MS } from '../../../../../src/apiserver/management/snapshots/upload.ts';
 import { isEncrypted } from '../../../../../src/protocol/encrypted-value.ts';
-import { NoSpaceError, STAGING_PREFIX, UnavailableError } from '../../../../../src/protocol/keyspace.ts';
+import { type Batch, NoSpaceError, STAGING_PREFIX, UnavailableError } from '../../../../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../../../../support/memory-deployment.ts';
 import type { MemoryKeyspace } from '../../../../support/memory-keyspace.ts';
 import { CORE, cloneStep, fileOf, hold, runStep, TestCluster } from '../../../../support/snapshots.ts';
@@ -172,7 +172,7 @@ describe('restore', () => {
     await cluster.upload(FILE);
     const finish = await hold(deployment.storage, cluster.tenant.ref.uid, 3, () => cluster.reconcile());
     await cluster.reconcile();
-    await expect(finish!()).rejects.toThrow('another request has changed the restore');
+    await expect(finish!()).rejects.toThrow('another run has taken over');
     expect((await cluster.tenant.settings())?.state).toBeUndefined();
   });
 
@@ -240,8 +240,12 @@ describe('a restore that does not commit', () => {
 
   it('gives up if a replica cannot advance its revision', async () => {
     const { id } = await cluster.upload(FILE);
-    vi.spyOn(shardOf(cluster), 'propose').mockRejectedValueOnce(new UnavailableError());
+    cluster.deployment.storage.intercept = (_uid, method, [batch]) => {
+      if (method === 'propose' && (batch as Batch).operations.some(({ type }) => type === 'compact'))
+        throw new UnavailableError();
+    };
     await cluster.reconcile();
+    cluster.deployment.storage.intercept = undefined;
     expect((await cluster.call('GET', `id=${id}`)).message).toContain('older version');
   });
 
