@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [slow, faults, edge-full, search, reference, upstream, integration]
+        group: [slow, faults, pairs, edge-full, search, reference, upstream, integration]
     uses: ./.github/workflows/group.yml
     with:
       group: ${{ matrix.group }}

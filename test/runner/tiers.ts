@@ -65,6 +65,7 @@ const RELEASE_UPGRADES = ['deployments', 'egress'].map((name) => `test/upgrade/$
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
 const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/mixed/main.ts', ...args));
+const pairs = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/pairs/main.ts', ...args));
 const excluding = (files: readonly string[]): string[] => files.map((file) => `--exclude=${file}`);
 
 /** For a suite that makes the server dial Service or pod addresses: it must not fall back to the host network. */
@@ -172,6 +173,8 @@ export function ciTier(): Groups {
         'simulation-sqlite',
         node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
       ),
+      pairs('pairs', '--sample', '60'),
+      pairs('operations-upgrade', '--upgrade', '--sample', '28'),
       suite('edits', node('test/faults/check-edits.ts')),
       ...checks().filter(({ name }) => !QUICK_CHECKS.includes(name)),
     ]),
@@ -230,6 +233,11 @@ export function fullTier(): Groups {
       suite('simulation-long', node('test/faults/simulation/main.ts', '--seeds', '1000')),
       suite('simulation-new', node('test/faults/simulation/main.ts', '--random', '--seeds', '300')),
       suite('growth-sensitivity', node('test/faults/growth/sensitivity.ts')),
+    ]),
+    pairs: sideBySide(120, [
+      ...[1, 2, 3, 4].map((part) => pairs(`pairs-${part}`, '--part', `${part}/4`)),
+      pairs('operations-upgrade-all', '--upgrade'),
+      suite('pairs-sensitivity', node('test/faults/pairs/sensitivity.ts')),
     ]),
     'edge-full': withTimeout(120, edgeFull()),
     search: withTimeout(360, [suite('growth-long', node('test/faults/growth/main.ts'))]),
