@@ -1,11 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { encrypted } from '../../apiserver/management/snapshots/envelope.ts';
 import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
 import { UsageError } from '../../local/usage.ts';
+import { keepFile } from '../keep-file.ts';
 import { say } from '../output.ts';
 import {
   type Findings,
@@ -50,11 +51,15 @@ export function destinationOf(path: string): string {
   return existing === undefined ? join(realpathSync(dirname(path)), basename(path)) : realpathSync(path);
 }
 
-/** The file changes only once all of its content is on disk. `suffix` is then added to its name, which is returned. */
+/**
+ * The file changes only once all of its content is on disk. `suffix` is then added to its name, which is returned. If
+ * `keeps` holds for the file of that name, it stays beside the new one.
+ */
 export async function replaceFile(
   path: string,
   content: AsyncIterable<Uint8Array>,
   suffix = (): string => '',
+  keeps: (existing: string) => boolean | Promise<boolean> = () => false,
 ): Promise<string> {
   const destination = destinationOf(path);
   const temporary = join(dirname(destination), `.gunwale-${randomUUID()}.partial`);
@@ -65,8 +70,10 @@ export async function replaceFile(
   for (const signal of SIGNALS) process.on(signal, interrupt);
   try {
     await writeFile(temporary, content, { flag: 'wx', mode: 0o600, flush: true });
-    renameSync(temporary, destination + suffix());
-    return destination + suffix();
+    const written = destination + suffix();
+    if (existsSync(written) && (await keeps(written))) keepFile(written);
+    renameSync(temporary, written);
+    return written;
   } finally {
     for (const signal of SIGNALS) process.off(signal, interrupt);
     rmSync(temporary, { force: true });
