@@ -7,20 +7,24 @@ import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { shellWord } from '../../util/shell.ts';
 import { Client } from '../client.ts';
+import { type ConfirmFlags, confirm } from '../confirm.ts';
 import { printJson, printTable, say } from '../output.ts';
-import { replaceFile, saveSnapshot } from '../snapshot/save.ts';
+import { destinationOf, replaceFile, saveSnapshot } from '../snapshot/save.ts';
 import { openSnapshot } from '../snapshot/source.ts';
 import { clusterUrl, findTarget } from '../target.ts';
 import { BackupEncoder, BackupFile, isBackup, type Manifest } from './file.ts';
 import { CONFIG_FILE, prepareFolder, readFolderKeys } from './folder.ts';
-import { type BackupFlags, findRootKeys } from './keys.ts';
+import { type BackupFlags, findRootKeys, type RootKeys } from './keys.ts';
+import { lossOf } from './overwrite.ts';
 import { deploymentInfo, type Outcome, restoreCluster, restoreDeployment, restoreSection } from './restore.ts';
-import { backupChunks } from './save.ts';
+import { backupChunks, type Operator } from './save.ts';
 import { snapshotIn } from './section.ts';
 import { requireSection, verifyBackup, verifySection } from './verify.ts';
 
 /** Finding out that a cluster's storage is lost can take a while. */
 export const REQUEST_MS = 120_000;
+
+const KEPT = 'It will be kept beside the new file.';
 
 const OUTCOMES = {
   Restored: 'is restored',
@@ -44,20 +48,40 @@ function requireComplete({ missing }: Manifest, consequence: string): void {
 export async function save(path: string, flags: BackupFlags): Promise<void> {
   const { operator, folder, localData } = connect(flags);
   const { keyId, local } = await deploymentInfo(operator);
-  const rootKey = (await findRootKeys(folder, flags.keyFile)).get(keyId);
+  const keys = await findRootKeys(folder, flags.keyFile);
+  const rootKey = keys.get(keyId);
   if (rootKey === undefined)
     throw new UsageError("A backup is encrypted under the deployment's root key: pass --key-file with it.");
   if (local && localData === undefined)
     throw new UsageError('The keys of a local deployment are in its data folder: run this there, with --data.');
-  await writeBackup(path, operator, new BackupEncoder(rootKey, local ? readFolderKeys(localData!) : undefined));
+  const encoder = new BackupEncoder(rootKey, local ? readFolderKeys(localData!) : undefined);
+  await writeBackup(path, operator, encoder, { ...flags, keys });
 }
 
-/** Throws UsageError if a cluster is missing from the file. */
-export async function writeBackup(path: string, operator: Client, encoder: BackupEncoder): Promise<void> {
+/** Throws UsageError if a cluster is missing from the file. `keys` may open the file that is replaced. */
+export async function writeBackup(
+  path: string,
+  operator: Operator,
+  encoder: BackupEncoder,
+  { keys, ...flags }: ConfirmFlags & { keys: RootKeys },
+): Promise<void> {
   const { manifest } = encoder;
   // The earlier file may have the only copy of what is missing now.
   const suffix = (): string => (manifest.missing.length > 0 && existsSync(path) ? '.incomplete' : '');
-  const written = await replaceFile(path, backupChunks(operator, encoder), suffix);
+  const keeps = async (existing: string): Promise<boolean> => {
+    const { warning, notice } = await lossOf(existing, encoder, keys);
+    if (notice !== undefined) say(notice);
+    await confirm([warning && `${warning} ${KEPT}`], flags);
+    return warning !== undefined;
+  };
+  if (flags.dryRun) {
+    const destination = destinationOf(path);
+    for await (const _ of backupChunks(operator, encoder));
+    await keeps(destination + suffix());
+    say(`Would save ${manifest.clusters.length} clusters to ${destination + suffix()}. Nothing was changed.`);
+    return requireComplete(manifest, 'The backup would be incomplete.');
+  }
+  const written = await replaceFile(path, backupChunks(operator, encoder), suffix, keeps);
   say(
     `Saved ${manifest.clusters.length} clusters to ${written}. Restoring them takes the root key: keep it elsewhere.`,
   );

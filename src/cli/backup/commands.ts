@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { withConfirmFlags } from '../confirm.ts';
 import { clusterName, managementCommand } from '../management.ts';
 import { outputOption } from '../output.ts';
 import type { BackupFlags } from './keys.ts';
@@ -7,9 +8,10 @@ const withKeyFile = (command: Command): Command =>
   command.option('--key-file <file>', "the root key (default: $GUNWALE_ROOT_KEY, or the data folder's)");
 
 function declareSave(parent: Command): void {
-  withKeyFile(
-    managementCommand(parent, 'save <file>', 'save every cluster with its keys, encrypted under the root key'),
-  ).action(async (file: string, flags: BackupFlags) => (await import('./actions.ts')).save(file, flags));
+  const summary = 'save every cluster with its keys, encrypted under the root key';
+  withConfirmFlags(withKeyFile(managementCommand(parent, 'save <file>', summary))).action(
+    async (file: string, flags: BackupFlags) => (await import('./actions.ts')).save(file, flags),
+  );
 }
 
 function declareVerify(parent: Command): void {

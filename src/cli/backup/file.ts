@@ -14,6 +14,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import * as v from 'valibot';
+import type { SectionHead } from '../../apiserver/management/backup/protocol.ts';
 import { decrypted, encrypted } from '../../apiserver/management/snapshots/envelope.ts';
 import {
   type Chunks,
@@ -46,28 +47,30 @@ export type Manifest = v.InferOutput<typeof manifestSchema>;
 /** Produces the bytes of a file. Call `header`, `section` for each cluster, then `end`. */
 export class BackupEncoder {
   readonly manifest: Manifest;
-  readonly #rootKey: string;
+  readonly rootKey: string;
+  /** Of the sections that are whole, by name. */
+  readonly heads: Map<string, SectionHead> = new Map();
   #size = 0;
 
   constructor(rootKey: string, folder: Manifest['folder']) {
-    this.#rootKey = rootKey;
+    this.rootKey = rootKey;
     this.manifest = { id: randomUUID(), createdAt: new Date().toISOString(), clusters: [], missing: [], folder };
   }
 
   async *header(): AsyncGenerator<Uint8Array, void> {
-    yield* this.#counted([joinLines([jsonLine({ ...FORMAT, keyId: await fingerprintOf(this.#rootKey) })])]);
+    yield* this.#counted([joinLines([jsonLine({ ...FORMAT, keyId: await fingerprintOf(this.rootKey) })])]);
   }
 
   /** If `plain` fails, the manifest does not list the bytes that were produced. */
   async *section(name: string, plain: Chunks): AsyncGenerator<Uint8Array, void> {
     const start = this.#size;
-    const sha256 = yield* this.#counted(encrypted(plain, 'root-key', this.#rootKey));
+    const sha256 = yield* this.#counted(encrypted(plain, 'root-key', this.rootKey));
     this.manifest.clusters.push({ name, start, end: this.#size, sha256 });
   }
 
   async *end(): AsyncGenerator<Uint8Array, void> {
     const manifestAt = this.#size;
-    yield* encrypted([jsonLine(this.manifest)], 'root-key', this.#rootKey);
+    yield* encrypted([jsonLine(this.manifest)], 'root-key', this.rootKey);
     yield joinLines([jsonLine({ manifestAt })]);
   }
 

@@ -5,9 +5,10 @@ import { fingerprintOf, rootKeysOf } from '../../apiserver/tenants/root-key.ts';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { readGiven } from '../../local/files.ts';
 import { checkedRootKey, ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
+import type { ConfirmFlags } from '../confirm.ts';
 import type { TargetFlags } from '../target.ts';
 
-export interface BackupFlags extends TargetFlags {
+export interface BackupFlags extends TargetFlags, ConfirmFlags {
   keyFile?: string | undefined;
 }
 

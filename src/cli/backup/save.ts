@@ -3,22 +3,16 @@
 import type { Buffer } from 'node:buffer';
 import { BACKUP_PATH, type ClusterNames } from '../../apiserver/management/backup/protocol.ts';
 import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
-import { chunksOf, fieldsOf } from '../../apiserver/management/snapshots/format.ts';
-import {
-  CLUSTERS_PATH,
-  type ClusterObject,
-  isBuiltIn,
-  isReady,
-  TENANCY_VERSION,
-} from '../../apiserver/tenants/cluster-resource.ts';
+import { chunksOf } from '../../apiserver/management/snapshots/format.ts';
+import { CLUSTERS_PATH, type ClusterObject, isBuiltIn, isReady } from '../../apiserver/tenants/cluster-resource.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { say } from '../output.ts';
 import { progressPrinter } from '../snapshot/source.ts';
+import { clusterIn } from './contents.ts';
 import type { BackupEncoder } from './file.ts';
 import { initialSectionState, sectionLines } from './section.ts';
 
 const CHUNK_BYTES = 1 << 20;
-const CLUSTER_LINE = '{"resource":"clusters"';
 
 /** Has the operator's token and the URL of `default`. */
 export type Operator = Pick<Client, 'json' | 'transfer'>;
@@ -36,10 +30,10 @@ interface Wanted {
 export async function* backupChunks(operator: Operator, encoder: BackupEncoder): AsyncGenerator<Uint8Array, void> {
   const created = new Map<string, Wanted>();
   const note = (line: Buffer): void => {
-    if (line.toString('latin1', 0, CLUSTER_LINE.length) !== CLUSTER_LINE) return;
-    const cluster = fieldsOf(line).object as ClusterObject;
-    const { apiVersion, metadata } = cluster;
-    if (apiVersion === TENANCY_VERSION && !isBuiltIn(metadata.name) && metadata.deletionTimestamp === undefined)
+    const cluster = clusterIn(line);
+    if (cluster === undefined) return;
+    const { metadata } = cluster;
+    if (!isBuiltIn(metadata.name) && metadata.deletionTimestamp === undefined)
       created.set(metadata.name, { name: metadata.name, uid: metadata.uid, isNew: !isReady(cluster) });
   };
   yield* encoder.header();
@@ -78,6 +72,7 @@ async function* saveCluster(
   }
   try {
     yield* encoder.section(name, chunksOf(lines(), CHUNK_BYTES));
+    encoder.heads.set(name, state.head!);
   } catch (error) {
     if (isNew) return say(`Skipped cluster ${name}, which has not served yet.`);
     if (uid !== '' && (await isDeleted(operator, name, uid)))

@@ -23,8 +23,10 @@ export async function checkBackupFile(path: string): Promise<void> {
 /** Returns only if the file on disk can restore every cluster. */
 export async function saveVerified(path: string, { operator, rootKey }: Access): Promise<void> {
   try {
-    await writeBackup(path, operator.withTimeout(REQUEST_MS), new BackupEncoder(rootKey, undefined));
-    const clusters = await verifyBackup(await BackupFile.open(path, await rootKeysByFingerprint([rootKey])));
+    const keys = await rootKeysByFingerprint([rootKey]);
+    const encoder = new BackupEncoder(rootKey, undefined);
+    await writeBackup(path, operator.withTimeout(REQUEST_MS), encoder, { keys, yes: true });
+    const clusters = await verifyBackup(await BackupFile.open(path, keys));
     say(`Verified the ${clusters.length} clusters in ${path}.`);
   } catch (error) {
     throw new UsageError(
