@@ -2,8 +2,10 @@
  * Publishes the host names of the Ingresses that the edge serves. Routing does not depend on it. Items are `NAMESPACE/NAME`,
  * or empty for the class and all Ingresses.
  */
+
 import { builtinRow } from '../apiserver/admission/lookup.ts';
 import { isEdgeClass, labelOf, servedDomain } from '../apiserver/config/ingress-names.ts';
+import { originalUidOf } from '../apiserver/config/original-uid.ts';
 import { isServed } from '../apiserver/config/served-apis.ts';
 import { hasEdgeNames, ingressWork } from '../apiserver/resources/workload-triggers/ingresses.ts';
 import { mapOf } from '../machinery/api/fields.ts';
@@ -63,7 +65,7 @@ export async function publishIngress(cluster: Cluster, item: string): Promise<vo
   }
   const domain = isOwn ? servedDomain(config) : undefined;
   if (domain === undefined && !hasEdgeNames(ingress)) return;
-  const loadBalancer = domain === undefined ? {} : { ingress: addressesOf(config.tenant.uid, ingress, domain) };
+  const loadBalancer = domain === undefined ? {} : { ingress: addressesOf(originalUidOf(config), ingress, domain) };
   await tryWrite(cluster, ingress, COMPONENT, () =>
     cluster.updateStatus(ingresses, ingress, { ...mapOf(ingress.status), loadBalancer }),
   );

@@ -3,6 +3,8 @@
  *
  * - GET `info`: the root key's fingerprint. GET `names?after=NAME`: a page of the directory.
  * - GET `section`: streams the cluster's section.
+ * - POST `recreate?cluster=NAME`: creates the Cluster object, if it was deleted.
+ * - POST `check?cluster=NAME`: responds as `begin` would, and changes nothing.
  * - POST `begin?cluster=NAME`: creates the storage and stores the keys. Returns the `phase` and the `lines` written.
  * - POST `part?cluster=NAME&id=ID&from=LINE`: writes whole lines, and may be repeated.
  * - POST `finish?cluster=NAME`: lets the cluster serve.
@@ -10,9 +12,10 @@
 
 import * as v from 'valibot';
 import { PROTECTIONS } from '../apiserver/config/protections.ts';
-import { beginRebuild } from '../apiserver/management/backup/begin.ts';
-import { type DeploymentInfo, headSchema } from '../apiserver/management/backup/protocol.ts';
+import { beginRebuild, checkRebuild } from '../apiserver/management/backup/begin.ts';
+import { type DeploymentInfo, headSchema, recreateSchema } from '../apiserver/management/backup/protocol.ts';
 import { finishRebuild, writePart } from '../apiserver/management/backup/rebuild.ts';
+import { recreateCluster } from '../apiserver/management/backup/recreate.ts';
 import { clusterNames, openSection } from '../apiserver/management/backup/save.ts';
 import { readJson, respondJson } from '../apiserver/management/json.ts';
 import { snapshotResponse } from '../apiserver/management/snapshots/download.ts';
@@ -37,6 +40,7 @@ const beginSchema = v.strictObject({
   kubernetesVersion: v.optional(v.picklist(RELEASES)),
   protections: v.optional(v.array(v.picklist(PROTECTIONS))),
   head: v.optional(headSchema),
+  successor: v.optional(v.string()),
 });
 const finishSchema = v.strictObject({ id, lines: count });
 const partSchema = v.object({ id, from: v.pipe(v.string(), v.digits(), v.transform(Number), count) });
@@ -64,6 +68,7 @@ async function infoOf({ env, environment }: IsolateDeployment): Promise<Deployme
     keyId: await fingerprintOf(rootKeysOf(requireRootKey(env))[0]!),
     local: environment.source.defaultTenant.local === true,
     defaultUid: environment.defaultRef.uid,
+    protocol: 2,
   };
 }
 
@@ -76,6 +81,8 @@ async function rebuild(
 ): Promise<object> {
   const name = url.searchParams.get('cluster') ?? '';
   if (!CLUSTER_NAME.test(name)) throw badRequest('cluster: expected the name of a cluster');
+  if (action === 'recreate') return recreateCluster(deployment, name, await readJson(request, recreateSchema));
+  if (action === 'check') return checkRebuild(deployment, name, await readJson(request, beginSchema));
   if (action === 'begin')
     return beginRebuild(deployment, name, await readJson(request, beginSchema), `https://${url.host}`);
   if (action === 'finish') return finishRebuild(deployment, name, await readJson(request, finishSchema));

@@ -28,11 +28,15 @@ export async function serveIngress(
     if (isClearText(original)) return Response.redirect(original.url.replace('http:', 'https:'), 308);
     const runtime = await runtimeFor(deployment, label);
     const { doubts } = runtime;
-    const response = await deployment.serve(runtime, { access: 'ingress', request: new ReplayableRequest(original) });
-    if (runtime.doubts !== doubts && deployment.reserved(runtime.ref.uid) === undefined)
-      deployment.keep(deployment.directory.lookUp(runtime.ref.name, false).catch(() => undefined));
-    confineToHost(response.headers);
-    return response;
+    try {
+      const response = await deployment.serve(runtime, { access: 'ingress', request: new ReplayableRequest(original) });
+      confineToHost(response.headers);
+      return response;
+    } finally {
+      // The names of a deleted cluster return if it is restored.
+      if ((runtime.deleted || runtime.doubts !== doubts) && deployment.reserved(runtime.ref.uid) === undefined)
+        deployment.keep(deployment.directory.lookUp(runtime.ref.name, false).catch(() => undefined));
+    }
   } catch (error) {
     return errorPage(error, original);
   }

@@ -38,7 +38,7 @@ const ROUTES: [path: string | RegExp, methods: string[], handler: OperatorRoute[
   [/^\/gunwale\/shards\/([a-z0-9-]+)\/recovery$/, ['GET', 'POST'], recovery],
   [/^\/gunwale\/replicas\/(\d{1,9})\/snapshot$/, ['GET'], snapshot],
   [/^\/gunwale\/backup\/(info|names|section)$/, ['GET'], backup],
-  [/^\/gunwale\/backup\/(begin|part|finish)$/, ['POST'], backup],
+  [/^\/gunwale\/backup\/(recreate|check|begin|part|finish)$/, ['POST'], backup],
 ];
 
 /** `path` is without `/clusters/NAME`. `cluster` is the one that the URL names, if any. */

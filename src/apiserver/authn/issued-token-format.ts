@@ -5,6 +5,7 @@
 
 import { hex } from '../../util/cache.ts';
 import type { Config } from '../config/index.ts';
+import { originalUidOf } from '../config/original-uid.ts';
 import { digest } from './static-token.ts';
 import { equalText } from './token-table.ts';
 
@@ -25,7 +26,7 @@ async function macOf(text: string, config: Config): Promise<string | undefined> 
   if (typeof secret !== 'string' || secret === '') return undefined;
   const encoder = new TextEncoder();
   const key = await crypto.subtle.importKey('raw', encoder.encode(secret), HMAC, false, ['sign']);
-  const mac = await crypto.subtle.sign(HMAC, key, encoder.encode(`${config.tenant.uid}\n${text}`));
+  const mac = await crypto.subtle.sign(HMAC, key, encoder.encode(`${originalUidOf(config)}\n${text}`));
   return hex(mac.slice(0, MAC_BYTES));
 }
 

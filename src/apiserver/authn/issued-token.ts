@@ -2,6 +2,7 @@ import { unauthenticatedBudget } from '../../keyspace/view.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { TokenBucket } from '../../util/token-bucket.ts';
 import type { Config } from '../config/index.ts';
+import { originalUidOf } from '../config/original-uid.ts';
 import { currentPolicy, passivePolicy, policyFor } from '../policy/bundle.ts';
 import { type IssuedCredential, remainingMs } from '../policy/issued-credentials.ts';
 import { SESSION_PATH } from '../tenants/sign-in.ts';
@@ -28,7 +29,7 @@ export async function issuedToken(
   const credential = onIssued
     ? ((await policyFor(tenant, keyspace)).credentials.get(id) ?? (await lookUp(id, token, deps)))
     : (await currentPolicy(tenant, keyspace)).credentials.get(id);
-  if (credential === undefined || !(await matches(token, credential, tenant)))
+  if (credential === undefined || !(await matches(token, credential, originalUidOf(deps.config))))
     throw new TokenFault('the credential is unknown or has been revoked');
   if (remainingMs(credential, deps.now()) <= 0) throw new TokenFault('the credential has expired');
   if (credential.link && deps.path !== SESSION_PATH) throw new TokenFault('the credential is a sign-in link');

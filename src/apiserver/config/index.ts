@@ -42,6 +42,8 @@ const fields = v.object({
   tenant: v.object({
     /** Permanent id; part of every storage name. */
     uid: v.pipe(v.string(), v.regex(/^[a-z0-9-]{1,63}$/)),
+    /** See `originalUidOf`. */
+    originalUid: v.optional(v.string()),
     name: v.string(),
     /** Ids of the first replicas of shard `main`, for example [1, 2, 3]. */
     replicas: replicaIds,

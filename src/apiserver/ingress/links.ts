@@ -1,10 +1,12 @@
 /** The links that open a private Ingress. A link is a signed token for one host name; the browser keeps it as a cookie. */
+
 import { createHash } from 'node:crypto';
 import { jwtVerify, SignJWT } from 'jose';
 import { labelBelow } from '../../machinery/meta/ingress.ts';
 import { serviceUnavailable } from '../../machinery/status/status.ts';
 import type { Config } from '../config/index.ts';
 import { clusterIdIn } from '../config/ingress-names.ts';
+import { originalUidOf } from '../config/original-uid.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { LINK_COOKIE, LINK_PARAMETER } from './headers.ts';
@@ -16,7 +18,11 @@ const keys = new WeakMap<Config, Uint8Array>();
 function keyOf(config: Config): Uint8Array {
   const secret = (config.serviceAccountSigningKey ?? config.serviceAccountKeys[0])?.privateJwk.d;
   if (typeof secret !== 'string') throw serviceUnavailable('the cluster has no service account key to sign links with');
-  const key = keys.get(config) ?? createHash('sha256').update(`ingress-link/${config.tenant.uid}/${secret}`).digest();
+  const key =
+    keys.get(config) ??
+    createHash('sha256')
+      .update(`ingress-link/${originalUidOf(config)}/${secret}`)
+      .digest();
   keys.set(config, key);
   return key;
 }

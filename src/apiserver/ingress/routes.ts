@@ -1,4 +1,5 @@
 /** What an isolate knows of a cluster's Ingresses. All reads are passive, so visitors never wake the replicas. */
+
 import { recordsOf } from '../../keyspace/pages.ts';
 import { at, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
@@ -10,6 +11,7 @@ import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { Config } from '../config/index.ts';
 import { isEdgeClass, namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
+import { originalUidOf } from '../config/original-uid.ts';
 import { SERVICE_LABEL } from '../outbound/service.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
 import { addIngress, type Rules, type Site, servicesOf } from './rules.ts';
@@ -120,7 +122,7 @@ export class Routes {
   async #readNamespaces(): Promise<Namespaces> {
     const names = new Set<string>();
     for await (const { key } of this.#records(INGRESSES, { keysOnly: true })) names.add(key.split('/')[3]!);
-    return Map.groupBy(names, (name) => namespaceHashOf(this.#deps.config.tenant.uid, name));
+    return Map.groupBy(names, (name) => namespaceHashOf(originalUidOf(this.#deps.config), name));
   }
 
   /** The Services of the previous read are read beside the rules, so that all lists share one call. */
@@ -144,7 +146,7 @@ export class Routes {
       for await (const record of this.#records(`${INGRESSES}${namespace}/`)) {
         const ingress = decodeStored(record);
         const name = ingressClassOf(ingress);
-        if (isEdgeClass(name, (await classes).get(name))) addIngress(rules, this.#deps.config.tenant.uid, ingress);
+        if (isEdgeClass(name, (await classes).get(name))) addIngress(rules, originalUidOf(this.#deps.config), ingress);
       }
     };
     await Promise.all([classes, addAll()]);

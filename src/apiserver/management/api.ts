@@ -7,6 +7,7 @@ import type { RequestContext } from '../context/context.ts';
 import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { ALL_CLUSTERS } from '../tenants/usage.ts';
+import { originalUidAdmission } from './backup/recreated.ts';
 import { kubeconfigSecretAdmission, kubeconfigSecretLabels } from './kubeconfig-secret/admission.ts';
 import { replaceRevokedKubeconfig } from './kubeconfig-secret/step.ts';
 import { clusterAdmission, definitionProtection } from './lifecycle/admission.ts';
@@ -39,6 +40,7 @@ export async function serveManagement(
   }
   // Last, so that no webhook or policy can undo what they set.
   const own = [
+    originalUidAdmission,
     clusterAdmission(deployment),
     kubeconfigSecretAdmission(deployment),
     kubeconfigSecretLabels,

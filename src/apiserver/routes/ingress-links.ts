@@ -1,4 +1,5 @@
 /** Creates the links that open a private Ingress. */
+
 import * as v from 'valibot';
 import { formatTime } from '../../machinery/api/time.ts';
 import {
@@ -14,6 +15,7 @@ import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { requireAny } from '../admission/permission.ts';
 import type { Config } from '../config/index.ts';
 import { isEdgeClass, labelOf, servedDomain } from '../config/ingress-names.ts';
+import { originalUidOf } from '../config/original-uid.ts';
 import { linkUrl } from '../ingress/links.ts';
 import { readJson, respondJson } from '../management/json.ts';
 import type { PathHandler } from './deps.ts';
@@ -61,7 +63,7 @@ export const serveIngressLinks: PathHandler = async (ctx, policy, { config }) =>
   const expiresAt = new Date(1000 * Math.ceil(ends / 1000));
   const links = ruleHostsOf(ingress).map(async (host) => ({
     host,
-    url: await linkUrl(config, labelOf(config.tenant.uid, ingress, host), expiresAt, issued?.id),
+    url: await linkUrl(config, labelOf(originalUidOf(config), ingress, host), expiresAt, issued?.id),
   }));
   const body: IngressLinks = {
     links: await Promise.all(links),

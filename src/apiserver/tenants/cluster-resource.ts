@@ -23,6 +23,8 @@ export const OWNER_ANNOTATION: string = `${TENANCY_GROUP}/owner`;
 export const OWNER_LABEL: string = `${TENANCY_GROUP}/owner-id`;
 /** The tenant uid of a clone's source. */
 export const SOURCE_ANNOTATION: string = `${TENANCY_GROUP}/source-uid`;
+/** Of a cluster that was restored after its deletion: the tenant uid that it had first. Only the server sets it. */
+export const ORIGINAL_UID_ANNOTATION: string = `${TENANCY_GROUP}/original-uid`;
 /** The user with `escalate` who suspended the cluster. */
 export const SUSPENDED_BY_ANNOTATION: string = `${TENANCY_GROUP}/suspended-by`;
 /** `false`: the cluster's scheduled snapshots may be removed some time after its deletion. */

@@ -4,6 +4,7 @@ import { readFrom } from '../../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import {
+  type Batch,
   type Condition,
   type GetResult,
   type Keyspace,
@@ -19,6 +20,8 @@ import type { TenantRef } from './tenant.ts';
 
 const nameKey = (name: string): string => `/gunwale/directory/names/${name}`;
 const uidKey = (uid: TenantUid): string => `/gunwale/directory/uids/${uid}`;
+/** Leads from the uid in a restored cluster's Ingress names to its present one. It outlasts both. */
+const successorKey = (uid: string): string => `/gunwale/directory/successors/${uid}`;
 
 /** About 1 MB. Entries do not expire, so that tenants are served while `system` is down. */
 const MAX_ENTRIES = 2_000;
@@ -36,14 +39,38 @@ async function readRefs(keyspace: Keyspace, keys: string[], from?: Revision): Pr
 const refsIn = (result: GetResult | undefined): (TenantRef | undefined)[] =>
   (result?.records ?? []).map((record) => record && JSON.parse(new TextDecoder().decode(record.value)));
 
+/** Commits only while `ref` has the name. */
+export const successorBatch = (originalUid: string, ref: TenantRef): Batch => ({
+  conditions: [{ type: 'field', key: nameKey(ref.name), field: 'uid', value: ref.uid }],
+  operations: [
+    {
+      type: 'put',
+      key: successorKey(originalUid),
+      value: new TextEncoder().encode(JSON.stringify(ref)),
+      meta: PLAIN_META,
+    },
+  ],
+});
+
+/** The entries of these uids, or of their successors. */
+async function readByUids(keyspace: Keyspace, uids: TenantUid[]): Promise<(TenantRef | undefined)[]> {
+  const read = await readRefs(keyspace, [...uids.map(uidKey), ...uids.map(successorKey)]);
+  const successors = read.slice(uids.length);
+  if (successors.every((ref) => ref === undefined)) return read.slice(0, uids.length);
+  return readRefs(
+    keyspace,
+    uids.map((uid, index) => uidKey(successors[index]?.uid ?? uid)),
+  );
+}
+
 export class Directory {
   readonly #keyspace: () => KeyspaceView;
   readonly #entries = new LRUCache<string, TenantRef>({ max: MAX_ENTRIES });
   readonly #unknown = new ExpiringCache<true>(500, UNKNOWN_MS, 256);
   readonly #reads = new PacedReads((names: string[]) => this.#readPassively(names));
-  /** A uid never changes its name. */
-  readonly #names = new LRUCache<string, string>({ max: MAX_ENTRIES });
-  readonly #readsByUid = new PacedReads((uids: TenantUid[]) => readRefs(passiveOf(this.#keyspace()), uids.map(uidKey)));
+  /** The tenant that a uid has led to. A uid never changes its name. */
+  readonly #names = new LRUCache<string, Pick<TenantRef, 'name' | 'uid'>>({ max: MAX_ENTRIES });
+  readonly #readsByUid = new PacedReads((uids: TenantUid[]) => readByUids(passiveOf(this.#keyspace()), uids));
   /** A quorum read wakes `system`, so misses cause one only rarely. */
   readonly #confirmations = new TokenBucket(2, CONFIRM_INTERVAL_MS);
   /** The error of the last such read, which stands for further misses until it is repeated. */
@@ -71,12 +98,13 @@ export class Directory {
 
   /** For requests that anyone can make, so not even a miss needs a quorum. Updates the cache. */
   async lookUpByUid(uid: TenantUid): Promise<TenantRef | undefined> {
-    const cached = this.cached(this.#names.get(uid) ?? '');
-    if (cached?.uid === uid) return cached;
+    const known = this.#names.get(uid);
+    const cached = this.cached(known?.name ?? '');
+    if (cached !== undefined && cached.uid === known?.uid) return cached;
     const ref = await this.#readsByUid.read(uid);
     if (ref === undefined) return undefined;
     this.#readsByUid.refund();
-    this.#names.set(uid, ref.name);
+    this.#names.set(uid, ref);
     this.#entries.set(ref.name, ref);
     return ref;
   }

@@ -61,6 +61,8 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   generation?: number | undefined;
   /** A digest of the owner's name. Absent for the operator's clusters. */
   owner?: string;
+  /** Of a cluster that was restored after its deletion: the tenant uid that it had first. */
+  originalUid?: string | undefined;
   /** As created. */
   placement: Placement;
   /** Where the replicas are after a move. */

@@ -19,14 +19,14 @@ const append = (given: unknown, generated: string): unknown =>
 
 function storedConfig(ref: TenantRef, stored: StoredSettings, deployment: Partial<Config> | undefined): Config {
   const { name, uid, members } = ref;
-  const { keys, adminToken } = stored;
+  const { keys, adminToken, originalUid } = stored;
   const settings = { ...portableSettings(stored.inherited ?? {}), ...stored.settings };
   const { issuerHasUid, acceptsAdminToken } = traitsOfName(name);
   return parseConfig(
     JSON.stringify({
       edgeClientCertificates: false,
       ...(deployment ?? stored.deployment),
-      serviceAccountIssuer: issuerHasUid ? `${SERVICE_ACCOUNT_ISSUER}/${uid}` : SERVICE_ACCOUNT_ISSUER,
+      serviceAccountIssuer: issuerHasUid ? `${SERVICE_ACCOUNT_ISSUER}/${originalUid ?? uid}` : SERVICE_ACCOUNT_ISSUER,
       serviceAccountKeys: keys.serviceAccount,
       frontProxyCA: keys.frontProxyCA.cert + (keys.nextFrontProxy?.ca.cert ?? ''),
       proxyClient: { certificate: keys.frontProxy.cert, key: keys.frontProxy.key },
@@ -42,7 +42,7 @@ function storedConfig(ref: TenantRef, stored: StoredSettings, deployment: Partia
         settings.staticTokens,
         acceptsAdminToken ? `${adminToken},kubernetes-admin,,system:masters` : '',
       ),
-      tenant: { uid, name, replicas: members },
+      tenant: { uid, originalUid, name, replicas: members },
     }),
   );
 }

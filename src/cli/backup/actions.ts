@@ -28,9 +28,17 @@ const KEPT = 'It will be kept beside the new file.';
 
 const OUTCOMES = {
   Restored: 'is restored',
+  Recreated: 'was deleted, and is restored with its spec, keys and credentials',
   Unchanged: 'was already restored from this file',
   Kept: 'still has its own storage, and was left as it is',
 } as const;
+
+const PLANS: Record<keyof typeof OUTCOMES, string> = {
+  Restored: 'would be restored',
+  Recreated: 'was deleted, and would be restored with its spec, keys and credentials',
+  Unchanged: OUTCOMES.Unchanged,
+  Kept: 'still has its own storage, and would be left as it is',
+};
 
 /** `folder` is where the deployment's keys may be. */
 function connect(flags: BackupFlags): { operator: Client; folder: string; localData: string | undefined } {
@@ -134,17 +142,27 @@ export async function restore(path: string, flags: BackupFlags & { cluster?: str
       `${flags.data} does not exist: make it with "gunwale backup prepare", and start or deploy it.`,
     );
   const { operator, folder } = connect(flags);
+  if (flags.dryRun && (await deploymentInfo(operator)).protocol === undefined)
+    throw new UsageError(
+      'This server cannot check a restore: upgrade it, or leave out --dry-run. Nothing was changed.',
+    );
   if (cluster !== undefined && !(await isBackup(path))) {
     const section = await verifySection(cluster, (await openSnapshot(path, flags)).open);
-    return report(await restoreSection(operator, section, section.checksum));
+    return report(await restoreSection(operator, section, section.checksum, flags), flags);
   }
   const keys = await findRootKeys(folder, flags.keyFile);
   const backup = await BackupFile.open(path, keys);
-  if (cluster !== undefined) return report(await restoreCluster(operator, backup, cluster, keys));
-  report(await restoreDeployment(operator, backup, await verifyBackup(backup)));
+  if (cluster !== undefined) return report(await restoreCluster(operator, backup, cluster, keys, flags), flags, backup);
+  report(await restoreDeployment(operator, backup, await verifyBackup(backup), flags), flags, backup);
   requireComplete(backup.manifest, 'The backup lacks some clusters: restore each from another file with --cluster.');
 }
 
-function report(outcome: Outcome): void {
-  for (const [name, result] of outcome) say(`Cluster ${name} ${OUTCOMES[result]}.`);
+function report(outcome: Outcome, { dryRun }: ConfirmFlags, backup?: BackupFile): void {
+  for (const [name, result] of outcome) say(`Cluster ${name} ${(dryRun ? PLANS : OUTCOMES)[result]}.`);
+  if (backup !== undefined && [...outcome.values()].some((result) => result === 'Restored' || result === 'Recreated'))
+    say(
+      `Warning: a restore brings back the credentials, keys and permissions of ${backup.manifest.createdAt}. ` +
+        'Repeat any revocation or key rotation since then.',
+    );
+  if (dryRun) say('Nothing was changed.');
 }

@@ -40,12 +40,15 @@ function declarePrepare(parent: Command): void {
 }
 
 function declareRestore(parent: Command): void {
-  withKeyFile(managementCommand(parent, 'restore <file>', 'rebuild a deployment in a new, empty one'))
+  withKeyFile(
+    managementCommand(parent, 'restore <file>', 'rebuild a deployment in a new, empty one, or bring back one cluster'),
+  )
     .option(
       '--cluster <name>',
-      'restore only this cluster, whose replicas are all lost; also from a snapshot',
+      'restore only this cluster, which was deleted or has lost all replicas; the latter also from a snapshot',
       clusterName,
     )
+    .option('--dry-run', 'say what would be restored; nothing is changed')
     .action(async (file: string, flags: BackupFlags & { cluster?: string }) =>
       (await import('./actions.ts')).restore(file, flags),
     );

@@ -6,16 +6,22 @@ import {
   type DeploymentInfo,
   type RebuildRequest,
   type RebuildStatus,
+  type RecreateRequest,
+  type RecreateResult,
   seal,
   unseal,
 } from '../../apiserver/management/backup/protocol.ts';
-import { chunksOf, snapshotProtections } from '../../apiserver/management/snapshots/format.ts';
+import { chunksOf, SnapshotError, snapshotProtections } from '../../apiserver/management/snapshots/format.ts';
+import { type ClusterObject, isBuiltIn } from '../../apiserver/tenants/cluster-resource.ts';
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { type Client, hasCause, hasStatus, RequestError } from '../client.ts';
+import type { ConfirmFlags } from '../confirm.ts';
+import { say } from '../output.ts';
 import { retry } from '../retry.ts';
 import { progressPrinter } from '../snapshot/source.ts';
+import { clusterObjects } from './contents.ts';
 import type { BackupFile } from './file.ts';
 import type { RootKeys } from './keys.ts';
 import { initialSectionState, sectionLines } from './section.ts';
@@ -26,8 +32,10 @@ const RETRY_MS = 60_000;
 
 type Operator = Pick<Client, 'json'>;
 
-/** What became of each cluster. `Unchanged`: an earlier command has restored it. */
-export type Outcome = Map<string, 'Restored' | 'Unchanged' | 'Kept'>;
+/** What became of each cluster. `Recreated`: it had been deleted. `Unchanged`: an earlier command has restored it. */
+export type Outcome = Map<string, 'Restored' | 'Recreated' | 'Unchanged' | 'Kept'>;
+
+type RestoreFlags = Pick<ConfirmFlags, 'dryRun'>;
 
 /** Waiting does not bring lost storage back. */
 const isTransient = (error: unknown): boolean =>
@@ -44,11 +52,24 @@ class Rebuild {
   readonly #id: string;
   readonly #whole: boolean;
   readonly #begun = new Map<string, RebuildStatus>();
+  readonly #dryRun: boolean;
+  #recreation: RecreateResult | undefined;
 
-  constructor(operator: Operator, id: string, whole: boolean) {
+  constructor(operator: Operator, id: string, whole: boolean, { dryRun = false }: RestoreFlags) {
+    this.#dryRun = dryRun;
     this.#operator = operator;
     this.#id = id;
     this.#whole = whole;
+  }
+
+  /** Creates the Cluster object again if it was deleted. Returns whether there is one. */
+  async recreate({ name, head }: VerifiedSection, object: ClusterObject | undefined): Promise<boolean> {
+    const request: RecreateRequest = { head: head!, object, dryRun: this.#dryRun };
+    this.#recreation = await this.#call<RecreateResult>('recreate', name, request);
+    const { created, warnings } = this.#recreation;
+    for (const warning of warnings) say(`Warning: cluster ${name} returns with a change. ${warning}`);
+    if (created) this.outcome.set(name, 'Recreated');
+    return !(created && this.#dryRun);
   }
 
   async begin({ name, head, header }: VerifiedSection): Promise<RebuildStatus['phase']> {
@@ -58,16 +79,18 @@ class Rebuild {
     if (head === undefined && kubernetesVersion !== DEFAULT_RELEASE) request.kubernetesVersion = kubernetesVersion;
     const protections = snapshotProtections(header);
     if (head === undefined && protections.length > 0) request.protections = protections;
-    const status = await this.#call('begin', name, request);
+    request.successor = this.#recreation?.uid;
+    const status = await this.#call(this.#dryRun ? 'check' : 'begin', name, request);
     this.#begun.set(name, status);
-    this.outcome.set(name, status.phase === 'Kept' ? 'Kept' : status.phase === 'Done' ? 'Unchanged' : 'Restored');
+    const written = request.successor === undefined ? 'Restored' : 'Recreated';
+    this.outcome.set(name, status.phase === 'Kept' ? 'Kept' : status.phase === 'Done' ? 'Unchanged' : written);
     return status.phase;
   }
 
   async write(section: VerifiedSection): Promise<void> {
     const { name } = section;
     let { phase, lines: from } = this.#begun.get(name)!;
-    if (phase !== 'Writing') return;
+    if (phase !== 'Writing' || this.#dryRun) return;
     const progress = progressPrinter();
     for await (const part of chunksOf(linesAfter(section, from), PART_BYTES)) {
       const { lines } = await this.#call('part', name, part, `&id=${this.#id}&from=${from}`);
@@ -77,17 +100,18 @@ class Rebuild {
   }
 
   async finish({ name, lines }: VerifiedSection): Promise<void> {
-    if (this.#begun.get(name)!.phase === 'Writing') await this.#call('finish', name, { id: this.#id, lines });
+    if (this.#begun.get(name)!.phase === 'Writing' && !this.#dryRun)
+      await this.#call('finish', name, { id: this.#id, lines });
   }
 
-  async #call(action: string, name: string, body: object, query = ''): Promise<RebuildStatus> {
-    const send = (): Promise<RebuildStatus> =>
+  async #call<T = RebuildStatus>(action: string, name: string, body: object, query = ''): Promise<T> {
+    const send = (): Promise<T> =>
       this.#operator.json('POST', `${BACKUP_PATH}/${action}?cluster=${name}${query}`, body);
     try {
       return await retry(RETRY_MS, send, isTransient);
     } catch (error) {
-      const isRefused = this.#begun.size === 0 && error instanceof RequestError && !isTransient(error);
-      const advice = isRefused ? 'Nothing was changed.' : 'Run the same command again to continue.';
+      const isRefused = this.outcome.size === 0 && error instanceof RequestError && !isTransient(error);
+      const advice = isRefused || this.#dryRun ? 'Nothing was changed.' : 'Run the same command again to continue.';
       throw new UsageError(`${(error as Error).message}\n${advice}`);
     }
   }
@@ -107,6 +131,7 @@ export async function restoreDeployment(
   operator: Operator,
   backup: BackupFile,
   sections: VerifiedSection[],
+  flags: RestoreFlags = {},
 ): Promise<Outcome> {
   const system = sections.find(({ name }) => name === 'system');
   if (system === undefined)
@@ -119,7 +144,7 @@ export async function restoreDeployment(
     throw new UsageError(`This deployment has another root key than the backup. ${PREPARE}`);
   if (others.some(({ name, head }) => name === 'default' && head!.ref.uid !== defaultUid))
     throw new UsageError(`This deployment lacks the keys of the backup's cluster default. ${PREPARE}`);
-  const rebuild = new Rebuild(operator, backup.manifest.id, true);
+  const rebuild = new Rebuild(operator, backup.manifest.id, true, flags);
   if ((await rebuild.begin(system)) === 'Done') return rebuild.outcome;
   for (const section of others) {
     await rebuild.begin(section);
@@ -138,9 +163,11 @@ export async function restoreCluster(
   backup: BackupFile,
   name: string,
   keys: RootKeys,
+  flags: RestoreFlags = {},
 ): Promise<Outcome> {
   const section = await verifyCluster(backup, name);
-  const rootKey = keys.get((await deploymentInfo(operator)).keyId);
+  const { keyId, protocol } = await deploymentInfo(operator);
+  const rootKey = keys.get(keyId);
   if (rootKey === undefined)
     throw new UsageError(
       "The deployment has another root key than the backup: set GUNWALE_ROOT_KEY to the deployment's.",
@@ -151,11 +178,36 @@ export async function restoreCluster(
   if (name === 'system' && rootKey !== backup.rootKey)
     secrets.settings!.retiredRootKeys = [backup.rootKey, ...(secrets.settings!.retiredRootKeys ?? [])];
   const head = { ref, sealed: await seal(secrets, rootKey, ref.uid) };
-  return restoreSection(operator, { ...section, head }, backup.manifest.id);
+  const resealed = { ...section, head };
+  const rebuild = new Rebuild(operator, backup.manifest.id, false, flags);
+  const mayBeDeleted = protocol !== undefined && !isBuiltIn(name);
+  if (mayBeDeleted && !(await rebuild.recreate(resealed, await savedObject(backup, name)))) return rebuild.outcome;
+  return rebuildOne(rebuild, resealed).catch((error: unknown) => {
+    if (protocol !== undefined || !(error as Error).message.includes('it does not exist')) throw error;
+    throw new UsageError(`${(error as Error).message}\nTo bring back a deleted cluster, upgrade the server first.`);
+  });
 }
 
-export async function restoreSection(operator: Operator, section: VerifiedSection, id: string): Promise<Outcome> {
-  const rebuild = new Rebuild(operator, id, false);
+/** A cluster that still exists is restored even if the section of `system` is damaged. */
+async function savedObject(backup: BackupFile, name: string): Promise<ClusterObject | undefined> {
+  let found: ClusterObject | undefined;
+  try {
+    for await (const cluster of clusterObjects(backup)) if (cluster.metadata.name === name) found = cluster;
+  } catch (error) {
+    if (error instanceof SnapshotError) return undefined;
+    throw error;
+  }
+  return found && { ...found, metadata: { ...found.metadata, managedFields: undefined }, status: undefined };
+}
+
+export const restoreSection = (
+  operator: Operator,
+  section: VerifiedSection,
+  id: string,
+  flags: RestoreFlags = {},
+): Promise<Outcome> => rebuildOne(new Rebuild(operator, id, false, flags), section);
+
+async function rebuildOne(rebuild: Rebuild, section: VerifiedSection): Promise<Outcome> {
   await rebuild.begin(section);
   await rebuild.write(section);
   await rebuild.finish(section);

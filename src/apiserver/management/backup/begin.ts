@@ -1,6 +1,7 @@
 /** The first step of a cluster's rebuild: gives it storage and its saved keys, and leaves it empty and not serving. */
 
 import { visitPage } from '../../../keyspace/single-page.ts';
+import { ShardDeletedError } from '../../../keyspace/tombstone.ts';
 import { type Release, releaseOf } from '../../../machinery/api/releases.ts';
 import { badRequest, conflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
@@ -9,7 +10,14 @@ import { firstMembers } from '../../../protocol/placement.ts';
 import { allSteps } from '../../../util/steps.ts';
 import { isBootstrapped } from '../../bootstrap/index.ts';
 import { type Protection, stateOf } from '../../config/protections.ts';
-import { CLUSTER_RESOURCE, isBuiltIn } from '../../tenants/cluster-resource.ts';
+import {
+  BUILT_IN_CLUSTERS,
+  CLUSTER_RESOURCE,
+  type ClusterObject,
+  isBuiltIn,
+  ORIGINAL_UID_ANNOTATION,
+} from '../../tenants/cluster-resource.ts';
+import { successorBatch } from '../../tenants/directory.ts';
 import {
   encryptSettings,
   type StoredSettings,
@@ -18,7 +26,9 @@ import {
   withVersion,
 } from '../../tenants/settings.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
-import { readCluster } from '../lifecycle/objects.ts';
+import { initialRef, readCluster } from '../lifecycle/objects.ts';
+import { publishUnlessDeleted } from '../lifecycle/supersession.ts';
+import { type ManagedCluster, SupersededError } from '../operations.ts';
 import { requireProtections } from '../settings/guards.ts';
 import { reshard } from '../shards/reshard.ts';
 import { clearObjects, deletesOf } from '../snapshots/writer.ts';
@@ -26,22 +36,37 @@ import { Progress, type Rebuild } from './progress.ts';
 import { type RebuildRequest, type RebuildStatus, unseal } from './protocol.ts';
 import { unlessSystemIsDown } from './rebuild.ts';
 import { BOOTSTRAP_TOKENS, CREDENTIAL_PREFIXES } from './records.ts';
-import { firstUserObject, missingStorage } from './target.ts';
+import { otherCluster, requireUndeleted } from './recreate.ts';
+import { firstUserObject, type MissingStorage, missingStorage } from './target.ts';
 
 const refusal = (name: string, why: string): Error => conflict(CLUSTER_RESOURCE, name, why);
 
-/** `origin` is where the request arrived. */
-export async function beginRebuild(
+interface Plan {
+  tenant: Tenant;
+  /** The object of a cluster that was deleted since the backup, and created again. */
+  successor?: ClusterObject | undefined;
+  saved: StoredSettings | undefined;
+  missing: MissingStorage | undefined;
+  earlier: Progress | undefined;
+  isUnfinished: boolean;
+}
+
+/** Only reads. Throws if the rebuild is refused, and returns its status if there is nothing to begin. */
+async function planRebuild(
   deployment: Deployment,
   name: string,
   request: RebuildRequest,
-  origin: string,
-): Promise<RebuildStatus> {
-  const { id, whole, revision, head, protections } = request;
-  const saved = await savedSettings(deployment, name, request);
-  if (whole && name !== 'system') await requireBegun(deployment, id);
-  let tenant = await targetOf(deployment, name, request);
-  const missing = await missingStorage(tenant, tenant.source.shards);
+): Promise<Plan | RebuildStatus> {
+  const { id, whole, head, protections } = request;
+  const settings = await savedSettings(deployment, name, request);
+  const { tenant, successor } = await targetOf(deployment, name, request);
+  const saved = settings && successor ? { ...settings, originalUid: settings.originalUid ?? head!.ref.uid } : settings;
+  if (successor !== undefined && successor.metadata.annotations?.[ORIGINAL_UID_ANNOTATION] !== saved?.originalUid)
+    throw otherCluster(name);
+  const missing = await missingStorage(tenant, tenant.source.shards).catch((error: unknown) => {
+    if (!(error instanceof ShardDeletedError)) throw error;
+    throw refusal(name, `a deletion has erased its storage: run "gunwale cluster delete ${name}", and repeat this`);
+  });
   const earlier = missing ? undefined : await Progress.read(tenant);
   if (earlier?.value.id === id && earlier.value.phase !== 'Clearing') return earlier.status;
   const isUnfinished = earlier !== undefined && !(await hasServed(earlier));
@@ -56,6 +81,33 @@ export async function beginRebuild(
     throw refusal(name, 'only its events and leases are lost: restore a snapshot saved with --from-replica instead');
   if (whole && name === 'system' && !isUnfinished) await requireEmptyDefault(deployment);
   if (protections !== undefined && !isBuiltIn(name)) await requireProtectable(deployment, name, protections);
+  if (!missing?.includesMain && !isUnfinished) await requireUnprotected(deployment, name, whole);
+  return { tenant, successor, saved, missing, earlier, isUnfinished };
+}
+
+/** What {@link beginRebuild} would return or throw. */
+export async function checkRebuild(
+  deployment: Deployment,
+  name: string,
+  request: RebuildRequest,
+): Promise<RebuildStatus> {
+  const plan = await planRebuild(deployment, name, request);
+  return 'phase' in plan ? plan : { phase: 'Writing', lines: 0 };
+}
+
+/** `origin` is where the request arrived. */
+export async function beginRebuild(
+  deployment: Deployment,
+  name: string,
+  request: RebuildRequest,
+  origin: string,
+): Promise<RebuildStatus> {
+  const { id, whole, revision, head, protections } = request;
+  if (whole && name !== 'system') await requireBegun(deployment, id);
+  const plan = await planRebuild(deployment, name, request);
+  if ('phase' in plan) return plan;
+  const { successor, saved, missing, earlier, isUnfinished } = plan;
+  let { tenant } = plan;
   if (missing !== undefined) {
     const ref = { ...tenant.ref, members: missing.members ?? tenant.ref.members };
     await deployment.foundAgain(ref);
@@ -63,7 +115,7 @@ export async function beginRebuild(
   }
   const suspended = saved?.state === 'suspended';
   const placement = head?.ref.placement;
-  const finalVersion = head ? undefined : isUnfinished ? earlier.value.finalVersion : await versionOf(tenant);
+  const finalVersion = head ? undefined : isUnfinished ? earlier!.value.finalVersion : await versionOf(tenant);
   const fresh: Rebuild = {
     id,
     whole,
@@ -84,13 +136,35 @@ export async function beginRebuild(
     saved && { ...saved, origin: saved.origin && origin },
     head ? releaseOf(saved) : releaseOf(request),
   );
-  await deployment.publish(tenant.ref);
+  if (successor === undefined) await deployment.publish(tenant.ref);
+  else await publishSuccessor({ deployment, cluster: successor, tenant }, saved!.originalUid!);
   const sharded = saved ? saved.shards?.flatMap(({ resources }) => resources) : await specifiedShards(deployment, name);
   if (sharded !== undefined) await allSteps(reshard({ deployment, tenant: progress.tenant }, sharded));
   await clear(deployment, progress);
   if (head !== undefined) await clearCredentials(progress);
   await progress.update({ phase: 'Writing' });
   return progress.status;
+}
+
+async function publishSuccessor(managed: ManagedCluster, originalUid: string): Promise<void> {
+  const { deployment, tenant } = managed;
+  await publishUnlessDeleted(managed, tenant.ref).catch((error: unknown) => {
+    throw error instanceof SupersededError ? refusal(tenant.ref.name, 'it was deleted during the restore') : error;
+  });
+  await deployment.system.keyspace().propose(successorBatch(originalUid, tenant.ref));
+}
+
+/** A rebuild of the deployment begins with `system`, and must then be able to finish. */
+async function requireUnprotected({ system }: Deployment, name: string, whole: boolean): Promise<void> {
+  if (whole && name !== 'system') return;
+  for (const each of whole ? BUILT_IN_CLUSTERS : [name]) {
+    const cluster = await readCluster(system.keyspace(), each).catch(unlessSystemIsDown);
+    if (cluster?.spec.deletionProtection === true)
+      throw refusal(
+        each,
+        'it has deletion protection, and a restore replaces its objects: set spec.deletionProtection to false first',
+      );
+  }
 }
 
 /** A value in the spec from before the cluster was a copy is no request to expose one. */
@@ -136,15 +210,29 @@ async function requireBegun({ system }: Deployment, id: string): Promise<void> {
   if ((await Progress.read(system))?.value.id !== id) throw refusal('system', 'its rebuild has not begun');
 }
 
-async function targetOf(deployment: Deployment, name: string, { head, whole }: RebuildRequest): Promise<Tenant> {
+async function targetOf(
+  deployment: Deployment,
+  name: string,
+  { head, whole, successor }: RebuildRequest,
+): Promise<Pick<Plan, 'tenant' | 'successor'>> {
   const found = await deployment.find(name);
   if (found === undefined && whole)
-    return deployment.open({ ...head!.ref, members: firstMembers(head!.ref.placement) });
-  if (found === undefined)
-    throw refusal(name, 'it does not exist, and only a cluster that exists is restored in place');
-  if (head !== undefined && head.ref.uid !== found.ref.uid)
-    throw refusal(name, 'the backup holds another cluster of this name');
-  return found;
+    return { tenant: deployment.open({ ...head!.ref, members: firstMembers(head!.ref.placement) }) };
+  const cluster = whole || isBuiltIn(name) ? undefined : await readCluster(deployment.system.keyspace(), name);
+  if (cluster !== undefined) requireUndeleted(cluster);
+  if (cluster !== undefined && head !== undefined && successor !== undefined) {
+    const ref = initialRef(cluster);
+    if (ref.uid !== successor) throw otherCluster(name);
+    return { tenant: found?.ref.uid === ref.uid ? found : deployment.open(ref), successor: cluster };
+  }
+  if (found === undefined) {
+    const remedy = head
+      ? 'to bring it back, run "gunwale backup restore --cluster" of the release that the server has'
+      : 'a snapshot lacks its spec and keys, so use a backup, or "gunwale cluster create --from-snapshot"';
+    throw refusal(name, `it does not exist: ${remedy}`);
+  }
+  if (head !== undefined && head.ref.uid !== found.ref.uid) throw otherCluster(name);
+  return { tenant: found };
 }
 
 async function requireEmpty(tenant: Tenant, whole: boolean): Promise<void> {

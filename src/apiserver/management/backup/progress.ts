@@ -13,7 +13,7 @@ import type { RebuildRequest, RebuildStatus } from './protocol.ts';
 
 const KEY = '/gunwale/rebuild';
 
-export interface Rebuild extends RebuildStatus, Omit<RebuildRequest, 'head' | 'kubernetesVersion'> {
+export interface Rebuild extends RebuildStatus, Omit<RebuildRequest, 'head' | 'kubernetesVersion' | 'successor'> {
   /** The version that the cluster had before a plain snapshot was written, to which it returns. */
   finalVersion?: Release | undefined;
   /** As saved. */

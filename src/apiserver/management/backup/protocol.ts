@@ -11,6 +11,7 @@ import type { TenantUid } from '../../../machinery/api/identity.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 import { type Placement, parsePlacement } from '../../../protocol/placement.ts';
 import type { Protection } from '../../config/protections.ts';
+import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { deriveKey, withAnyRootKey } from '../../tenants/root-key.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 import type { TenantRef } from '../../tenants/tenant.ts';
@@ -66,6 +67,8 @@ export interface DeploymentInfo {
   /** Whether `gunwale start` runs it, so that the keys of `default` are in a data folder. */
   local: boolean;
   defaultUid: string;
+  /** 2 adds the actions `recreate` and `check`. Absent up to release 0.3.0. */
+  protocol?: number;
 }
 
 /** A page of the directory, read without a quorum. */
@@ -87,6 +90,40 @@ export interface RebuildRequest {
   protections?: Protection[] | undefined;
   /** Absent for a plain snapshot. */
   head?: SectionHead | undefined;
+  /** The tenant uid from {@link RecreateResult}, which receives the section in place of the one in its head. */
+  successor?: string | undefined;
+}
+
+export interface RecreateRequest {
+  head: SectionHead;
+  /** From the backup of `system`, if there is one. */
+  object?: ClusterObject | undefined;
+  dryRun?: boolean | undefined;
+}
+
+/** Only what is read before admission checks the rest. */
+const clusterSchema = v.object({
+  metadata: v.looseObject({
+    name: v.string(),
+    uid: v.string(),
+    finalizers: v.optional(v.array(v.string())),
+  }),
+  spec: v.looseObject({}),
+});
+
+export const recreateSchema: v.GenericSchema<unknown, RecreateRequest> = v.strictObject({
+  head: headSchema,
+  object: v.optional(v.custom<ClusterObject>((object) => v.is(clusterSchema, object), 'must be a Cluster')),
+  dryRun: v.optional(v.boolean()),
+});
+
+export interface RecreateResult {
+  /** Whether this request has created the Cluster object. */
+  created: boolean;
+  /** The cluster's tenant uid, if it has been deleted since the backup. */
+  uid?: string;
+  /** How the object differs from the saved one. */
+  warnings: string[];
 }
 
 export interface RebuildStatus {

@@ -13,7 +13,13 @@ import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import { bootstrap } from '../../bootstrap/index.ts';
 import { unionOf } from '../../config/protections.ts';
-import { CLUSTER_RESOURCE, CLUSTERS_PREFIX, type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';
+import {
+  CLUSTER_RESOURCE,
+  CLUSTERS_PREFIX,
+  type ClusterObject,
+  isBuiltIn,
+  isReady,
+} from '../../tenants/cluster-resource.ts';
 import { ifAbsent, type StoredSettings, withVersion } from '../../tenants/settings.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { workForAllClusters } from '../lifecycle/install.ts';
@@ -27,6 +33,7 @@ import { resetCluster, restoredCluster } from './cluster-objects.ts';
 import { Progress } from './progress.ts';
 import { isRecordLine, type RebuildStatus } from './protocol.ts';
 import { DIRECTORY_PREFIX, putOf } from './records.ts';
+import { awaitRestore, isRecreated } from './recreated.ts';
 
 const RECORDS_PER_BATCH = 200;
 
@@ -119,6 +126,8 @@ export async function finishRebuild(
   const released = ({ state: _state, interrupted: _interrupted, ...stored }: StoredSettings): StoredSettings =>
     suspended ? { ...stored, state: 'suspended' } : stored;
   await tenant.updateSettings(released, [marker, beginEpoch(Date.now())]);
+  // So that the cluster is ready when the command returns.
+  if (cluster !== undefined && isRecreated(cluster) && !isReady(cluster)) await awaitRestore(deployment, cluster);
   if (cluster !== undefined) await resetCluster(deployment, name, newPlacement(deployment, cluster, progress));
   // A backup has no timers, so the controller must see every cluster, including those that were not rebuilt.
   const work = name === 'system' ? [enqueue(await workForAllClusters(tenant.keyspace()))] : [];

@@ -6,6 +6,7 @@ import { unauthorized } from '../../../machinery/status/status.ts';
 import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
 import { generateToken, tokenHash } from '../../authn/issued-token-format.ts';
 import type { Config } from '../../config/index.ts';
+import { originalUidOf } from '../../config/original-uid.ts';
 import type { Tunnels } from '../../nodes/tunnel.ts';
 import { currentPolicy, notePolicyRevision, type PolicyBundle } from '../../policy/bundle.ts';
 import { commitPolicyWrite, policyKeepsChanging } from '../../policy/group-commit.ts';
@@ -70,7 +71,7 @@ export async function newCredential(
   info: Omit<CredentialFields, 'id'>,
 ): Promise<{ id: string; token: string; operation: Operation }> {
   const { id, token } = await generateToken(config);
-  const stored: StoredCredential = { id, ...info, hash: await tokenHash(config.tenant.uid, token) };
+  const stored: StoredCredential = { id, ...info, hash: await tokenHash(originalUidOf(config), token) };
   const value = new TextEncoder().encode(JSON.stringify(stored));
   return { id, token, operation: { type: 'put', key: credentialKey(id), value, meta: PLAIN_META } };
 }

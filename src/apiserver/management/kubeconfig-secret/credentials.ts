@@ -4,6 +4,7 @@ import { tokenHash, tokenId } from '../../authn/issued-token-format.ts';
 import { Tunnels } from '../../nodes/tunnel.ts';
 import { credentialKey, parseCredential } from '../../policy/issued-credentials.ts';
 import type { CredentialInfo, NewCredential } from '../../tenants/credentials.ts';
+import { isRecreated } from '../backup/recreated.ts';
 import { issueCredential, listCredentials, revokeCredentials, validity } from '../credentials/store.ts';
 import type { ManagedCluster } from '../operations.ts';
 
@@ -25,7 +26,7 @@ export function issue({ deployment, tenant }: ManagedCluster): Promise<NewCreden
 /** Undefined unless the kubeconfig has a token that the controller issued and nobody revoked. It may have expired. */
 export async function credentialIn(
   kubeconfig: string,
-  { tenant }: ManagedCluster,
+  { cluster, tenant }: ManagedCluster,
   keyspace: Keyspace,
 ): Promise<NewCredential | undefined> {
   const token = /gunwale-user-[0-9a-f-]+/.exec(kubeconfig)?.[0] ?? '';
@@ -33,7 +34,8 @@ export async function credentialIn(
   if (id === undefined) return undefined;
   const [record] = (await keyspace.get([credentialKey(id)], { type: 'linearizable' })).records;
   const stored = record && parseCredential(record);
-  const isValid = stored !== undefined && isOwn(stored) && stored.hash === (await tokenHash(tenant.ref.uid, token));
+  const uid = (isRecreated(cluster) && (await tenant.settings('passive'))?.originalUid) || tenant.ref.uid;
+  const isValid = stored !== undefined && isOwn(stored) && stored.hash === (await tokenHash(uid, token));
   return isValid ? { ...stored, token } : undefined;
 }
 

@@ -20,6 +20,7 @@ import {
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { isRecreation } from '../backup/recreated.ts';
 import { admitBulkChange } from '../quotas/operations.ts';
 import { admitLimits } from '../quotas/operator-limits.ts';
 import { retainRestrictions } from '../quotas/retained.ts';
@@ -40,7 +41,7 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
   operations: ['CREATE', 'UPDATE', 'DELETE'],
   async admit(attributes) {
     const { object, old } = attributes;
-    if (object === undefined) return;
+    if (object === undefined || isRecreation(attributes)) return;
     await setMetadata(object, old, attributes.ctx.user);
     object.spec ??= {};
     if (!isObject(object.spec)) return;

@@ -12,6 +12,7 @@ import {
   isReady,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { awaitRestore, isRecreated } from '../backup/recreated.ts';
 import {
   type ManagedCluster,
   PermanentError,
@@ -76,6 +77,7 @@ async function converge(deployment: Deployment, cluster: ClusterObject, options:
   const published = isReady(cluster) ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
   if (published !== undefined)
     return (options.stopOnly ? suspend : runSteps)({ deployment, cluster, tenant: published }, options);
+  if (isRecreated(cluster)) return awaitRestore(deployment, cluster);
   const { tenant, isNew, pending, dueAt, conditions = [], status: settings } = await provision(deployment, cluster);
   if (pending !== undefined) {
     const ready = unmet(READY, cluster.spec.suspended ? 'Suspended' : 'Provisioning', pending);

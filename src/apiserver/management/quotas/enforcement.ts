@@ -18,6 +18,7 @@ import {
 } from '../../tenants/cluster-resource.ts';
 import { type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { isRecreation } from '../backup/recreated.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';
 import { type Amounts, amountsOf, increase, NOTHING, plus } from './amounts.ts';
 import { countCreations, recordCreation } from './creations.ts';
@@ -58,10 +59,15 @@ async function usedBeside({ keyspace, growth: { cluster, owner } }: Write): Prom
   return used;
 }
 
-function quotasOf({ attributes: { ctx }, keyspace, growth: { cluster, owner } }: Write): Promise<OwnerQuota[]> {
+async function quotasOf({ attributes, keyspace, growth: { cluster, owner } }: Write): Promise<OwnerQuota[]> {
   // The default is for tenants: it would stop the operator from creating a cluster without a TTL.
-  const ids = ownerOf(cluster) === ctx.user.name && isSuperuser(ctx.user) ? [owner.id] : [owner.id, ''];
-  return Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, ids));
+  const { user } = attributes.ctx;
+  const isRestored = isRecreation(attributes);
+  const isOperators = ownerOf(cluster) === (isRestored ? 'gunwale:operator' : user.name) && isSuperuser(user);
+  const ids = isOperators ? [owner.id] : [owner.id, ''];
+  const quotas = await Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, ids));
+  // A restored cluster has no choice of name, and `{uid}` matches only in the owner's own requests.
+  return isRestored ? quotas.map((quota) => ({ ...quota, spec: { ...quota.spec, names: undefined } })) : quotas;
 }
 
 /** Whether the write fits beside these reservations. Throws 403 if it does not fit even without them. */
