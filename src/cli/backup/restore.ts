@@ -67,7 +67,7 @@ class Rebuild {
     const request: RecreateRequest = { head: head!, object, dryRun: this.#dryRun };
     this.#recreation = await this.#call<RecreateResult>('recreate', name, request);
     const { created, warnings } = this.#recreation;
-    for (const warning of warnings) say(`Warning: cluster ${name} returns with a change. ${warning}`);
+    for (const warning of warnings) say(`Warning: cluster ${name}: ${warning}`);
     if (created) this.outcome.set(name, 'Recreated');
     return !(created && this.#dryRun);
   }

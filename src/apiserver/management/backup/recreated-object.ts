@@ -47,7 +47,7 @@ export async function recreatedObject(
     ...(await dropUnapprovedSecret(deployment, object)),
   ];
   if (ownerReferences.length > 0)
-    warnings.push('Its ownerReferences are left out, because the garbage collector might delete it again.');
+    warnings.push('its ownerReferences are left out, because the garbage collector might delete it again.');
   return { object, warnings };
 }
 
@@ -58,7 +58,7 @@ function restartTtl({ metadata: { name }, spec }: ClusterObject, hasEnded: boole
   const allowed = Math.min(GRACE.ms, ...quotas.map((quota) => limitOf(quota.spec, 'maxTTL') ?? Infinity));
   if (hasEnded && (durationMilliseconds(ttl) ?? Infinity) < allowed)
     spec.ttl = allowed === GRACE.ms ? GRACE.ttl : `${Math.floor(allowed / 1000)}s`;
-  const past = hasEnded ? `Its TTL of ${ttl} has ended` : `Its TTL of ${ttl} starts again`;
+  const past = hasEnded ? `its TTL of ${ttl} has ended` : `its TTL of ${ttl} starts again`;
   return [`${past}: it is deleted ${spec.ttl} from now. Change that with "gunwale cluster update ${name} --ttl".`];
 }
 
@@ -72,12 +72,12 @@ function applyRetained({ metadata, spec }: ClusterObject, quota: OwnerQuota): st
     spec.limits = { ...spec.limits, ...lower };
     const marked = markedLimits({ metadata } as ClusterObject);
     annotations[OPERATOR_LIMITS] = [...new Set([...marked, ...Object.keys(lower)])].join();
-    warnings.push(`Its limits have ${formatLimits(lower)} from quota ${quota.metadata.name}.`);
+    warnings.push(`its limits have ${formatLimits(lower)} from quota ${quota.metadata.name}.`);
   }
   if (quota.spec.clusters === 0) {
     spec.suspended = true;
     annotations[SUSPENDED_BY_ANNOTATION] = 'gunwale:operator';
-    warnings.push(`It is suspended, because quota ${quota.metadata.name} retains the operator's suspension.`);
+    warnings.push(`it is suspended, because quota ${quota.metadata.name} retains the operator's suspension.`);
   }
   return warnings;
 }

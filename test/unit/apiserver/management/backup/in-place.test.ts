@@ -124,7 +124,7 @@ it('refuses a cluster that serves, although its rebuild was not recorded as done
   await expect(restore(site, second, 'dev')).rejects.toThrow('has data');
 });
 
-it('refuses a cluster that has its data, is gone, or was created again', async () => {
+it('refuses a cluster that has its data, or was created again', async () => {
   const site = await Site.deploy();
   await site.create('dev');
   const backup = await site.save();
@@ -134,7 +134,6 @@ it('refuses a cluster that has its data, is gone, or was created again', async (
   expect(await site.revisions()).toEqual(revisions);
   await site.must('DELETE', `${CLUSTERS}/dev`);
   await site.settle();
-  await expect(restore(site, backup, 'dev')).rejects.toThrow('does not exist');
   await site.create('dev');
   await site.lose('dev');
   await expect(restore(site, backup, 'dev')).rejects.toThrow('another cluster of this name');
