@@ -92,6 +92,7 @@ function addReplicas(command: Command): void {
     .argument('[id]', 'the replica to replace or to abandon as lost, or the new leader')
     .option('--shard <name>', 'the Raft group (main)')
     .option('--yes', 'recover without asking for confirmation')
+    .option('--dry-run', 'with recover: say what would be lost; nothing is changed')
     .action(async () => {
       process.exitCode = await (await import('./replicas.ts')).replicas(command.args, command.opts());
     });

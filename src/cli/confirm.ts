@@ -10,15 +10,15 @@ export interface ConfirmFlags {
   dryRun?: boolean | undefined;
 }
 
-/** Adds `--yes`, and `--dry-run` unless the command has its own. */
-export function withConfirmFlags(command: Command): Command {
-  if (!command.options.some(({ long }) => long === '--dry-run'))
-    command.option('--dry-run', 'say what would be replaced or deleted; nothing is changed');
-  return command.option('--yes', 'do not ask for confirmation on a terminal');
-}
+/** For a command that has its own `--dry-run`. */
+export const withYesFlag = (command: Command): Command =>
+  command.option('--yes', 'do not ask for confirmation on a terminal');
+
+export const withConfirmFlags = (command: Command): Command =>
+  withYesFlag(command.option('--dry-run', 'say what would be replaced or deleted; nothing is changed'));
 
 /** Some CI systems give a job a terminal at which nobody types. */
-export const isInteractive = (): boolean =>
+const isInteractive = (): boolean =>
   process.stdin.isTTY === true && process.stderr.isTTY === true && ciVariable(process.env) === undefined;
 
 /**

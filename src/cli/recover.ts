@@ -4,7 +4,7 @@ import type { RecoveryPlan, RecoveryProgress, ReplicaState } from '../keyspace/r
 import { UsageError } from '../local/usage.ts';
 import { RECOVERY_GUIDE } from '../protocol/keyspace.ts';
 import type { Client } from './client.ts';
-import { confirmByName } from './confirm.ts';
+import { type ConfirmFlags, confirmByName } from './confirm.ts';
 
 /** The first request may apply a whole log. */
 export const RECOVER_TIMEOUT_MS = 120_000;
@@ -32,11 +32,11 @@ function warning(name: string, { replicas, survivor }: RecoveryPlan): string {
   ].join('\n');
 }
 
-/** `operator` has the operator's token and the cluster's URL. Returns the new members. */
+/** `operator` has the operator's token and the cluster's URL. Returns the new members, or nothing in a dry run. */
 export async function recover(
   operator: Client,
-  { name, shard, yes }: { name: string; shard: string; yes: boolean },
-): Promise<RecoveryProgress['members']> {
+  { name, shard, yes, dryRun }: { name: string; shard: string } & ConfirmFlags,
+): Promise<RecoveryProgress['members'] | undefined> {
   const path = `/gunwale/shards/${encodeURIComponent(shard)}/recovery`;
   const plan = await operator.json<RecoveryPlan>('GET', path);
   for (const replica of plan.replicas) note(describe(replica));
@@ -47,8 +47,9 @@ export async function recover(
   if (plan.action === 'resume') note('An earlier recovery continues.');
   else {
     note(warning(name, plan));
-    if (!yes) await confirmByName(name);
+    if (!yes && !dryRun) await confirmByName(name);
   }
+  if (dryRun) return void note('Dry run: nothing was changed.');
   let body: { survivor?: number | undefined } = plan.action === 'recover' ? { survivor: plan.survivor } : {};
   for (let last = ''; ; body = {}) {
     const { members, pending } = await operator.json<RecoveryProgress>('POST', path, body);

@@ -11,13 +11,14 @@ import { RECOVER_TIMEOUT_MS, recover } from './recover.ts';
 import { clusterUrl, findCluster, findTarget, type TargetFlags } from './target.ts';
 
 const USAGE =
-  'Usage: gunwale replicas [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | abandon ID | recover [--yes]]';
+  'Usage: gunwale replicas [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | abandon ID | recover [--yes] [--dry-run]]';
 
 export interface ReplicasFlags extends TargetFlags {
   cluster?: string;
   shard?: string;
   output?: 'json';
   yes?: boolean;
+  dryRun?: boolean;
 }
 
 interface Answer extends Partial<MembersResponse> {
@@ -32,6 +33,7 @@ type Listing = Members & Partial<Pick<MembersResponse, 'codeVersion' | 'replicas
 /** `npm run replicas`: shows the members of a running cluster, replaces one, hands leadership over, or recovers it. */
 export async function replicas(args: string[], flags: ReplicasFlags): Promise<number> {
   const { action, id } = parse(args);
+  if (flags.dryRun && action !== 'recover') throw new UsageError('--dry-run applies only to recover.');
   const { shard = MAIN } = flags;
   const { connection, localData, name } = findCluster(flags);
   if (localData === undefined) process.stderr.write(`Using ${connection.server}\n`);
@@ -55,7 +57,8 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
   if (action === 'recover') {
     const operator = findTarget(flags).connection;
     const client = new Client({ ...operator, server: clusterUrl(operator.server, name) }, RECOVER_TIMEOUT_MS);
-    const members = await recover(client, { name, shard, yes: flags.yes === true });
+    const members = await recover(client, { name, shard, yes: flags.yes, dryRun: flags.dryRun });
+    if (members === undefined) return 0;
     if (flags.output !== 'json') process.stdout.write(`Cluster ${name} is recovered.\n`);
     print(members);
     return 0;

@@ -13,18 +13,20 @@ export interface CheckedWrite extends TransferOptions {
   change?: VersionChange | undefined;
   /** Whether the server may check objects first. Default: if there is a change. */
   isSlow?: boolean;
+  /** Warnings that the command has printed already. */
+  shown?: readonly string[];
 }
 
 /** The response's JSON. Prints its warnings, and lists the causes if the change is refused. */
 export async function checkedWrite<T>(
   client: Client,
-  { method, path, cluster, change, isSlow = change !== undefined, ...options }: CheckedWrite,
+  { method, path, cluster, change, isSlow = change !== undefined, shown = [], ...options }: CheckedWrite,
 ): Promise<T> {
   const response = (isSlow ? client.withTimeout(CHANGE_TIMEOUT_MS) : client).transfer(method, path, options);
   const { headers, body } = await response.catch((error: unknown) => {
     if (change === undefined || !(error instanceof ApiError) || error.status !== 422) throw error;
     throw new UsageError(refusalText(cluster, change, error.body));
   });
-  for (const warning of warningTexts(headers.warning)) say(`Warning: ${warning}`);
+  for (const warning of warningTexts(headers.warning)) if (!shown.includes(warning)) say(`Warning: ${warning}`);
   return (await json(body)) as T;
 }

@@ -55,7 +55,9 @@ export function serveCluster(
     if (stored === undefined) throw notFound(CLUSTERS, NAME);
     const { placement, adminToken, settings } = stored;
     const clientCertificates = settings.edgeClientCertificates === true;
-    return { name: NAME, placement, adminToken, clientCertificates, kubernetesVersion: releaseOf(stored) };
+    const { settingsStatus } = await import('../management/settings/status.ts');
+    const shown = { settings: settingsStatus(tenant, stored).settings, flags: settings.flags as ClusterInfo['flags'] };
+    return { name: NAME, placement, adminToken, clientCertificates, kubernetesVersion: releaseOf(stored), ...shown };
   });
 }
 

@@ -48,4 +48,8 @@ export interface ClusterInfo {
   clientCertificates: boolean;
   /** Absent in the responses of earlier releases, which serve 1.36. */
   kubernetesVersion?: Release;
+  /** Without secrets, as in a Cluster's status. Absent in 0.3.0 and earlier. */
+  settings?: Record<string, unknown> | undefined;
+  /** The flags behind them. */
+  flags?: Record<string, string> | undefined;
 }

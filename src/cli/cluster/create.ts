@@ -7,17 +7,20 @@ import {
   type ClusterSpec,
   TENANCY_VERSION,
 } from '../../apiserver/tenants/cluster-resource.ts';
+import { UsageError } from '../../local/usage.ts';
 import { JURISDICTIONS } from '../../protocol/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';
 import { type ImportFlags, withImportFlags } from '../import/flags.ts';
 import { clusterName, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson, say } from '../output.ts';
+import { retry } from '../retry.ts';
 import { withSnapshotKeyFlags } from '../snapshot/commands.ts';
 import type { KeyFlags } from '../snapshot/source.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
 import { checkedWrite } from '../version-check.ts';
 import { deleteCluster } from './delete.ts';
+import { explainUnknownProtection, patchSpec, unprotected } from './protection.ts';
 import { declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
@@ -66,17 +69,19 @@ async function createFromSnapshot(
   change: SpecChange,
   flags: CreateFlags,
 ): Promise<ClusterObject> {
-  const [{ openSnapshot }, { restoreSnapshot }] = await Promise.all([
+  const [{ openSnapshot }, { isTransient, restoreSnapshot }] = await Promise.all([
     import('../snapshot/source.ts'),
     import('../snapshot/restore.ts'),
   ]);
   const snapshot = await openSnapshot(flags.fromSnapshot!, flags);
   const { kubernetesVersion: version, protections: _, ...saved } = snapshot.header.settings;
   const settings = protect(saved, snapshotProtections(snapshot.header), {});
-  const created = await postCluster(system, name, change({ version, settings }, version));
+  const spec = change({ version, settings }, version);
+  if (spec.deletionProtection) await postCluster(system, name, spec, { dryRun: true });
+  const created = await postCluster(system, name, unprotected(spec));
   try {
     await untilSettled(system, created, flags);
-    await restoreSnapshot(system, name, snapshot, { isClone: true });
+    await restoreSnapshot(system, name, snapshot, { isClone: true, timeout: flags.timeout });
   } catch (error) {
     await deleteCluster(system, created.metadata, flags).then(
       () => say(`The restore failed, so cluster ${name} was deleted.`),
@@ -84,6 +89,11 @@ async function createFromSnapshot(
     );
     throw error;
   }
+  const protectIt = (): Promise<ClusterObject> => patchSpec(system, created, { deletionProtection: true });
+  if (spec.deletionProtection)
+    await retry(flags.timeout * 1000, protectIt, isTransient).catch(({ message }: Error) => {
+      throw new UsageError(`Cluster ${name} is restored, but its deletion protection is not on: ${message}`);
+    });
   return untilSettled(system, created, flags);
 }
 
@@ -95,13 +105,13 @@ export function postCluster(
 ): Promise<ClusterObject> {
   const cluster = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name: clusterName(name) }, spec };
   const isSlow = spec.from !== undefined && spec.version !== undefined;
-  return checkedWrite(system, {
+  return checkedWrite<ClusterObject>(system, {
     method: 'POST',
     path: CLUSTERS_PATH + writeQuery(dryRun),
     body: cluster,
     cluster: name,
     isSlow,
-  });
+  }).catch(explainUnknownProtection);
 }
 
 function report(system: Client, cluster: ClusterObject, flags: CreateFlags): void {

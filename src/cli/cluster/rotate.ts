@@ -5,6 +5,7 @@ import {
   type RotationResult,
   type RotationStatus,
 } from '../../apiserver/tenants/credentials.ts';
+import { whenIdle, withTimeoutFlag } from '../busy.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { printTable, say } from '../output.ts';
 import type { TargetFlags } from '../target.ts';
@@ -13,10 +14,13 @@ interface Flags extends TargetFlags {
   only?: KeyKind;
   finish?: true;
   status?: true;
+  /** Seconds. */
+  timeout: number;
 }
 
 export function declareRotate(parent: Command): void {
-  managementCommand(parent, 'rotate <name>', "begin or finish replacing a cluster's CAs and service account key")
+  const summary = "begin or finish replacing a cluster's CAs and service account key";
+  withTimeoutFlag(managementCommand(parent, 'rotate <name>', summary), 'how long to wait for another operation')
     .addOption(new Option('--only <keys>', 'rotate one kind of keys').choices(KEY_KINDS))
     .option('--finish', 'stop trusting the old keys')
     .addOption(new Option('--status', 'show which rotations are in progress').conflicts(['finish', 'only']))
@@ -38,7 +42,10 @@ async function rotate(name: string, flags: Flags): Promise<void> {
   const phase = flags.finish ? 'finish' : 'begin';
   const keys = flags.only ? [flags.only] : KEY_KINDS;
   const path = clusterPath(name, 'rotate');
-  const { changed } = await systemClient(flags).json<RotationResult>('POST', path, { phase, keys });
+  const system = systemClient(flags);
+  const { changed } = await whenIdle(flags.timeout * 1000, () =>
+    system.json<RotationResult>('POST', path, { phase, keys }),
+  );
   for (const kind of keys) say(`${kind}: ${OUTCOMES[phase][changed.includes(kind) ? 'changed' : 'same']}.`);
   if (phase === 'begin') say('Once clients have new certificates and tokens, repeat this command with --finish.');
 }

@@ -34,7 +34,11 @@ const COLUMNS: Fields = {
   Version: versionOf,
 };
 
+/** A column only if a cluster has it. */
+const PROTECTED: Fields = { Protected: ({ spec }) => (spec.deletionProtection ? 'yes' : undefined) };
+
 const DETAILS: Fields = {
+  'Deletion protection': ({ spec }) => (spec.deletionProtection ? 'on' : undefined),
   Jurisdiction: ({ spec }) => spec.jurisdiction,
   Shards: ({ status }) => status?.shards?.map(({ name }) => name).join(),
   'Cloned from': ({ spec }) => spec.from,
@@ -72,8 +76,9 @@ export function declareList(parent: Command): void {
     .action(async (flags: ShowFlags) => {
       const items = await listClusters(systemClient(flags), flags.selector);
       if (flags.output === 'json') return printJson({ apiVersion: TENANCY_VERSION, kind: 'ClusterList', items });
-      const rows = items.map((cluster) => Object.values(COLUMNS).map((read) => read(cluster) ?? '-'));
-      printTable([Object.keys(COLUMNS).map((name) => name.toUpperCase()), ...rows]);
+      const columns = { ...COLUMNS, ...(items.some(({ spec }) => spec.deletionProtection) && PROTECTED) };
+      const rows = items.map((cluster) => Object.values(columns).map((read) => read(cluster) ?? '-'));
+      printTable([Object.keys(columns).map((name) => name.toUpperCase()), ...rows]);
     });
 }
 

@@ -16,6 +16,7 @@ import { requestedSettings } from './requested-settings.ts';
 /** `false` comes from a `--no-` flag and removes the field. */
 interface SpecFlags extends Partial<Placement> {
   ttl?: string | false;
+  deletionProtection?: boolean;
   from?: string;
   shard?: string[] | false;
   storageLimit?: string;
@@ -45,6 +46,8 @@ export function declareSpecFlags(command: Command): SpecChange {
   command
     .option('--dry-run', 'let the server check the request, and a change of version; nothing is changed')
     .option('--ttl <duration>', 'delete the cluster this long after its creation, such as 2h')
+    .option('--deletion-protection', 'refuse deletion, a TTL and a restore')
+    .option('--no-deletion-protection', 'allow them')
     .option('--replicas <1|3|5>', "Raft replicas (the deployment's)", replicaCount)
     .option('--locations <list>', `location hints, the leader's first: ${LOCATIONS.join(', ')}`, locationList)
     .option(
@@ -130,6 +133,9 @@ function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): C
       ...requestedSettings(settings, cluster, { from: from ?? current.from, settings: kept }),
     }),
   });
+  // Only an explicit `false` switches it off, and an earlier release would reject the field.
+  if (flags.deletionProtection !== undefined && flags.deletionProtection !== (current.deletionProtection ?? false))
+    spec.deletionProtection = flags.deletionProtection;
   return merge(spec, { limits: nonEmpty(limitsOf(current, flags)) });
 }
 

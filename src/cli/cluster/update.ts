@@ -1,19 +1,26 @@
 import type { Command } from 'commander';
-import { type ClusterObject, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
+import { type ClusterObject, type ClusterSpec, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { updateRecord } from '../../local/data-folder.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
 import { type Client, hasStatus } from '../client.ts';
+import { type ConfirmFlags, confirm, withYesFlag } from '../confirm.ts';
 import { clusterPath, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
 import { retry } from '../retry.ts';
 import { findTarget, type TargetFlags } from '../target.ts';
 import { checkedWrite } from '../version-check.ts';
+import { explainUnknownProtection } from './protection.ts';
 import { declareRemovalFlags, declareSpecFlags, type SpecChange } from './spec-flags.ts';
+import { updateWarnings } from './update-warnings.ts';
 import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
-interface UpdateFlags extends TargetFlags, WaitFlags {
+interface UpdateFlags extends TargetFlags, WaitFlags, ConfirmFlags {
   output?: 'json';
-  dryRun?: true;
+}
+
+interface Update {
+  before: ClusterObject;
+  spec: ClusterSpec;
 }
 
 const CONFLICT_RETRY_MS = 10_000;
@@ -21,10 +28,15 @@ const CONFLICT_RETRY_MS = 10_000;
 export function declareUpdate(parent: Command): void {
   const summary = "change a cluster's version, settings, limits, expiry or placement; the rest is kept";
   const command = withWaitFlags(managementCommand(parent, 'update <name>', summary)).addOption(outputOption());
-  const change = declareSpecFlags(command);
+  const change = declareSpecFlags(withYesFlag(command));
   declareRemovalFlags(command).action(async (name: string, flags: UpdateFlags) => {
     const system = systemClient(flags);
-    const attempt = (): Promise<[ClusterObject, ClusterObject]> => replaceSpec(system, name, change, flags);
+    const confirmed: string[] = [];
+    const plan = (): Promise<Update> => planUpdate(system, name, change, flags, confirmed);
+    // The time for retries starts after the question.
+    const planned = [await plan()];
+    const attempt = async (): Promise<[ClusterObject, ClusterObject]> =>
+      replaceSpec(system, planned.pop() ?? (await plan()), flags, confirmed);
     const [before, after] = await retry(CONFLICT_RETRY_MS, attempt, (error) => hasStatus(error, 409));
     const cluster = flags.wait && !flags.dryRun ? await untilSettled(system, after, flags) : after;
     const { localData } = findTarget(flags);
@@ -44,25 +56,41 @@ function outcomeOf(before: ClusterObject, after: ClusterObject, { dryRun, wait }
   return `Cluster ${name} is ${changed ? `${wait ? '' : 'being '}${action}` : 'unchanged'}.`;
 }
 
-/** Returns the object before and after. A merge patch would mix the old and new fields of a setting. */
-async function replaceSpec(
+/** Asks about the warnings that are not among `confirmed`, and adds them. */
+async function planUpdate(
   system: Client,
   name: string,
   change: SpecChange,
-  { dryRun }: UpdateFlags,
-): Promise<[ClusterObject, ClusterObject]> {
+  flags: UpdateFlags,
+  confirmed: string[],
+): Promise<Update> {
   const before = await system.json<ClusterObject>('GET', clusterPath(name));
   const spec = change(before.spec, before.spec.version ?? versionOf(before) ?? 'unknown');
+  const warnings = updateWarnings(before, spec, new Date()).filter((warning) => !confirmed.includes(warning));
+  await confirm(warnings, flags);
+  confirmed.push(...warnings);
+  return { before, spec };
+}
+
+/** Returns the object before and after. A merge patch would mix the old and new fields of a setting. */
+async function replaceSpec(
+  system: Client,
+  { before, spec }: Update,
+  { dryRun }: UpdateFlags,
+  shown: readonly string[],
+): Promise<[ClusterObject, ClusterObject]> {
+  const { name } = before.metadata;
   const after = await checkedWrite<ClusterObject>(system, {
     method: 'PATCH',
     path: clusterPath(name) + writeQuery(dryRun),
     cluster: name,
+    shown,
     change: changeBetween(versionOf(before), spec.version),
     headers: { 'content-type': 'application/json-patch+json' },
     body: [
       { op: 'replace', path: '/metadata/resourceVersion', value: before.metadata.resourceVersion },
       { op: 'add', path: '/spec', value: spec },
     ],
-  });
+  }).catch(explainUnknownProtection);
   return [before, after];
 }

@@ -4,9 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
 import { conditionOf, failureOf, isSettled, progressOf } from '../../apiserver/tenants/conditions.ts';
-import { duration } from '../../local/options.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
+import { withTimeoutFlag } from '../busy.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
 
@@ -31,12 +31,7 @@ const RECONNECT_MS = 200;
 const QUIET_MS = 1000;
 
 export function withWaitFlags(command: Command): Command {
-  return command.option('--no-wait', 'return once the request is accepted').addOption(
-    command
-      .createOption('--timeout <duration>', 'how long to wait')
-      .argParser((text) => Math.min(duration('timeout', text), 86_400))
-      .default(600, '10m'),
-  );
+  return withTimeoutFlag(command.option('--no-wait', 'return once the request is accepted'), 'how long to wait');
 }
 
 /** Resolves when the cluster is ready and its spec is in force. */

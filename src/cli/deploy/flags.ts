@@ -7,6 +7,7 @@ import { unshardable } from '../../keyspace/shards.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { duration } from '../../local/options.ts';
 import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/placement.ts';
+import { withYesFlag } from '../confirm.ts';
 import { declareSettingFlags } from '../setting-flags.ts';
 
 /** Absent fields keep what the deployment has. */
@@ -14,6 +15,7 @@ export interface DeployFlags extends Partial<Placement> {
   data: string;
   timeoutMs: number;
   dryRun?: true;
+  yes?: true;
   outdir?: string;
   name?: string;
   accountId?: string;
@@ -40,10 +42,10 @@ export interface DeployFlags extends Partial<Placement> {
 
 /** Adds the flags to `command`. The returned function reads them after parsing. */
 export function declareDeployFlags(command: Command): () => DeployFlags {
-  command
+  withYesFlag(command)
     .option(
       '--dry-run',
-      'validate the flags, check a version change and bundle the Worker; needs no login and changes nothing',
+      'validate the flags, check what they change and bundle the Worker; needs no login and changes nothing',
     )
     .option('--outdir <dir>', 'also write the bundle to this folder')
     .option('--data <dir>', 'folder for the root key and the kubeconfigs', '.gunwale')

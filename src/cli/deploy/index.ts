@@ -19,6 +19,7 @@ import {
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { Client } from '../client.ts';
+import { confirm } from '../confirm.ts';
 import { say } from '../output.ts';
 import { clusterUrl } from '../target.ts';
 import { clearTextEgressWarning } from './bindings.ts';
@@ -34,7 +35,8 @@ import { type Inputs, type Plan, planDeploy } from './plan.ts';
 import { awaitReady, provision } from './provision.ts';
 import { deploySettings, recordedFlags, warningsOf } from './settings.ts';
 import { readRecord, readRootKey, rootKeyFile, saveRootKey, writeRecord } from './state.ts';
-import { chooseWorker, openTarget, type WorkerTarget } from './target.ts';
+import { changesSettings, currentAddress, lookUpAddress, undoWarning } from './stored-settings.ts';
+import { chooseWorker, openTarget, type WorkerChoice, type WorkerTarget } from './target.ts';
 import { verifyUpload } from './verify.ts';
 import { checkVersion, type DeployedVersion, deployedVersion } from './version.ts';
 import { bundleOnly, upload } from './wrangler.ts';
@@ -68,10 +70,16 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   const plan = await planDeploy(inputs);
   // Before any request to the deployment, whose address may lead to another Worker.
   const checked = target ? await withCheckedDomains(target.account, inputs, plan.config) : plan.config;
-  const version = await versionOf(inputs, plan);
+  const version = await deployedCluster(inputs, plan, choice);
   const settings = settingsFor(version.existing);
   warn(inputs, plan, settings);
   const outcome = await checkVersion(flags, version, settings);
+  const undone = undoWarning(version.cluster, flags, settings);
+  await confirm([undone], flags);
+  if (flags.dryRun && changesSettings(flags) && version.existing !== undefined && !version.cluster?.settings)
+    say(
+      'Note: the stored settings cannot be read. If the cluster exists, a deploy compares them before it changes them.',
+    );
   if (target === undefined) return dryRun(flags, plan, settings, outcome);
 
   markDataFolder(flags.data);
@@ -82,16 +90,20 @@ export async function deploy(flags: DeployFlags): Promise<void> {
     await verifyUpload(target.account, { ...plan, version: uploaded.version, deployed: found.deployed });
     say(`Waiting for ${uploaded.url} …`);
     if (plan.cluster === undefined) await finishCodeUpgrade(flags, uploaded, plan.rootKey);
-    else await finishCluster(flags, uploaded, plan.cluster.rootKey, settings);
+    else await finishCluster(flags, uploaded, plan.cluster.rootKey, settings, undone);
   } finally {
     lock.close();
   }
 }
 
-/** Asks the deployment only if a flag depends on its version. */
-async function versionOf({ flags, record, rootKey, deployed }: Inputs, plan: Plan): Promise<DeployedVersion> {
+/** Asks the deployment only if a flag depends on its version or may undo its settings. */
+async function deployedCluster(inputs: Inputs, plan: Plan, choice: WorkerChoice): Promise<DeployedVersion> {
+  const { flags, record, rootKey, deployed } = inputs;
   if (!flags.dryRun && deployed === undefined) return {};
-  return dependsOnRelease(flags.cluster) ? deployedVersion(record.url ?? plan.url, rootKey) : { existing: 'unknown' };
+  if (!dependsOnRelease(flags.cluster) && !changesSettings(flags)) return { existing: 'unknown' };
+  const url = record.url ?? currentAddress(inputs) ?? plan.url;
+  const looksUp = flags.dryRun && rootKey !== undefined && changesSettings(flags);
+  return deployedVersion(url ?? (looksUp ? await lookUpAddress(choice) : undefined), rootKey);
 }
 
 function warn(inputs: Inputs, { config }: Plan, settings: Settings): void {
@@ -215,13 +227,14 @@ async function finishCluster(
   { url, version }: Uploaded,
   rootKey: string,
   settings: Settings,
+  confirmed: string | undefined,
 ): Promise<void> {
   const { data } = flags;
   const token = await operatorToken(rootKey);
   const operator = new Client({ server: url, authorization: `Bearer ${token}` });
   // The earlier version may not know the settings, and its readiness says nothing about the new one.
   await awaitVersion(operator, version, flags);
-  const { adminToken } = await provision(operator, flags, settings);
+  const { adminToken } = await provision(operator, flags, settings, confirmed);
   const record = readRecord(data);
   writeRecord(data, {
     ...record,

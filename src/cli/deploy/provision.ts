@@ -5,32 +5,51 @@ import { chosenRelease } from '../../local/flags/release.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
+import { whenIdle } from '../busy.ts';
 import { ApiError, type Client, hasCause, hasStatus, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';
+import { confirm } from '../confirm.ts';
 import { say } from '../output.ts';
 import { retry } from '../retry.ts';
 import type { DeployFlags } from './flags.ts';
 import { keyAdvice } from './plan.ts';
 import { edgeDefaults } from './settings.ts';
+import { flagsAfter, undoWarning } from './stored-settings.ts';
 
 export type WaitFlags = Pick<DeployFlags, 'data' | 'timeoutMs'>;
 
-export function provision(operator: Client, flags: DeployFlags, settings: Settings): Promise<ClusterInfo> {
+/** `confirmed` is the warning from before the upload, when the deployment may not have told its settings. */
+export function provision(
+  operator: Client,
+  flags: DeployFlags,
+  settings: Settings,
+  confirmed?: string,
+): Promise<ClusterInfo> {
   const { resetSettings: replace, rotateAdminToken, shard: shards } = flags;
-  return untilLive(operator, flags, async () => {
+  const settingsUnchanged = (error: unknown): never => {
+    if (error instanceof RequestError || !(error instanceof UsageError)) throw error;
+    throw new UsageError(`The code was uploaded, but the settings are unchanged. ${error.message}`);
+  };
+  let shown = confirmed;
+  const attempt = async (): Promise<ClusterInfo> => {
     const existing = await getCluster(operator);
+    const warning = undoWarning(existing, flags, settings);
+    if (warning !== shown)
+      await confirm([warning], flags).catch(() =>
+        settingsUnchanged(new UsageError('Deploy again with the flags to keep.')),
+      );
+    shown = warning;
+    const recorded = 'flags' in settings && existing?.flags && { flags: flagsAfter(existing.flags, flags) };
     const defaults = existing === undefined || replace ? edgeDefaults() : {};
     // An empty --root-ca-file asks for the default.
     const roots = 'serverCA' in settings && { serverCA: settings.serverCA ?? edgeDefaults().serverCA };
-    const update = { settings: { ...defaults, ...settings, ...roots }, replace, rotateAdminToken, shards };
+    const update = { settings: { ...defaults, ...settings, ...roots, ...recorded }, replace, rotateAdminToken, shards };
     const change = changeBetween(existing?.kubernetesVersion, chosenRelease(flags.cluster));
-    const cluster = await putCluster(operator, update, change).catch((error: unknown) => {
-      if (error instanceof RequestError || !(error instanceof UsageError)) throw error;
-      throw new UsageError(`The code was uploaded, but the settings are unchanged. ${error.message}`);
-    });
+    const cluster = await putCluster(operator, update, change).catch(settingsUnchanged);
     if (change !== undefined) say(`Cluster default is ${changeText(change)}.`);
     return cluster;
-  });
+  };
+  return untilLive(operator, flags, () => whenIdle(flags.timeoutMs, attempt));
 }
 
 /** Without credentials a rejection counts too, since anonymous access may be off. So does a suspension. */

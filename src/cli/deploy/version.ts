@@ -1,9 +1,12 @@
 /** The Kubernetes version of a deployment's default cluster, before the upload. */
+
+import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
 import { operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { chosenRelease } from '../../local/flags/release.ts';
 import type { Settings } from '../../local/settings.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
 import { DEFAULT_RELEASE, type Release } from '../../machinery/api/releases.ts';
+import { whenIdle } from '../busy.ts';
 import { Client, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';
 import type { DeployFlags } from './flags.ts';
@@ -15,6 +18,8 @@ export interface DeployedVersion {
   existing?: Release | 'unknown';
   /** Present if the deployed code can run the check. */
   operator?: Client;
+  /** Present if the deployment responded. */
+  cluster?: ClusterInfo;
 }
 
 /** A deploy may be what repairs a deployment, so one that does not respond is no error. */
@@ -26,7 +31,7 @@ export async function deployedVersion(url: string | undefined, rootKey: string |
     if (cluster === undefined) return {};
     // Code that reports no version serves only the default.
     const { kubernetesVersion: existing } = cluster;
-    return existing ? { existing, operator: new Client(target) } : { existing: DEFAULT_RELEASE };
+    return existing ? { existing, operator: new Client(target), cluster } : { existing: DEFAULT_RELEASE };
   } catch (error) {
     if (error instanceof RequestError) return { existing: 'unknown' };
     throw error;
@@ -35,7 +40,7 @@ export async function deployedVersion(url: string | undefined, rootKey: string |
 
 /** Runs the check if it can, and describes the outcome. Throws UsageError if the change is refused. */
 export async function checkVersion(
-  { cluster, resetSettings: replace }: DeployFlags,
+  { cluster, resetSettings: replace, timeoutMs }: DeployFlags,
   { existing, operator }: DeployedVersion,
   settings: Settings,
 ): Promise<string> {
@@ -48,6 +53,6 @@ export async function checkVersion(
   const change = changeBetween(existing, chosen);
   if (change === undefined) return `${existing}, unchanged`;
   if (operator === undefined) return `to be ${changeText(change)}, which is checked after the upload`;
-  await putCluster(operator, { settings, replace, dryRun: true }, change);
+  await whenIdle(timeoutMs, () => putCluster(operator, { settings, replace, dryRun: true }, change));
   return `can be ${changeText(change)}`;
 }

@@ -124,7 +124,13 @@ export async function importCluster(
     label: `the objects of ${host}`,
     open: async () => snapshotOf(header, consistentRecords(staging, notes)),
   };
-  const cluster = await createFilled(system, post, spec, (name) => restoreSnapshot(system, name, snapshot), flags);
+  const cluster = await createFilled(
+    system,
+    post,
+    spec,
+    (name) => restoreSnapshot(system, name, snapshot, { timeout: flags.timeout }),
+    flags,
+  );
   for (const line of notes.lines()) say(oneLine(line));
   if (flags.includeSecrets !== undefined)
     say(

@@ -7,6 +7,7 @@ import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster
 import { duration } from '../../local/options.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { deleteCluster } from '../cluster/delete.ts';
+import { patchSpec, unprotected } from '../cluster/protection.ts';
 import { untilSettled, type WaitFlags } from '../cluster/wait.ts';
 import { clusterPath } from '../management.ts';
 import { say } from '../output.ts';
@@ -18,13 +19,6 @@ const RENEWAL_MS = 10_000;
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 export type PostCluster = (spec: ClusterSpec, dryRun?: true) => Promise<ClusterObject>;
-
-/** The uid keeps it from changing another cluster of that name. */
-const setTtl = (
-  system: Client,
-  { metadata: { name, uid } }: ClusterObject,
-  ttl: string | null,
-): Promise<ClusterObject> => system.json('PATCH', clusterPath(name), { metadata: { uid }, spec: { ttl } });
 
 /** The resourceVersion keeps a request that arrives late, after its timeout, from making a finished copy expire. */
 async function renew(system: Client, { metadata: { name, uid } }: ClusterObject, ttl: () => string): Promise<void> {
@@ -62,7 +56,7 @@ export async function createFilled(
   void interrupted.promise.then(stopListening);
   for (const signal of SIGNALS) process.on(signal, interrupted.resolve);
   try {
-    const created = await post({ ...spec, ttl: shortTtl() });
+    const created = await post({ ...unprotected(spec), ttl: shortTtl() });
     const filled = whileRenewing(
       () => renew(system, created, shortTtl),
       () => untilSettled(system, created, flags).then(() => fill(created.metadata.name)),
@@ -73,7 +67,8 @@ export async function createFilled(
         await discard(system, created, flags);
         process.exit(128 + constants.signals[signal]);
       }
-      return await retry(RENEWAL_MS, () => setTtl(system, created, spec.ttl ?? null), isTransient);
+      const lifetime = { ttl: spec.ttl ?? null, deletionProtection: spec.deletionProtection };
+      return await retry(RENEWAL_MS, () => patchSpec(system, created, lifetime), isTransient);
     } catch (error) {
       await discard(system, created, flags);
       throw error;

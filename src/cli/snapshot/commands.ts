@@ -1,12 +1,14 @@
 import { type Command, Option } from 'commander';
 import type { ScheduledSnapshot } from '../../apiserver/management/snapshots/bucket.ts';
 import { UsageError } from '../../local/usage.ts';
+import { withTimeoutFlag } from '../busy.ts';
+import { type ConfirmFlags, withConfirmFlags } from '../confirm.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson, printTable } from '../output.ts';
 import type { TargetFlags } from '../target.ts';
 import type { KeyFlags } from './source.ts';
 
-type Flags = TargetFlags & KeyFlags & { scheduled?: string; fromReplica?: string };
+type Flags = TargetFlags & KeyFlags & ConfirmFlags & { scheduled?: string; fromReplica?: string };
 
 export const withSnapshotKeyFlags = (command: Command): Command =>
   command.option(
@@ -15,7 +17,7 @@ export const withSnapshotKeyFlags = (command: Command): Command =>
   );
 
 export function declareSave(parent: Command): void {
-  managementCommand(parent, 'save <name> <file>', "save a cluster's objects to a file")
+  withConfirmFlags(managementCommand(parent, 'save <name> <file>', "save a cluster's objects to a file"))
     .option('--key-file <file>', 'encrypt with the passphrase in this file (default: $GUNWALE_SNAPSHOT_PASSPHRASE)')
     .option('--scheduled <snapshot>', 'download a scheduled snapshot instead of taking a new one')
     .addOption(
@@ -24,6 +26,7 @@ export function declareSave(parent: Command): void {
       ),
     )
     .action(async (name: string, file: string, flags: Flags) => {
+      if (flags.dryRun && flags.fromReplica === undefined) await systemClient(flags).json('GET', clusterPath(name));
       const source =
         flags.fromReplica === undefined
           ? (await import('./source.ts')).download(systemClient(flags), name, flags.scheduled)
@@ -33,23 +36,23 @@ export function declareSave(parent: Command): void {
 }
 
 export function declareRestore(parent: Command): void {
-  withSnapshotKeyFlags(
-    managementCommand(parent, 'restore <name> [file]', 'replace all objects of a cluster with those of a snapshot'),
-  )
+  const summary = 'replace all objects of a cluster with those of a snapshot';
+  const command = withConfirmFlags(withSnapshotKeyFlags(managementCommand(parent, 'restore <name> [file]', summary)));
+  withTimeoutFlag(command, 'how long to wait for another operation')
     .option('--scheduled <snapshot>', "restore one of the cluster's scheduled snapshots instead of a file")
-    .action(async (name: string, file: string | undefined, flags: Flags) => {
+    .action(async (name: string, file: string | undefined, flags: Flags & { timeout: number }) => {
       if ((file === undefined) === (flags.scheduled === undefined))
         throw new UsageError('Give either a file or --scheduled.');
-      const [{ restoreSnapshot }, { download, openSnapshot }] = await Promise.all([
+      const [{ restoreSnapshot }, { download, openSnapshot }, { confirmRestore }] = await Promise.all([
         import('./restore.ts'),
         import('./source.ts'),
+        import('./confirm-restore.ts'),
       ]);
       const system = systemClient(flags);
-      await restoreSnapshot(
-        system,
-        name,
-        file === undefined ? download(system, name, flags.scheduled) : await openSnapshot(file, flags),
-      );
+      const snapshot = file === undefined ? undefined : await openSnapshot(file, flags);
+      await confirmRestore(system, name, snapshot, flags);
+      if (!flags.dryRun)
+        await restoreSnapshot(system, name, snapshot ?? download(system, name, flags.scheduled), flags);
     });
 }
 

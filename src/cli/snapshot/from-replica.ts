@@ -29,6 +29,8 @@ export function fromReplica(operator: Client, name: string, id: string): Snapsho
   const cluster = operator.at(clusterUrl(operator.target.server, clusterName(name)));
   return {
     label: `replica ${id} of ${name}`,
+    // `system` may have no quorum either.
+    identify: async () => ({ name }),
     async open() {
       const { headers, body } = await cluster.transfer('GET', `/gunwale/replicas/${id}/snapshot`);
       for (const origin of JSON.parse(String(headers[ORIGINS_HEADER] ?? '[]')) as ShardOrigin[])

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
 import type { RestoreStatus } from '../../apiserver/management/snapshots/restore-record.ts';
 import { UsageError } from '../../local/usage.ts';
+import { DEFAULT_TIMEOUT_SECONDS, whenIdle } from '../busy.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { clusterPath } from '../management.ts';
 import { say } from '../output.ts';
@@ -10,22 +11,30 @@ import { partsOf, progressPrinter, type SnapshotSource } from './source.ts';
 
 const RETRY_MS = 60_000;
 const POLL_MS = { first: 50, longest: 1_000 };
+/** A restore that is about to start has the same phase as one that waits, and may carry a warning. */
+const QUIET_MS = 1_000;
 /** How long the command waits without any progress. */
 const STALL_MS = 30 * 60_000;
 
 export const isTransient = (error: unknown): boolean =>
   hasStatus(error, 429, 500, 502, 503, 504) || (error instanceof RequestError && error.status === undefined);
 
-/** Returns when the cluster serves the snapshot's objects. A clone is a new cluster, which the source's nodes do not know. */
+export interface RestoreOptions {
+  /** A clone is a new cluster, which the source's nodes do not know. */
+  isClone?: boolean;
+  /** Seconds to wait for another operation before the upload. */
+  timeout?: number;
+}
+
+/** Returns when the cluster serves the snapshot's objects. */
 export async function restoreSnapshot(
   system: Pick<Client, 'json'>,
   name: string,
   source: SnapshotSource,
-  { isClone } = { isClone: false },
+  { isClone = false, timeout = DEFAULT_TIMEOUT_SECONDS }: RestoreOptions = {},
 ): Promise<void> {
-  const { id } = await system.json<RestoreStatus>(
-    'POST',
-    clusterPath(name, 'restore') + (isClone ? '?clone=true' : ''),
+  const { id } = await whenIdle(timeout * 1000, () =>
+    system.json<RestoreStatus>('POST', clusterPath(name, 'restore') + (isClone ? '?clone=true' : '')),
   );
   const path = `${clusterPath(name, 'restore')}?id=${id}`;
   const call = (method: string, query = '', body?: Uint8Array): Promise<RestoreStatus> =>
@@ -53,13 +62,21 @@ export async function restoreSnapshot(
 async function awaitEnd(poll: () => Promise<RestoreStatus>): Promise<RestoreStatus> {
   const progress = progressPrinter();
   let last = { line: '', at: 0 };
+  let shown = '';
   for (let pause = POLL_MS.first; ; pause = Math.min(1.5 * pause, POLL_MS.longest)) {
     await sleep(pause);
     const status = await poll();
     if (status.phase === 'Done' || status.phase === 'Aborted') return status;
-    const line = `Restoring: ${status.partsWritten} of ${status.parts} parts written`;
+    const isWaiting = status.phase === 'Verified' && status.message !== undefined;
+    const line = isWaiting
+      ? `Waiting: ${status.message}`
+      : `Restoring: ${status.partsWritten} of ${status.parts} parts written`;
     if (line !== last.line) last = { line, at: Date.now() };
     if (Date.now() - last.at > STALL_MS) throw new Error('The restore makes no progress.');
-    progress(line);
+    if (!isWaiting) progress(line);
+    else if (line !== shown && Date.now() - last.at > QUIET_MS) {
+      say(line);
+      shown = line;
+    }
   }
 }

@@ -6,8 +6,10 @@ import { basename, dirname, join } from 'node:path';
 import { encrypted } from '../../apiserver/management/snapshots/envelope.ts';
 import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
 import { UsageError } from '../../local/usage.ts';
+import { type ConfirmFlags, confirm } from '../confirm.ts';
 import { keepFile } from '../keep-file.ts';
 import { say } from '../output.ts';
+import { foreignFile, headerOf, type Identity } from './origin.ts';
 import {
   type Findings,
   failure,
@@ -20,15 +22,26 @@ import {
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
-export async function saveSnapshot(source: SnapshotSource, path: string, flags: KeyFlags): Promise<void> {
+export async function saveSnapshot(
+  source: SnapshotSource,
+  path: string,
+  flags: KeyFlags & ConfirmFlags,
+): Promise<void> {
   const secret = secretOf(flags);
+  const foreign = await checkDestination(source, path, secret).catch((error: unknown) => {
+    throw failure(`write ${path}`, error);
+  });
+  await confirm([foreign && `${path} is ${foreign}. It will be kept beside the new file.`], flags);
+  if (flags.dryRun)
+    return void process.stdout.write(`Dry run: ${path} would be ${existsSync(path) ? 'replaced' : 'created'}.\n`);
   const state = initialReadState();
   const findings: Findings = {};
   const plain = partsOf(source, state, 'Saving', findings);
   // The objects are kept for inspection, but never in place of a file that can be restored.
   const suffix = (): string => (findings.fault === undefined ? '' : '.unrestorable');
+  const keeps = (): boolean => foreign !== undefined && suffix() === '';
   const content = secret === undefined ? plain : encrypted(plain, 'passphrase', secret);
-  const written = await replaceFile(path, content, suffix).catch((error: unknown) => {
+  const written = await replaceFile(path, content, suffix, keeps).catch((error: unknown) => {
     throw failure(`write ${path}`, error);
   });
   if (findings.fault !== undefined)
@@ -42,6 +55,18 @@ export async function saveSnapshot(source: SnapshotSource, path: string, flags: 
       ? "The file holds the cluster's Secrets unencrypted, and is readable only by you. Use --key-file to encrypt it."
       : 'The file is encrypted, and cannot be restored without its passphrase.',
   );
+}
+
+async function checkDestination(
+  source: SnapshotSource,
+  path: string,
+  secret: string | undefined,
+): Promise<string | undefined> {
+  const byHeader = async (): Promise<Identity> => {
+    const { cluster, clusterUid } = await headerOf(await source.open());
+    return { name: cluster, uid: clusterUid };
+  };
+  return foreignFile(destinationOf(path), secret, source.identify ?? byHeader);
 }
 
 /** Follows a symbolic link, which a rename would replace. */

@@ -14,6 +14,7 @@ import { UsageError } from '../../local/usage.ts';
 import type { Client } from '../client.ts';
 import { clusterPath } from '../management.ts';
 import { say } from '../output.ts';
+import { findClusterObject, type Identity } from './origin.ts';
 
 const PART_BYTES = 1 << 20;
 const PROGRESS_MS = 1_000;
@@ -26,6 +27,8 @@ export interface SnapshotSource {
   label: string;
   /** The plain file. */
   open(): Promise<Chunks>;
+  /** Absent: the header says whose it is. */
+  identify?(): Promise<Identity>;
 }
 
 export interface SnapshotFile extends SnapshotSource {
@@ -140,5 +143,9 @@ export async function openSnapshot(path: string, flags: KeyFlags): Promise<Snaps
 export function download(system: Client, name: string, scheduled?: string): SnapshotSource {
   const query = scheduled === undefined ? '' : `?${new URLSearchParams({ scheduled })}`;
   const path = clusterPath(name, 'snapshot') + query;
-  return { label: `the snapshot of ${name}`, open: async () => (await system.transfer('GET', path)).body };
+  return {
+    label: `the snapshot of ${name}`,
+    open: async () => (await system.transfer('GET', path)).body,
+    identify: async () => (await findClusterObject(system, name))?.metadata ?? { name },
+  };
 }

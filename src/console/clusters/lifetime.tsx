@@ -92,6 +92,12 @@ export function DeleteDialog({ access, cluster }: ClusterProps): VNode {
       <p>
         This erases every object and key of the cluster, and cannot be undone. Download a snapshot first to keep a copy.
       </p>
+      {cluster.spec.deletionProtection && (
+        <p class="note">
+          This cluster has deletion protection. Its owner must first run{' '}
+          <code>{commandLine('gunwale', 'cluster', 'update', name, '--no-deletion-protection')}</code>.
+        </p>
+      )}
       <Field label={`Type ${name} to confirm`} value={typed} onChange={setTyped} />
     </Dialog>
   );

@@ -36,6 +36,7 @@ export function Facts({ cluster }: { cluster: ClusterObject }): VNode {
     ['Kubernetes', versionOf(cluster)],
     ['Age', <Age key="age" time={metadata.creationTimestamp} />],
     ['Expires', <Expiry key="expiry" time={status?.expiresAt} />],
+    ['Deletion protection', spec.deletionProtection ? 'On' : undefined],
     ['Replicas', String(placementOf(cluster).replicas ?? '')],
     ['Jurisdiction', spec.jurisdiction],
     ['Cloned from', spec.from],

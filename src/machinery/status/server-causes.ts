@@ -3,6 +3,7 @@ import type { StatusError } from './status.ts';
 
 export type ServerCause =
   | 'ClusterSuspended'
+  | 'OperationInProgress'
   | 'StorageLost'
   | 'RootKeyMissing'
   | 'RootKeyMismatch'

@@ -20,6 +20,7 @@ import {
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { expiryWarning } from '../../tenants/ttl.ts';
 import { admitBulkChange } from '../quotas/operations.ts';
 import { admitLimits } from '../quotas/operator-limits.ts';
 import { retainRestrictions } from '../quotas/retained.ts';
@@ -110,6 +111,8 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (errors.length > 0) throw invalid(CLUSTER_KIND, name, errors);
   if (!isSuperuser(ctx.user)) await requirePrivileges(ctx, deployment, cluster, old);
   if (old !== undefined && isChanged(cluster, old)) await requireUnfrozen(ctx, old, 'changing it');
+  const warning = old && expiryWarning(old, cluster.spec, deployment.now());
+  if (warning !== undefined) ctx.warnings.push(warning);
   await admitBulkChange(attributes, deployment);
   // Last, because it reads the cluster's objects and names them.
   await checkVersion(attributes, deployment);

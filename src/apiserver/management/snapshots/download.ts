@@ -71,14 +71,14 @@ async function* flushing(source: Source, meter: TransferMeter): Source {
 
 export const snapshot: Subresource = {
   async GET(request) {
-    const { tenant, deployment, url } = request;
+    const { tenant, deployment, url, cluster } = request;
     const { signal } = request.request;
     const name = url.searchParams.get('scheduled');
     await admitOperation(request, 'download');
     const meter = new TransferMeter(request);
     const source =
       name === null
-        ? snapshotChunks(await ObjectReader.open(meter.over(tenant)), deployment.now(), signal)
+        ? snapshotChunks(await ObjectReader.open(meter.over(tenant)), deployment.now(), signal, cluster.metadata.uid)
         : await new SnapshotBucket(request, meter).open(name);
     return snapshotResponse(flushing(source, meter), signal);
   },

@@ -135,12 +135,14 @@ export async function* snapshotChunks(
   reader: ObjectReader,
   now: Date,
   signal?: AbortSignal,
+  clusterUid?: string,
 ): AsyncGenerator<Buffer, void> {
   const { config, revision } = reader;
   const settings = savedSettings(config);
   const header = jsonLine({
     ...formatFor(settings),
     cluster: config.tenant.name,
+    clusterUid,
     createdAt: now.toISOString(),
     revision,
     settings,

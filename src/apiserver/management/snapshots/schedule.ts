@@ -184,7 +184,7 @@ async function* saveAndCheck(
   const saved = failed ? undefined : (await bucket.list()).find((each) => each.revision === revision);
   const name = saved?.name ?? snapshotName(now, revision);
   if (saved === undefined) {
-    const chunks = snapshotChunks(await ObjectReader.open(tenant), now);
+    const chunks = snapshotChunks(await ObjectReader.open(tenant), now, undefined, managed.cluster.metadata.uid);
     yield* bucket.write(name, encrypted(chunks, 'root-key', deployment.env.GUNWALE_ROOT_KEY!));
   }
   return { ...(yield* check(bucket, name)), status: { lastSnapshot: { name, time: now.toISOString(), revision } } };

@@ -1,0 +1,65 @@
+/** Tells whether a snapshot is of the cluster that a command names. */
+import { createReadStream, statSync } from 'node:fs';
+import { decrypted } from '../../apiserver/management/snapshots/envelope.ts';
+import {
+  type Chunks,
+  initialReadState,
+  SnapshotError,
+  type SnapshotHeader,
+  verifiedLines,
+} from '../../apiserver/management/snapshots/format.ts';
+import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { type Client, RequestError } from '../client.ts';
+import { clusterPath } from '../management.ts';
+
+/** As much as is known of a cluster. */
+export type Identity = Pick<ClusterObject['metadata'], 'name' | 'uid' | 'creationTimestamp'>;
+
+/** Undefined if it cannot be read: a user may have access only to a subresource. */
+export function findClusterObject(system: Pick<Client, 'json'>, name: string): Promise<ClusterObject | undefined> {
+  return system.json<ClusterObject>('GET', clusterPath(name)).catch((error: unknown) => {
+    if (error instanceof RequestError) return undefined;
+    throw error;
+  });
+}
+
+/** Describes the snapshot, unless it is of this cluster. */
+export function foreignSnapshot(
+  header: SnapshotHeader,
+  { name, uid, creationTimestamp }: Identity,
+): string | undefined {
+  const { cluster, clusterUid, createdAt } = header;
+  const isForeign =
+    clusterUid !== undefined && uid !== undefined
+      ? clusterUid !== uid
+      : cluster !== name || Date.parse(createdAt) < Date.parse(creationTimestamp ?? '');
+  if (!isForeign) return undefined;
+  const source =
+    cluster === name ? `another cluster named ${name} (deleted, or of another deployment)` : `cluster ${cluster}`;
+  return `a snapshot of ${source}, saved at ${createdAt}`;
+}
+
+/** Reads no further than the header. */
+export async function headerOf(plain: Chunks): Promise<SnapshotHeader> {
+  const state = initialReadState();
+  for await (const _ of verifiedLines(plain, state)) break;
+  return state.header!;
+}
+
+/** Describes the file, unless it is missing, empty or a snapshot of this cluster. */
+export async function foreignFile(
+  path: string,
+  secret: string | undefined,
+  identify: () => Promise<Identity>,
+): Promise<string | undefined> {
+  if (!statSync(path, { throwIfNoEntry: false })?.size) return undefined;
+  let isEncrypted = false;
+  const secretFor = (): string => {
+    isEncrypted = true;
+    if (secret === undefined) throw new SnapshotError('no passphrase');
+    return secret;
+  };
+  const header = await headerOf(decrypted(createReadStream(path), secretFor)).catch(() => undefined);
+  if (header !== undefined) return foreignSnapshot(header, await identify());
+  return isEncrypted ? 'a snapshot that is encrypted with another key' : 'not a snapshot that this version can read';
+}
