@@ -18,6 +18,7 @@ const SLOW = [
   'alarms',
   'cost',
   'deploy-guards',
+  'deploy-settings',
   'deploy-upgrade',
   'destroy',
   'destroy-guards',

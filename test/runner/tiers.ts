@@ -197,6 +197,7 @@ export function fullTier(): Groups {
         prepare: [node('test/edge/acceptance/install-helm.ts')],
       },
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
+      { ...suite('mistakes', vitest('cli', 'mistakes.e2e')), requires: [networkNamespace, program('script')] },
       {
         ...suite('providers', vitest('cli', 'providers.e2e')),
         requires: [networkNamespace, program('curl')],

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import type { AddressInfo, Server } from 'node:net';
 import { join } from 'node:path';
 import { projectFile } from '../../../src/local/project.ts';
+import { shellWord } from '../../../src/util/shell.ts';
 
 export interface Outcome {
   code: number | null;
@@ -58,6 +59,21 @@ export function launch([program, ...args]: string[], cwd: string, env: NodeJS.Pr
 
 export function gunwale(args: string[], cwd: string, env?: NodeJS.ProcessEnv): Running {
   return launch([process.execPath, projectFile('src/cli/gunwale.mjs'), ...args], cwd, env);
+}
+
+/** Runs the command in a pseudo-terminal, and types `keys` at each question. All its output is in `stdout`. */
+export async function inTerminal(args: string[], keys: string, cwd: string, env?: NodeJS.ProcessEnv): Promise<Outcome> {
+  const command = [process.execPath, projectFile('src/cli/gunwale.mjs'), ...args].map(shellWord).join(' ');
+  const child = spawn('script', ['-qec', `exec ${command}`, '/dev/null'], {
+    cwd,
+    env: { PATH: process.env.PATH, HOME: join(cwd, '.home'), ...OFFLINE, ...env },
+  });
+  let [stdout, answered] = ['', 0];
+  child.stdout.on('data', (chunk) => {
+    stdout += chunk;
+    for (; answered < stdout.split('[y/N]').length - 1; answered++) child.stdin.write(keys);
+  });
+  return { code: (await once(child, 'close'))[0], stdout, stderr: '' };
 }
 
 /** Standard output of a program that must succeed. */
