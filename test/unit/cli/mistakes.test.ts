@@ -27,7 +27,10 @@ import { issue } from '../../support/tls.ts';
 const SNAPSHOT = readFileSync(join(import.meta.dirname, '../apiserver/management/snapshots/testdata/v1.jsonl'));
 const SOURCE = { label: 'the snapshot', open: async () => [SNAPSHOT] };
 const [EARLY, LATE] = ['2026-01-01T00:00:00Z', '2026-01-02T00:00:00Z'];
-const BUSY = { message: 'a move is in progress', details: { causes: [{ reason: 'OperationInProgress' }] } };
+const BUSY = {
+  message: 'a move is in progress',
+  details: { causes: [{ reason: 'OperationInProgress', message: '' }] },
+};
 const CLOSED = { authentication: { anonymous: { enabled: false, conditions: [] } } };
 
 function captureStderr(): string[] {
