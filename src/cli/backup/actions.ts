@@ -116,7 +116,9 @@ export async function verify(path: string, flags: BackupFlags & { output?: strin
 export async function extract(path: string, name: string, snapshot: string, flags: BackupFlags): Promise<void> {
   const backup = await openOffline(path, flags);
   requireSection(backup, name);
-  await saveSnapshot({ label: path, open: async () => snapshotIn(backup.section(name)) }, snapshot, {});
+  // `--key-file` is the root key here, not a passphrase.
+  const { yes, dryRun } = flags;
+  await saveSnapshot({ label: path, open: async () => snapshotIn(backup.section(name)) }, snapshot, { yes, dryRun });
 }
 
 export async function prepare(path: string, flags: BackupFlags): Promise<void> {

@@ -24,9 +24,8 @@ function declareVerify(parent: Command): void {
 }
 
 function declareExtract(parent: Command): void {
-  withKeyFile(
-    parent.command('extract <file> <name> <snapshot>').description("write one cluster's objects to a snapshot"),
-  )
+  const summary = "write one cluster's objects to a snapshot";
+  withConfirmFlags(withKeyFile(parent.command('extract <file> <name> <snapshot>').description(summary)))
     .option('--data <dir>', 'the data folder that has the root key (.gunwale)')
     .action(async (file: string, name: string, snapshot: string, flags: BackupFlags) =>
       (await import('./actions.ts')).extract(file, clusterName(name), snapshot, flags),

@@ -64,6 +64,8 @@ class Rebuild {
 
   /** Creates the Cluster object again if it was deleted. Returns whether there is one. */
   async recreate({ name, head }: VerifiedSection, object: ClusterObject | undefined): Promise<boolean> {
+    // The operator's first request creates or upgrades `system`. If this fails, so does the next, with the reason.
+    await this.#operator.json('GET', '/clusters/system/version').catch(() => undefined);
     const request: RecreateRequest = { head: head!, object, dryRun: this.#dryRun };
     this.#recreation = await this.#call<RecreateResult>('recreate', name, request);
     const { created, warnings } = this.#recreation;

@@ -13,7 +13,10 @@ import { type Client, RequestError } from '../client.ts';
 import { clusterPath } from '../management.ts';
 
 /** As much as is known of a cluster. */
-export type Identity = Pick<ClusterObject['metadata'], 'name' | 'uid' | 'creationTimestamp'>;
+export type Identity = Pick<ClusterObject['metadata'], 'name' | 'uid' | 'creationTimestamp'> & {
+  /** The time of the new snapshot, if that is in the past. */
+  savedAt?: string;
+};
 
 /** Undefined if it cannot be read: a user may have access only to a subresource. */
 export function findClusterObject(system: Pick<Client, 'json'>, name: string): Promise<ClusterObject | undefined> {
@@ -60,6 +63,12 @@ export async function foreignFile(
     return secret;
   };
   const header = await headerOf(decrypted(createReadStream(path), secretFor)).catch(() => undefined);
-  if (header !== undefined) return foreignSnapshot(header, await identify());
+  if (header !== undefined) {
+    const identity = await identify();
+    const isNewer = Date.parse(header.createdAt) > Date.parse(identity.savedAt ?? '');
+    return (
+      foreignSnapshot(header, identity) ?? (isNewer ? `a newer snapshot, saved at ${header.createdAt}` : undefined)
+    );
+  }
   return isEncrypted ? 'a snapshot that is encrypted with another key' : 'not a snapshot that this version can read';
 }

@@ -63,8 +63,8 @@ async function checkDestination(
   secret: string | undefined,
 ): Promise<string | undefined> {
   const byHeader = async (): Promise<Identity> => {
-    const { cluster, clusterUid } = await headerOf(await source.open());
-    return { name: cluster, uid: clusterUid };
+    const { cluster, clusterUid, createdAt } = await headerOf(await source.open());
+    return { name: cluster, uid: clusterUid, savedAt: createdAt };
   };
   return foreignFile(destinationOf(path), secret, source.identify ?? byHeader);
 }

@@ -2,7 +2,9 @@
 import type { Buffer } from 'node:buffer';
 import { type Query, visitPage } from '../../../keyspace/single-page.ts';
 import { passiveOf } from '../../../keyspace/view.ts';
+import { traitsOf } from '../../../protocol/cluster-traits.ts';
 import type { Consistency, ListRequest, StoredRecord } from '../../../protocol/keyspace.ts';
+import { tenantUidParts } from '../../../protocol/placement.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { lineOf } from '../snapshots/entries.ts';
 import { joinLines, jsonLine } from '../snapshots/format.ts';
@@ -45,7 +47,8 @@ export async function openSection(
     yield joinLines([jsonLine(head), ...records.flatMap((record) => (record ? [recordLineOf(record)] : []))]);
     for (const prefix of CARRIED_PREFIXES) yield* pages({ prefix }, recordLineOf);
     yield* pages(BOOTSTRAP_TOKENS, lineOf);
-    yield* snapshotChunks(reader, deployment.now(), signal);
+    const clusterUid = traitsOf(ref.uid).inDirectory ? tenantUidParts(ref.uid).objectUid : undefined;
+    yield* snapshotChunks(reader, deployment.now(), signal, clusterUid);
   }
   return chunks();
 }

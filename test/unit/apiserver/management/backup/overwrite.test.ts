@@ -2,9 +2,10 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { generateRootKey } from '../../../../../src/apiserver/tenants/root-key.ts';
-import { writeBackup } from '../../../../../src/cli/backup/actions.ts';
-import { BackupEncoder } from '../../../../../src/cli/backup/file.ts';
+import { extract, writeBackup } from '../../../../../src/cli/backup/actions.ts';
+import { BackupEncoder, BackupFile } from '../../../../../src/cli/backup/file.ts';
 import { rootKeysByFingerprint } from '../../../../../src/cli/backup/keys.ts';
+import { restoreCluster } from '../../../../../src/cli/backup/restore.ts';
 import { CLUSTERS } from '../lifecycle/support.ts';
 import { newPath, Site } from './support.ts';
 
@@ -124,4 +125,33 @@ it('keeps an incomplete backup that has the only copy of a cluster', async () =>
   await site.lose('new');
   await expect(save(site)).rejects.toThrow('incomplete');
   expect([read(), read('.incomplete.kept-1')]).toEqual([whole, partial]);
+});
+
+it("extracts over the cluster's older snapshot, and keeps any other file", async () => {
+  const site = await Site.deploy();
+  await site.create('dev');
+  const [older, newer, keyFile] = [await site.save(), await site.save(), newPath()];
+  writeFileSync(keyFile, site.rootKey);
+  const flags = { keyFile, data: newPath(), yes: true };
+  for (const backup of [older, newer, newer]) await extract(backup.path, 'dev', path, flags);
+  const snapshot = read();
+  await extract(newer.path, 'default', path, { ...flags, dryRun: true });
+  expect([files(), read()]).toEqual([['file'], snapshot]);
+  await extract(older.path, 'dev', path, flags);
+  expect([read('.kept-1'), printed]).toEqual([snapshot, expect.stringContaining('is a newer snapshot')]);
+  await save(site);
+  const backup = read();
+  await extract(path, 'dev', path, flags);
+  expect(read('.kept-3')).toBe(backup);
+});
+
+it('keeps no file for a cluster that was deleted and restored', async () => {
+  const site = await Site.deploy();
+  await site.create('dev');
+  await save(site);
+  await remove(site, 'dev');
+  const keys = await rootKeysByFingerprint([site.rootKey]);
+  await restoreCluster(site.operator, await BackupFile.open(path, keys), 'dev', keys);
+  await save(site);
+  expect(files()).toEqual(['file']);
 });
