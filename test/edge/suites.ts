@@ -54,6 +54,7 @@ const FEATURES = [
   'command',
   'controller-limits',
   'credentials',
+  'deleted-cluster',
   'encryption',
   'ingress',
   'limit-rules',

@@ -61,7 +61,7 @@ const SLOW_SCENARIOS = [
   'harness/checks',
 ].map((name) => `test/unit/${name}.test.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
-const RELEASE_UPGRADES = ['deployments', 'egress'].map((name) => `test/upgrade/${name}.upgrade.ts`);
+const RELEASE_UPGRADES = ['deleted-cluster', 'deployments', 'egress'].map((name) => `test/upgrade/${name}.upgrade.ts`);
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
 const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/mixed/main.ts', ...args));
