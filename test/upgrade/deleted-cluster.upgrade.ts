@@ -1,7 +1,10 @@
 /** A cluster that a release saved and deleted comes back after the upgrade. */
+import 'reflect-metadata';
 import { execFileSync } from 'node:child_process';
+import { KeyObject } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509';
 import { expect, onTestFinished, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { findKubectl } from '../runner/kubectl.ts';
@@ -12,16 +15,18 @@ import { ClusterApi, CORE, command, create, populate } from './support.ts';
 const REQUESTS = '/apis/certificates.k8s.io/v1/certificatesigningrequests';
 
 /** The fields of a kubeconfig's user, with a certificate that the cluster's CA signed. */
-async function clientCertificate(api: ClusterApi, folder: string): Promise<object> {
-  const key = join(folder, 'client.key');
-  const args = ['req', '-new', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-subj', '/CN=carol'];
-  const request = execFileSync('openssl', args, { stdio: ['ignore', 'pipe', 'ignore'] }).toString('base64');
+async function clientCertificate(api: ClusterApi): Promise<object> {
+  const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
+  const keys = (await crypto.subtle.generateKey(algorithm, true, ['sign', 'verify'])) as CryptoKeyPair;
+  const csr = await Pkcs10CertificateRequestGenerator.create({ name: 'CN=carol', keys, signingAlgorithm: algorithm });
+  const key = KeyObject.from(keys.privateKey as never).export({ type: 'pkcs8', format: 'pem' });
+  const request = btoa(csr.toString('pem'));
   const spec = { request, signerName: 'kubernetes.io/kube-apiserver-client', usages: ['client auth'] };
   await create(api, REQUESTS, { metadata: { name: 'carol' }, spec });
   await api.merge(`${REQUESTS}/carol/approval`, { status: { conditions: [{ type: 'Approved', status: 'True' }] } });
   const certificate = async (): Promise<unknown> => (await api.get(`${REQUESTS}/carol`)).json.status.certificate;
   await expect.poll(certificate, { timeout: 30_000 }).toBeDefined();
-  return { 'client-certificate-data': await certificate(), 'client-key': key };
+  return { 'client-certificate-data': await certificate(), 'client-key-data': btoa(String(key)) };
 }
 
 test.each([
@@ -41,7 +46,7 @@ test.each([
     await command(server, ['cluster', 'create', 'dev', '--watch-limit=500', '--kubernetes-version=1.37'], root);
     writeFileSync(admin, await command(server, ['cluster', 'kubeconfig', 'dev'], root));
     const token = await populate(new ClusterApi(admin));
-    const certificate = await clientCertificate(new ClusterApi(admin), folder);
+    const certificate = await clientCertificate(new ClusterApi(admin));
     const specOf = async (project?: string): Promise<unknown> =>
       JSON.parse(await command(server, ['cluster', 'get', 'dev', '-o', 'json'], project)).spec;
     const spec = await specOf(root);
