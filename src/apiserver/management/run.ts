@@ -136,16 +136,14 @@ export class Run implements Fence {
   }
 }
 
-/** For an operation that a request carries out. After it is superseded it starts again. Throws 409 if it meets another. */
-export function asOperation<T>(tenant: Tenant, kind: OperationKind, act: (fenced: Tenant) => Promise<T>): Promise<T> {
-  return repeatIfSuperseded(async () => {
-    const run = new Run(tenant);
-    // A request that is refused must not supersede the run that it has met.
-    const found = await operationInProgress(run.tenant);
-    const met = (found ?? kind) === kind ? await run.begin(kind) : found;
-    if (met !== undefined) throw operationConflict(tenant.ref.name, met);
-    return act(run.tenant);
-  });
+/** For a request that carries out an operation. Throws 409 if it meets another. */
+export async function startOperation(tenant: Tenant, kind: OperationKind): Promise<Run> {
+  const run = new Run(tenant);
+  // A request that is refused must not supersede the run that it has met.
+  const found = await operationInProgress(run.tenant);
+  const met = (found ?? kind) === kind ? await run.begin(kind) : found;
+  if (met !== undefined) throw operationConflict(tenant.ref.name, met);
+  return run;
 }
 
 /**
@@ -161,7 +159,8 @@ export function betweenOperations<T>(tenant: Tenant, act: (fenced: Tenant) => Pr
   });
 }
 
-async function repeatIfSuperseded<T>(work: () => Promise<T>): Promise<T> {
+/** A request has no scheduler that would repeat it. `work` must read again all that it depends on. */
+export async function repeatIfSuperseded<T>(work: () => Promise<T>): Promise<T> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     try {
       return await work();

@@ -13,7 +13,7 @@ import { bootstrap } from '../bootstrap/index.ts';
 import { expressionLimitError } from '../config/expression-limits.ts';
 import { SETTING_NAMES } from '../config/index.ts';
 import { readBody } from '../context/body.ts';
-import { asOperation, betweenOperations } from '../management/run.ts';
+import { betweenOperations, repeatIfSuperseded, startOperation } from '../management/run.ts';
 import type { Resharding } from '../management/shards/reshard.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { answerError } from '../request/error-response.ts';
@@ -56,7 +56,9 @@ export function serveCluster(
     if (stored === undefined) throw notFound(CLUSTERS, NAME);
     const { placement, adminToken, settings } = stored;
     const clientCertificates = settings.edgeClientCertificates === true;
-    return { name: NAME, placement, adminToken, clientCertificates, kubernetesVersion: releaseOf(stored) };
+    const { settingsStatus } = await import('../management/settings/status.ts');
+    const shown = { settings: settingsStatus(tenant, stored).settings, flags: settings.flags as ClusterInfo['flags'] };
+    return { name: NAME, placement, adminToken, clientCertificates, kubernetesVersion: releaseOf(stored), ...shown };
   });
 }
 
@@ -155,7 +157,8 @@ async function apply(
   if (dryRun) return stored;
   if (stored.state === 'provisioning') {
     const { reshard } = await import('../management/shards/reshard.ts');
-    await asOperation(tenant, 'provisioning', async (fenced) => {
+    await repeatIfSuperseded(async () => {
+      const { tenant: fenced } = await startOperation(tenant, 'provisioning');
       if ((await fenced.settings())?.state !== 'provisioning') return;
       await allSteps(reshard({ deployment, tenant: fenced }, shards ?? []));
       await fenced.updateSettings((current) => withState(current, undefined));

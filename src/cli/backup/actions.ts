@@ -7,26 +7,38 @@ import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { shellWord } from '../../util/shell.ts';
 import { Client } from '../client.ts';
+import { type ConfirmFlags, confirm } from '../confirm.ts';
 import { printJson, printTable, say } from '../output.ts';
-import { replaceFile, saveSnapshot } from '../snapshot/save.ts';
+import { destinationOf, replaceFile, saveSnapshot } from '../snapshot/save.ts';
 import { openSnapshot } from '../snapshot/source.ts';
 import { clusterUrl, findTarget } from '../target.ts';
 import { BackupEncoder, BackupFile, isBackup, type Manifest } from './file.ts';
 import { CONFIG_FILE, prepareFolder, readFolderKeys } from './folder.ts';
-import { type BackupFlags, findRootKeys } from './keys.ts';
+import { type BackupFlags, findRootKeys, type RootKeys } from './keys.ts';
+import { lossOf } from './overwrite.ts';
 import { deploymentInfo, type Outcome, restoreCluster, restoreDeployment, restoreSection } from './restore.ts';
-import { backupChunks } from './save.ts';
+import { backupChunks, type Operator } from './save.ts';
 import { snapshotIn } from './section.ts';
 import { requireSection, verifyBackup, verifySection } from './verify.ts';
 
 /** Finding out that a cluster's storage is lost can take a while. */
 export const REQUEST_MS = 120_000;
 
+const KEPT = 'It will be kept beside the new file.';
+
 const OUTCOMES = {
   Restored: 'is restored',
+  Recreated: 'was deleted, and is restored with its spec, keys and credentials',
   Unchanged: 'was already restored from this file',
   Kept: 'still has its own storage, and was left as it is',
 } as const;
+
+const PLANS: Record<keyof typeof OUTCOMES, string> = {
+  Restored: 'would be restored',
+  Recreated: 'was deleted, and would be restored with its spec, keys and credentials',
+  Unchanged: OUTCOMES.Unchanged,
+  Kept: 'still has its own storage, and would be left as it is',
+};
 
 /** `folder` is where the deployment's keys may be. */
 function connect(flags: BackupFlags): { operator: Client; folder: string; localData: string | undefined } {
@@ -44,20 +56,40 @@ function requireComplete({ missing }: Manifest, consequence: string): void {
 export async function save(path: string, flags: BackupFlags): Promise<void> {
   const { operator, folder, localData } = connect(flags);
   const { keyId, local } = await deploymentInfo(operator);
-  const rootKey = (await findRootKeys(folder, flags.keyFile)).get(keyId);
+  const keys = await findRootKeys(folder, flags.keyFile);
+  const rootKey = keys.get(keyId);
   if (rootKey === undefined)
     throw new UsageError("A backup is encrypted under the deployment's root key: pass --key-file with it.");
   if (local && localData === undefined)
     throw new UsageError('The keys of a local deployment are in its data folder: run this there, with --data.');
-  await writeBackup(path, operator, new BackupEncoder(rootKey, local ? readFolderKeys(localData!) : undefined));
+  const encoder = new BackupEncoder(rootKey, local ? readFolderKeys(localData!) : undefined);
+  await writeBackup(path, operator, encoder, { ...flags, keys });
 }
 
-/** Throws UsageError if a cluster is missing from the file. */
-export async function writeBackup(path: string, operator: Client, encoder: BackupEncoder): Promise<void> {
+/** Throws UsageError if a cluster is missing from the file. `keys` may open the file that is replaced. */
+export async function writeBackup(
+  path: string,
+  operator: Operator,
+  encoder: BackupEncoder,
+  { keys, ...flags }: ConfirmFlags & { keys: RootKeys },
+): Promise<void> {
   const { manifest } = encoder;
   // The earlier file may have the only copy of what is missing now.
   const suffix = (): string => (manifest.missing.length > 0 && existsSync(path) ? '.incomplete' : '');
-  const written = await replaceFile(path, backupChunks(operator, encoder), suffix);
+  const keeps = async (existing: string): Promise<boolean> => {
+    const { warning, notice } = await lossOf(existing, encoder, keys);
+    if (notice !== undefined) say(notice);
+    await confirm([warning && `${warning} ${KEPT}`], flags);
+    return warning !== undefined;
+  };
+  if (flags.dryRun) {
+    const destination = destinationOf(path);
+    for await (const _ of backupChunks(operator, encoder));
+    await keeps(destination + suffix());
+    say(`Would save ${manifest.clusters.length} clusters to ${destination + suffix()}. Nothing was changed.`);
+    return requireComplete(manifest, 'The backup would be incomplete.');
+  }
+  const written = await replaceFile(path, backupChunks(operator, encoder), suffix, keeps);
   say(
     `Saved ${manifest.clusters.length} clusters to ${written}. Restoring them takes the root key: keep it elsewhere.`,
   );
@@ -84,7 +116,9 @@ export async function verify(path: string, flags: BackupFlags & { output?: strin
 export async function extract(path: string, name: string, snapshot: string, flags: BackupFlags): Promise<void> {
   const backup = await openOffline(path, flags);
   requireSection(backup, name);
-  await saveSnapshot({ label: path, open: async () => snapshotIn(backup.section(name)) }, snapshot, {});
+  // `--key-file` is the root key here, not a passphrase.
+  const { yes, dryRun } = flags;
+  await saveSnapshot({ label: path, open: async () => snapshotIn(backup.section(name)) }, snapshot, { yes, dryRun });
 }
 
 export async function prepare(path: string, flags: BackupFlags): Promise<void> {
@@ -110,17 +144,27 @@ export async function restore(path: string, flags: BackupFlags & { cluster?: str
       `${flags.data} does not exist: make it with "gunwale backup prepare", and start or deploy it.`,
     );
   const { operator, folder } = connect(flags);
+  if (flags.dryRun && (await deploymentInfo(operator)).protocol === undefined)
+    throw new UsageError(
+      'This server cannot check a restore: upgrade it, or leave out --dry-run. Nothing was changed.',
+    );
   if (cluster !== undefined && !(await isBackup(path))) {
     const section = await verifySection(cluster, (await openSnapshot(path, flags)).open);
-    return report(await restoreSection(operator, section, section.checksum));
+    return report(await restoreSection(operator, section, section.checksum, flags), flags);
   }
   const keys = await findRootKeys(folder, flags.keyFile);
   const backup = await BackupFile.open(path, keys);
-  if (cluster !== undefined) return report(await restoreCluster(operator, backup, cluster, keys));
-  report(await restoreDeployment(operator, backup, await verifyBackup(backup)));
+  if (cluster !== undefined) return report(await restoreCluster(operator, backup, cluster, keys, flags), flags, backup);
+  report(await restoreDeployment(operator, backup, await verifyBackup(backup), flags), flags, backup);
   requireComplete(backup.manifest, 'The backup lacks some clusters: restore each from another file with --cluster.');
 }
 
-function report(outcome: Outcome): void {
-  for (const [name, result] of outcome) say(`Cluster ${name} ${OUTCOMES[result]}.`);
+function report(outcome: Outcome, { dryRun }: ConfirmFlags, backup?: BackupFile): void {
+  for (const [name, result] of outcome) say(`Cluster ${name} ${(dryRun ? PLANS : OUTCOMES)[result]}.`);
+  if (backup !== undefined && [...outcome.values()].some((result) => result === 'Restored' || result === 'Recreated'))
+    say(
+      `Warning: a restore brings back the credentials, keys and permissions of ${backup.manifest.createdAt}. ` +
+        'Repeat any revocation or key rotation since then.',
+    );
+  if (dryRun) say('Nothing was changed.');
 }

@@ -1,4 +1,4 @@
-/** How far a cluster's rebuild has come. Every write of objects is conditional on this record. */
+/** How far a cluster's rebuild has come. */
 
 import type { Release } from '../../../machinery/api/releases.ts';
 import { conflict } from '../../../machinery/status/status.ts';
@@ -9,11 +9,10 @@ import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { GuardedRecord, readJson } from '../guarded-record.ts';
+import { REBUILD_KEY } from '../operation-state.ts';
 import type { RebuildRequest, RebuildStatus } from './protocol.ts';
 
-const KEY = '/gunwale/rebuild';
-
-export interface Rebuild extends RebuildStatus, Omit<RebuildRequest, 'head' | 'kubernetesVersion'> {
+export interface Rebuild extends RebuildStatus, Omit<RebuildRequest, 'head' | 'kubernetesVersion' | 'successor'> {
   /** The version that the cluster had before a plain snapshot was written, to which it returns. */
   finalVersion?: Release | undefined;
   /** As saved. */
@@ -22,11 +21,18 @@ export interface Rebuild extends RebuildStatus, Omit<RebuildRequest, 'head' | 'k
 }
 
 export class Progress extends GuardedRecord<Rebuild> {
-  protected readonly key: string = KEY;
+  protected readonly key: string = REBUILD_KEY;
 
   static async read(tenant: Tenant): Promise<Progress | undefined> {
-    const stored = await readJson<Rebuild>(tenant, KEY);
+    const stored = await readJson<Rebuild>(tenant, REBUILD_KEY);
     return stored && new Progress(tenant, stored.value, stored.revision);
+  }
+
+  /** A crash may come between a cluster's release and the record of it. */
+  async hasServed(): Promise<boolean> {
+    if (this.value.phase !== 'Writing') return this.value.phase === 'Done';
+    const stored = await this.tenant.settings();
+    return (stored?.interrupted ?? stored?.state) !== 'restoring';
   }
 
   get status(): RebuildStatus {
@@ -36,7 +42,7 @@ export class Progress extends GuardedRecord<Rebuild> {
   /** As in a restore, this lifts the revision above any that was served, frees history and suspends the storage quota. */
   advance(now: Date, scope?: 'everyShard'): Operation[] {
     const advanceTo = Math.max(now.getTime() * REVISIONS_PER_MS, this.value.revision + 1);
-    return [scope ? compactEveryShard(advanceTo) : { type: 'compact', key: KEY, advanceTo }];
+    return [scope ? compactEveryShard(advanceTo) : { type: 'compact', key: REBUILD_KEY, advanceTo }];
   }
 
   protected changed(): Error {
