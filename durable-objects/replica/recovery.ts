@@ -18,11 +18,11 @@ const LEAST_JUMP = 2 ** 32;
 const TAIL_ENTRIES = 64;
 
 export function standingOf(log: RaftLog, state: StateMachine, group: Group | undefined): Standing {
-  const { revision, applied } = state.scalars;
+  const { revision, policy: policyRevision, applied } = state.scalars;
   const { voters, votersOutgoing } = log.membership;
   const lastIndex = log.lastIndex();
   const position = { lastIndex, lastTerm: log.term(lastIndex)!, lastWriteAt: lastWriteAt(log, state) };
-  return { ...position, revision, applied, voters, votersOutgoing, highestId: log.highestId, group };
+  return { ...position, revision, policyRevision, applied, voters, votersOutgoing, highestId: log.highestId, group };
 }
 
 function lastWriteAt(log: RaftLog, { scalars }: StateMachine): number {

@@ -123,7 +123,9 @@ export class TenantHandle implements Tenant {
 
   async awaitReplicas(): Promise<number> {
     if (this.#options.map.shards === undefined) await this.settings();
-    return (await this.#mapped().awaitReplicas?.()) ?? 0;
+    const keyspace = this.#mapped();
+    await keyspace.enforcePolicy?.(await keyspace.policyRevision());
+    return (await keyspace.awaitReplicas?.()) ?? 0;
   }
 
   #mapped(): KeyspaceView {

@@ -10,6 +10,7 @@ import { LayoutStore } from './layout-store.ts';
 import { realTime } from './line.ts';
 import { ShardMembers } from './members.ts';
 import { nearbyReplica } from './nearby.ts';
+import { idlePolicyRevision } from './passive.ts';
 import { Remembering } from './recent-records.ts';
 import { awaitShard } from './replicated.ts';
 import type { Route } from './route.ts';
@@ -48,19 +49,26 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
   };
   const shards = new Map(shardNames(tenant.shards).map((name) => [name, connect(name)]));
   const open = (name: string) => shards.get(name)!();
-  const combine = (shard: OpenShard): KeyspaceView => combineShards(tenant, shard);
-  const passive = combine((name) => {
+  const main = routeOf(env, tenant, MAIN, keep)!;
+  const confirmation = { keep, readIdle: () => idlePolicyRevision(main) };
+  const openPassive: OpenShard = (name) => {
     const route = routeOf(env, tenant, name, keep)!;
     return { keyspace: clientOf(route, 'passive'), floor: route.memory.floor };
-  });
+  };
+  const passive = combineShards(tenant, openPassive, { isPassive: true });
   const awaitReplicas = async (): Promise<number> => {
     const names = shardNames(tenant.shards.filter((spec) => !isExpendable(spec)));
     const waits = names.map((name) => awaitShard(routeOf(env, tenant, name, keep)!, open(name).keyspace));
     return (await Promise.all(waits)).reduce((sum, count) => sum + count);
   };
-  const main = routeOf(env, tenant, MAIN, keep)!;
   const latestRevision = tenant.memory && latestInMain(tenant.shards, () => main.memory.seen);
-  return () => Object.assign(combine(open), { passive, awaitReplicas, latestRevision, found: main.join });
+  return () =>
+    Object.assign(combineShards(tenant, open, confirmation), {
+      passive,
+      awaitReplicas,
+      latestRevision,
+      found: main.join,
+    });
 }
 
 /** The members of a tenant's shard, to be changed; undefined where there is no such shard. */

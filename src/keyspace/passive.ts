@@ -6,6 +6,7 @@
 import type { GetResult, Revision } from '../protocol/keyspace.ts';
 import { type Answer, decodeAnswer, decodeGetAnswer, encodeFailure } from '../protocol/messages.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
+import type { Standing } from '../protocol/recovery.ts';
 import { faultCodeOf, faultIn } from '../protocol/storage-fault.ts';
 import type { Route } from './route.ts';
 import { callUnlessSilent, NO_KEYS } from './silence.ts';
@@ -127,5 +128,31 @@ function firstMajority(route: Route): Promise<Revision | undefined> {
       if (revisions.length * 2 > members.length) resolve(Math.max(...revisions));
     });
     Promise.all(pings).then(() => resolve(undefined), reject);
+  });
+}
+
+/**
+ * The policy revision in force, if a majority of the voters have applied their whole logs. One of them has every committed
+ * entry, so this is as current as a linearizable read. Undefined if a replica that responds first is busy, or a majority
+ * does not respond.
+ */
+export function idlePolicyRevision(route: Route): Promise<Revision | undefined> {
+  const { members } = route;
+  const isIdle = ({ applied, lastIndex, voters, votersOutgoing }: Standing): boolean =>
+    applied === lastIndex &&
+    votersOutgoing.length === 0 &&
+    voters.length === members.length &&
+    voters.every((id) => members.includes(id));
+  const revisions: Revision[] = [];
+  return new Promise((resolve, reject) => {
+    const reads = members.map(async (id) => {
+      const response = await peek(route, id, 'standing', new Uint8Array(0), 'impatient');
+      if (response?.status !== 'ok') return;
+      const standing = JSON.parse(new TextDecoder().decode(response.payload)) as Standing;
+      if (standing.policyRevision === undefined || !isIdle(standing)) resolve(undefined);
+      else if (revisions.push(standing.policyRevision) * 2 > members.length) resolve(Math.max(...revisions));
+    });
+    const ended = Promise.all(reads).then(() => resolve(undefined), reject);
+    route.keep?.(ended);
   });
 }

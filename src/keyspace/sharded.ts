@@ -23,6 +23,7 @@ import {
 } from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { within } from '../protocol/within.ts';
+import { type ConfirmationOptions, PolicyConfirmation } from './policy-confirmation.ts';
 import { MAIN, Placement, type ShardSpec } from './shards.ts';
 import { atLeader, type Floor, openNamespace, SideShard } from './side-shard.ts';
 import { isEmpty } from './single-page.ts';
@@ -53,7 +54,8 @@ interface Part {
  * are as with one; revisions of different shards have nothing to do with each other, as in kube-apiserver with an etcd
  * per resource. What crosses shards:
  *
- * - policy: a change of it in `main` raises the floor of the shard of leases before it is answered;
+ * - policy: a change of it in `main` raises the floor of the shard of leases before it is answered. If that fails,
+ *   `policy-confirmation.ts` bounds the delay;
  * - a namespace: a write into another shard is conditioned on the namespace in `main` by reading it, and fenced by its uid
  *   once the namespace is removed. A restore brings uids back, so a fence of a namespace that is alive is removed;
  * - the outbox: the rows of all shards are one list, and a row that depends on records elsewhere is always written;
@@ -61,16 +63,24 @@ interface Part {
  *   many, until the next recount.
  */
 export class ShardedKeyspace implements Store {
-  readonly #main: KeyspaceView;
+  readonly #main: Store;
+  readonly #bareMain: KeyspaceView;
   readonly #sides: readonly SideShard[];
   readonly #placement: Placement;
 
   /** `open` gives the client of a shard with the isolate's memory of its floor. */
-  constructor(shards: readonly ShardSpec[], open: (name: string) => { keyspace: Store; floor: Floor }) {
-    this.#main = open(MAIN).keyspace;
+  constructor(
+    shards: readonly ShardSpec[],
+    open: (name: string) => { keyspace: Store; floor: Floor },
+    options: ConfirmationOptions = {},
+  ) {
+    const main = open(MAIN);
+    const confirmation = new PolicyConfirmation(main.keyspace, main.floor.confirmed, options);
+    this.#bareMain = main.keyspace;
+    this.#main = confirmation.main;
     this.#sides = shards.map((spec) => {
       const { keyspace, floor } = open(spec.name);
-      return new SideShard(spec, this.#main, keyspace, floor);
+      return new SideShard(spec, confirmation, keyspace, floor);
     });
     this.#placement = new Placement(shards);
   }
@@ -132,7 +142,7 @@ export class ShardedKeyspace implements Store {
   }
 
   endTurn(): void {
-    this.#main.endTurn?.();
+    this.#bareMain.endTurn?.();
   }
 
   policyRevision(): Promise<Revision> {
@@ -141,6 +151,10 @@ export class ShardedKeyspace implements Store {
 
   policyChanges(after: Revision): Promise<PolicyChanges> {
     return this.#main.policyChanges(after);
+  }
+
+  async enforcePolicy(revision: Revision): Promise<void> {
+    await Promise.all(this.#sides.map((side) => announce(side, revision, [])));
   }
 
   async work(limit: number, notOlderThan?: Revision): ReturnType<Outbox['work']> {

@@ -20,6 +20,7 @@ import {
 import { GENERATION_KEY } from '../protocol/loops-generation.ts';
 import { STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { SUSPENDED_KEY } from '../protocol/suspension.ts';
+import { type Confirmed, type PolicyConfirmation, unconfirmed } from './policy-confirmation.ts';
 import { isExpendable, prefixesOf, type ShardSpec } from './shards.ts';
 import { readFrom } from './shared-round.ts';
 
@@ -43,9 +44,11 @@ export interface Floor {
   policy: Revision;
   /** The revisions in `main` of the records that were copied with it. */
   copied?: string | undefined;
+  /** Only that of `main` is used. */
+  confirmed: Confirmed;
 }
 
-export const unknownFloor = (): Floor => ({ revision: -1, policy: 0 });
+export const unknownFloor = (): Floor => ({ revision: -1, policy: 0, confirmed: unconfirmed() });
 
 const put = (key: string, fields: Record<string, string>, ttlSeconds?: number) => ({
   type: 'put' as const,
@@ -75,7 +78,8 @@ const uidOf = ({ meta }: StoredRecord) => meta.terms.find((term) => term.startsW
 /**
  * A shard beside `main`. It holds no policy, but a floor: the newest policy revision of `main` that it was told of. What
  * was decided under an older one is refused, and its answers carry the floor as the policy revision in force. Its own
- * policy revision, which its replicas compare with, is the revision of the record with the floor.
+ * policy revision, which its replicas compare with, is the revision of the record with the floor. The floor can lag
+ * after a failure, so a recent confirmation by `main` overrides it.
  */
 export class SideShard {
   readonly name: string;
@@ -85,15 +89,17 @@ export class SideShard {
    */
   readonly isExpendable: boolean;
   readonly #main: Store;
+  readonly #confirmation: PolicyConfirmation;
   readonly #inner: Store;
   readonly #floor: Floor;
   readonly #prefixes: readonly string[];
 
   /** `floor` is the isolate's memory. */
-  constructor(spec: ShardSpec, main: Store, inner: Store, floor: Floor) {
+  constructor(spec: ShardSpec, confirmation: PolicyConfirmation, inner: Store, floor: Floor) {
     this.name = spec.name;
     this.isExpendable = isExpendable(spec);
-    this.#main = main;
+    this.#main = confirmation.main;
+    this.#confirmation = confirmation;
     this.#inner = inner;
     this.#floor = floor;
     this.#prefixes = prefixesOf(spec);
@@ -121,7 +127,11 @@ export class SideShard {
   }
 
   async #confirmed<T extends { policyRevision: Revision }>(read: Promise<T>, consistency: Consistency): Promise<T> {
-    if (!this.isExpendable || isUnconfirmed(consistency)) return this.#translated(read);
+    if (isUnconfirmed(consistency)) return this.#translated(read);
+    if (!this.isExpendable) {
+      const [result, policy] = await Promise.all([this.#translated(read), this.#confirmation.forRead(consistency)]);
+      return { ...result, policyRevision: Math.max(result.policyRevision, policy) };
+    }
     const type = consistency.type === 'linearizable' ? consistency.type : 'any';
     const [result, { policyRevision }] = await Promise.all([read, this.#main.get([], { type })]);
     return { ...result, policyRevision };
@@ -131,7 +141,8 @@ export class SideShard {
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
     if (policyRevision === undefined) return this.#translated(this.#inner.propose(batch));
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      await this.raise(policyRevision);
+      const [confirmed] = await Promise.all([this.isExpendable ? 0 : this.#confirmation.recent(), this.#lookOnce()]);
+      await this.raise(Math.max(policyRevision, confirmed));
       const { policy, revision } = this.#floor;
       if (policy > policyRevision) return { ok: false, policyMoved: true, policyRevision: policy };
       const result = await this.#inner.propose(batch, revision);
@@ -143,7 +154,7 @@ export class SideShard {
 
   /** Makes sure that nothing decided under a policy older than that revision of `main` is written or answered any more. */
   async raise(policy: Revision): Promise<void> {
-    if (this.#floor.revision < 0) await this.#look();
+    await this.#lookOnce();
     for (let attempt = 0; this.#floor.policy < policy; attempt++) {
       if (attempt === ATTEMPTS) throw new OverloadedError('the policy keeps changing');
       const { revision, copied: before } = this.#floor;
@@ -206,13 +217,17 @@ export class SideShard {
     }
   }
 
+  async #lookOnce(): Promise<void> {
+    if (this.#floor.revision < 0) await this.#look();
+  }
+
   async #look(): Promise<void> {
     const [record] = (await this.#inner.get([POLICY_FLOOR_KEY], { type: 'linearizable' })).records;
     const { policy = 0, copied } = record?.meta.fields ?? {};
     this.#know({ revision: record?.modRevision ?? 0, policy: Number(policy), copied });
   }
 
-  #know(floor: Floor): void {
+  #know(floor: Omit<Floor, 'confirmed'>): void {
     if (floor.revision > this.#floor.revision) Object.assign(this.#floor, floor);
   }
 }

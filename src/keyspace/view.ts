@@ -15,6 +15,8 @@ export interface KeyspaceView extends Store {
   found?(): Promise<boolean>;
   /** Releases the key that a `turn` read locked, when the write goes through another request's view. */
   endTurn?(): void;
+  /** Puts a committed policy revision in force in every shard, in case its request failed. Absent if there is only `main`. */
+  enforcePolicy?(revision: Revision): Promise<void>;
   /** For `Tenant.awaitReplicas`. Absent where storage is not replicated. */
   awaitReplicas?(): Promise<number>;
 }

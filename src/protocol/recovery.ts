@@ -16,6 +16,8 @@ export interface Standing {
   lastWriteAt: number;
   /** As of the entries that it has applied. */
   revision: Revision;
+  /** Absent in 0.3.0 and earlier. */
+  policyRevision?: Revision;
   applied: number;
   voters: number[];
   votersOutgoing: number[];

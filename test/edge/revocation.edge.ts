@@ -1,8 +1,9 @@
 /** A revocation waits for the replicas that could still accept the token. */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { NewCredential, Revocation } from '../../src/apiserver/tenants/credentials.ts';
-import { CORE, statusOf } from './api-support.ts';
+import { CORE, named, RBAC, statusOf } from './api-support.ts';
 import { startRig } from './rig.ts';
 import { createCluster, systemOf } from './tenant-support.ts';
 
@@ -44,4 +45,60 @@ test.each([
   await rig.configure({ faults: ids.map((replica) => ({ kind: 'retryable', to: `${group}/${replica}` })) });
   expect(await revoke(cluster, id)).toMatchObject({ items: [{ id }], unconfirmedReplicas });
   expect(await statusesOf(cluster, token, '', LISTS.slice(0, 1))).toEqual(new Set([401]));
+});
+
+describe('the shard of leases', async () => {
+  const BOUND_MS = 5_000;
+  const LEASES = '/apis/coordination.k8s.io/v1/namespaces/default/leases';
+  const BINDINGS = `${RBAC}/clusterrolebindings`;
+  const settings = { controlLoops: 'none', staticTokens: 'jane,jane,,' };
+  const cluster = await createCluster(rig, 'leases', { shards: ['leases'], settings });
+  await cluster.json(LEASES, { body: named('x') });
+  const renew = (token: string) =>
+    statusOf(rig, `/clusters/leases${LEASES}/x`, {
+      method: 'PATCH',
+      body: { spec: { holderIdentity: crypto.randomUUID() } },
+      token,
+      isolate: 1,
+    });
+  const cutOff = (shard: string, from?: string) =>
+    rig.configure({
+      faults: [1, 2, 3].map((id) => ({ kind: 'retryable', from, to: `${cluster.uid}/${shard}/${id}` })),
+    });
+
+  test('denies a user whose binding was deleted by a request that could not reach it', async () => {
+    const roleRef = { kind: 'ClusterRole', name: 'cluster-admin' };
+    await cluster.json(BINDINGS, { body: named('jane', { roleRef, subjects: [{ kind: 'User', name: 'jane' }] }) });
+    expect(await renew('jane')).toBe(200);
+    await cutOff('leases', 'worker-0');
+    const [{ status }] = await Promise.all([
+      cluster.fetch(`${BINDINGS}/jane`, { method: 'DELETE', isolate: 0 }),
+      sleep(BOUND_MS),
+    ]);
+    expect([status, await renew('jane')]).toEqual([504, 403]);
+  });
+
+  test('lets main stay idle under renewals', async () => {
+    await renew(cluster.token);
+    await sleep(12_000);
+    await rig.resetCounts();
+    const startedAt = Date.now();
+    for (let i = 0; i < 16; i++) {
+      expect(await renew(cluster.token)).toBe(200);
+      await sleep(500);
+    }
+    const calls = await rig.trace({ to: new RegExp(`^${cluster.uid}/main/`), kind: /^(rpc|call)$/ });
+    expect(calls.filter(({ operation }) => !operation?.startsWith('peek'))).toEqual([]);
+    const rounds = calls.filter(({ operation }) => operation === 'peekstanding').length / 3;
+    expect(rounds).toBeGreaterThan(1);
+    expect(rounds).toBeLessThanOrEqual(1 + (Date.now() - startedAt) / (BOUND_MS / 2));
+  });
+
+  test('takes no renewal once main has been unreachable for the bound', async () => {
+    await cutOff('main');
+    await sleep(BOUND_MS);
+    expect(await renew(cluster.token)).toBeGreaterThanOrEqual(500);
+    await rig.configure({ faults: [] });
+    await expect.poll(() => renew(cluster.token), { timeout: 20_000 }).toBe(200);
+  });
 });

@@ -124,6 +124,8 @@ export class RequestPolicy {
   #confirmed = false;
   #confirming: Promise<void> | undefined;
   #committed = false;
+  /** The highest policy revision that a response to this request has carried. */
+  #seen: Revision = 0;
 
   private constructor(
     tenant: TenantUid,
@@ -306,6 +308,16 @@ export class RequestPolicy {
     return this.#dependsOnPolicy ? this.confirmOnce() : this.#verifyCredential();
   }
 
+  /** For a change of policy that finds itself made already. The request that made it may not have reached every shard. */
+  async enforce(): Promise<void> {
+    if (!this.#committed) await this.bare.enforcePolicy?.(Math.max(this.#seen, this.#bundle.revision));
+  }
+
+  #noteRevision(revision: Revision): void {
+    this.#seen = Math.max(this.#seen, revision);
+    notePolicyRevision(this.tenant, revision);
+  }
+
   /** As {@link confirm}, without waking the replicas. For responses that hold no stored object. */
   async confirmPassively(): Promise<void> {
     await this.#refreshPassively();
@@ -364,7 +376,7 @@ export class RequestPolicy {
     if (confirms && this.#credential)
       await Promise.all([read, this.#verifyCredential(type === 'any' ? type : 'linearizable')]);
     const result = await read;
-    notePolicyRevision(this.tenant, result.policyRevision);
+    this.#noteRevision(result.policyRevision);
     if (!this.#dependsOnPolicy) return result;
     await this.#advance(result.policyRevision);
     this.#confirmed ||= confirms;
@@ -377,7 +389,7 @@ export class RequestPolicy {
       const added = [...(this.#credential?.conditions ?? []), ...this.nearbyReads.conditionsFor(batch)];
       const guarded = added.length > 0 ? { ...batch, conditions: [...batch.conditions, ...added] } : batch;
       const result = await this.#send(guarded, policyRevision);
-      notePolicyRevision(this.tenant, result.policyRevision);
+      this.#noteRevision(result.policyRevision);
       if ('failed' in result) this.nearbyReads.checked(result.failed.type !== 'unchanged');
       if (result.ok) this.#noteCommit();
       else if ('failed' in result && result.policyRevision === this.#bundle.revision) this.#confirmed = true;

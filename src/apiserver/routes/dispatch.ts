@@ -2,6 +2,7 @@ import { deprecationOf } from '../../machinery/api/deprecations.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
 import { badRequest, internalError, plainError, StatusError } from '../../machinery/status/status.ts';
+import { isPolicyKey } from '../../protocol/keyspace.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
 import type { Config } from '../config/index.ts';
 import { servedApis } from '../config/served-apis.ts';
@@ -106,5 +107,21 @@ async function serveResolved(ctx: RequestContext, resource: Resource | undefined
   if (handler === undefined) return unknownPath(ctx.info.path);
   requireNames(ctx, resource);
   if (!isCustom) warnOfDeprecation(ctx, resource);
-  return handler(withConversion(ctx, resource), resource, config);
+  const serving = handler(withConversion(ctx, resource), resource, config);
+  return changesPolicy(ctx, resource) ? enforced(ctx, serving) : serving;
+}
+
+const WRITES: ReadonlySet<string> = new Set(['create', 'update', 'patch', 'delete', 'deletecollection']);
+
+const changesPolicy = ({ info }: RequestContext, { storage }: Resource): boolean =>
+  WRITES.has(info.verb) && storage !== undefined && isPolicyKey(`${storage.prefix}/`);
+
+/** A client that repeats a failed change takes success, 404 or 409 to mean that the change is in force. */
+async function enforced({ policy }: RequestContext, serving: Promise<Response>): Promise<Response> {
+  const response = await serving.catch(async (error: unknown) => {
+    if (error instanceof StatusError && [404, 409].includes(error.status.code)) await policy?.enforce();
+    throw error;
+  });
+  await policy?.enforce();
+  return response;
 }

@@ -116,6 +116,20 @@ export async function issueCredential(
 
 export type Selector = (holder: Pick<CredentialFields, 'user' | 'node' | 'join'> & { id?: string }) => boolean;
 
+/** The other credentials that end with the revoked ones, directly or not. */
+function relatedTo(
+  revoked: readonly CredentialFields[],
+  nodes: ReadonlySet<string>,
+  all: readonly CredentialFields[],
+): CredentialFields[] {
+  const ids = new Set(revoked.map(({ id }) => id));
+  const found = all.filter(
+    ({ id, node, derivedFrom = [] }) =>
+      !ids.has(id) && ((node !== undefined && nodes.has(node)) || derivedFrom.some((source) => ids.has(source))),
+  );
+  return found.length === 0 ? [] : [...found, ...relatedTo([...revoked, ...found], nodes, all)];
+}
+
 /**
  * Returns once every reachable replica has applied the revocation. A node loses all of its credentials with any one of them,
  * because each could have been exchanged for the next. Console sessions end with the credential that they came from.
@@ -135,19 +149,21 @@ export async function revokeCredentials(
   // A tunnel outlives the credential that opened it.
   for (const node of bundle.agents.keys()) if (selects({ user: `system:node:${node}`, node })) nodes.add(node);
   const items: CredentialFields[] = [];
-  // Another round finds related credentials, including those issued meanwhile.
-  do {
-    items.push(...selected);
-    const operations = [...selected, ...expired(bundle, now)].map(deletion);
-    if (operations.length > 0)
-      notePolicyRevision(uid, (await keyspace.propose({ conditions: [], operations })).policyRevision);
-    if (selected.length === 0) break;
-    bundle = await currentPolicy(uid, keyspace);
-    const ids = new Set(items.map(({ id }) => id));
-    selected = unexpired(bundle, now).filter(
-      ({ node, derivedFrom = [] }) => (node !== undefined && nodes.has(node)) || derivedFrom.some((id) => ids.has(id)),
-    );
-  } while (selected.length > 0);
-  await tunnels.disconnect([...bundle.agents.values()].filter(({ name }) => nodes.has(name)));
+  try {
+    // Related credentials go in the same write, because a repeated request could not find them. Another round finds those
+    // issued meanwhile.
+    selected = [...selected, ...relatedTo(selected, nodes, unexpired(bundle, now))];
+    do {
+      items.push(...selected);
+      const operations = [...selected, ...expired(bundle, now)].map(deletion);
+      if (operations.length > 0)
+        notePolicyRevision(uid, (await keyspace.propose({ conditions: [], operations })).policyRevision);
+      if (selected.length === 0) break;
+      bundle = await currentPolicy(uid, keyspace);
+      selected = relatedTo(items, nodes, unexpired(bundle, now));
+    } while (selected.length > 0);
+  } finally {
+    await tunnels.disconnect([...bundle.agents.values()].filter(({ name }) => nodes.has(name)));
+  }
   return { items, unconfirmedReplicas: await tenant.awaitReplicas() };
 }
