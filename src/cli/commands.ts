@@ -25,6 +25,7 @@ import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/co
 import { declareNodeToken } from './node/token.ts';
 import { outputOption } from './output.ts';
 import { declareQuota } from './quota.ts';
+import { declareRollbackCheck } from './rollback.ts';
 import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
 import { withTargetFlags } from './target.ts';
 import { declareUsage } from './usage.ts';
@@ -67,6 +68,7 @@ const managementCommands: Declare[] = [
   declareConsole,
   group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
   group('backup', 'back up a whole deployment, and rebuild it', backupCommands),
+  group('rollback', 'prepare a rollback to an earlier release of Gunwale', [declareRollbackCheck]),
 ];
 
 export function emptyProgram(): Command {

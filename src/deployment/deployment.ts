@@ -9,6 +9,7 @@ import type { TenantUid } from '../machinery/api/identity.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { type CreationRecord, creationRecord } from '../protocol/creation.ts';
+import { folderShards } from '../protocol/folder-shards.ts';
 import { type Condition, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
 import type { Placement } from '../protocol/placement.ts';
 import { isolateMemory } from '../util/memory-budget.ts';
@@ -50,7 +51,14 @@ export class IsolateDeployment implements Deployment {
     this.environment = environment;
     this.placement = environment.systemRef.placement;
     this.creations = platform.creations ?? creationRecord(platform.env);
-    this.sideGroups = platform.sideGroups ?? sideGroups(platform.env);
+    const groups = platform.sideGroups ?? sideGroups(platform.env);
+    this.sideGroups = {
+      ...groups,
+      purge: async (ref, lost) => {
+        if (ref.uid === this.defaultRuntime.ref.uid) await this.updateFolder();
+        return groups.purge(ref, lost);
+      },
+    };
     this.repairs = new Repairs(this, this.creations);
     this.defaultRuntime = this.#newRuntime(environment.defaultRef);
     this.systemRuntime = this.#newRuntime(environment.systemRef, this);
@@ -82,6 +90,14 @@ export class IsolateDeployment implements Deployment {
     // This read goes to every shard.
     await runtime.creatingKeyspace().work(1);
     await Promise.all(names.map((name) => this.creations.add(uid, name)));
+  }
+
+  /** Removes from a local data folder the shards that `default` no longer has. */
+  async updateFolder(): Promise<void> {
+    const { ref, source } = this.defaultRuntime;
+    if (source.shards.length === 0) return;
+    const current = (await this.open(ref).settings())?.shards?.map(({ name }) => name);
+    if (current !== undefined) await folderShards(this.env, { current });
   }
 
   async foundAgain(ref: TenantRef): Promise<void> {

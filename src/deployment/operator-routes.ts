@@ -5,6 +5,7 @@
 
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { CLUSTER_PATH, VERSION_PATH } from '../apiserver/tenants/management.ts';
+import { ROLLBACK_PATH } from '../apiserver/tenants/rollback.ts';
 import { CODE_VERSION_PATH } from '../protocol/code-version.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -29,12 +30,14 @@ export interface OperatorRoute {
 const recovery: Load = async () => (await import('./recovery.ts')).serveRecovery;
 const snapshot: Load = async () => (await import('./replica-snapshot.ts')).serveReplicaSnapshot;
 const backup: Load = async () => (await import('./backup.ts')).serveBackup;
+const rollback: Load = async () => (await import('./rollback.ts')).serveRollback;
 
 /** Patterns are for emergencies: they reach any cluster without a quorum in it or in `system`. */
 const ROUTES: [path: string | RegExp, methods: string[], handler: OperatorRoute['handler']][] = [
   [CLUSTER_PATH, ['GET', 'PUT'], 'cluster'],
   [VERSION_PATH, ['GET', 'PUT'], 'version'],
   [CODE_VERSION_PATH, ['GET'], 'codeVersion'],
+  [ROLLBACK_PATH, ['GET'], rollback],
   [/^\/gunwale\/shards\/([a-z0-9-]+)\/recovery$/, ['GET', 'POST'], recovery],
   [/^\/gunwale\/replicas\/(\d{1,9})\/snapshot$/, ['GET'], snapshot],
   [/^\/gunwale\/backup\/(info|names|section)$/, ['GET'], backup],

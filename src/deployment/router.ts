@@ -237,7 +237,13 @@ export class Router {
       const stored = isStored ? await tenant.updateSettings((current) => ({ ...first, ...current })) : undefined;
       await bootstrap(source.load(defaultRef, stored), defaultRef.uid, tenant.keyspace(), new Date());
       if (releaseOf(stored) !== DEFAULT_RELEASE) reportVersion(this.deployment);
-    } else await applyConfiguredVersion(this.deployment);
+    } else {
+      await applyConfiguredVersion(this.deployment);
+      // 0.3.0 purged shards without telling the folder.
+      this.deployment.keep(
+        this.deployment.updateFolder().catch((error: unknown) => logPlatformError('updating cluster.json', error)),
+      );
+    }
     this.#defaultSource = source;
   }
 

@@ -7,6 +7,7 @@ import { json } from 'node:stream/consumers';
 import { MAIN, shardNames } from '../keyspace/shards.ts';
 import { replicaName } from '../protocol/address.ts';
 import type { CreationRequest } from '../protocol/creation.ts';
+import { FOLDER_SHARDS_PATH, type FolderShardsRequest } from '../protocol/folder-shards.ts';
 import { type ClusterRecord, noteMembers, readRecord, updateRecord } from './data-folder.ts';
 import { KUBECONFIG } from './kubeconfig.ts';
 import type { ProcessPlan } from './layout.ts';
@@ -50,11 +51,23 @@ export function applyCreation(data: string, { tenant, shard, record, members }: 
   return true;
 }
 
+/** Returns the shards that the folder names afterwards. */
+function applyShards(data: string, { current }: FolderShardsRequest): ClusterRecord['shards'] {
+  const { shards, firstShards = shards.map(({ name, resources }) => ({ name, resources })) } = recordOf(data);
+  const kept = shards.filter(({ name }) => current?.includes(name) ?? true);
+  if (kept.length < shards.length) updateRecord(data, { shards: kept, firstShards });
+  return kept;
+}
+
 /** Serves the `CREATIONS` binding. */
 export function creationsService(data: string): RequestListener {
   return (request, response) => {
+    const apply = (body: unknown): unknown =>
+      request.url?.endsWith(FOLDER_SHARDS_PATH)
+        ? applyShards(data, body as FolderShardsRequest)
+        : applyCreation(data, body as CreationRequest);
     json(request)
-      .then((body) => response.end(String(applyCreation(data, body as CreationRequest))))
+      .then((body) => response.end(JSON.stringify(apply(body))))
       .catch((error: unknown) => response.writeHead(500).end(String(error)));
   };
 }

@@ -32,6 +32,8 @@ const schema = v.object({
   processes: v.number(),
   /** Shards beside `main`. */
   shards: v.optional(v.array(v.object({ name: v.string(), resources: v.array(v.string()), members })), []),
+  /** Those that the folder was made with, once one has been removed. The flags that made it keep working. */
+  firstShards: v.optional(v.array(v.object({ name: v.string(), resources: v.array(v.string()) }))),
   /** Ids of the replicas as last changed; without it the first ones, from 1. Only a hint: the log says who is a member. */
   members,
   /** The same for `system`. */
@@ -147,12 +149,13 @@ export function lastRelease(data: string): Release | undefined {
 }
 
 function matching(options: Options, record: ClusterRecord): ClusterRecord {
-  const isSplit = record.shards.some(({ name }) => name !== SECOND_SHARD.name);
-  if (options.shard ? !isShardedBy(record.shards, options.shard) : isSplit && options.shards !== undefined)
+  const shards = record.firstShards ?? record.shards;
+  const isSplit = shards.some(({ name }) => name !== SECOND_SHARD.name);
+  if (options.shard ? !isShardedBy(shards, options.shard) : isSplit && options.shards !== undefined)
     throw new UsageError(
       `${options.data} was made with other shards: start without the flag, suspend cluster default, and use "gunwale cluster update default --shard".`,
     );
-  const made = { replicas: record.replicas, processes: record.processes, shards: record.shards.length + 1 };
+  const made = { replicas: record.replicas, processes: record.processes, shards: shards.length + 1 };
   for (const name of ['replicas', 'processes', 'shards'] as const) {
     const asked = options[name];
     if (asked !== undefined && asked !== made[name]) {

@@ -215,9 +215,15 @@ export async function generateSettings(placement: Placement, algorithm?: 'RS256'
 }
 
 function formatOf(stored: StoredSettings): number {
-  if (stored.shards ?? stored.resharding ?? stored.retiredShards) return FORMATS.shards;
+  if (stored.shards?.length || stored.resharding || stored.retiredShards?.length) return FORMATS.shards;
   if ({ ...stored.inherited, ...stored.settings }.offline === true) return FORMATS.offline;
   return releaseOf(stored) === DEFAULT_RELEASE ? FORMATS.defaultRelease : FORMATS.otherRelease;
+}
+
+/** The format in a record's header. */
+export function storedFormat(value: Uint8Array): number {
+  if (decodeVersionOnly(value) !== undefined) return FORMATS.otherRelease;
+  return decodeProtectedHeader(new TextDecoder().decode(value)).version as number;
 }
 
 export async function encryptSettings(
