@@ -23,7 +23,7 @@ async function restart(root?: string, flags: string[] = []): Promise<void> {
 }
 
 async function errorsFor(release: string): Promise<string[]> {
-  const { code, stdout, stderr } = await check(release, '-o=json');
+  const { code, stdout, stderr } = await check(release, '--output=json');
   expect(stderr).toBe('');
   const { possible, issues } = JSON.parse(stdout);
   expect(code).toBe(possible ? 0 : 1);
