@@ -1,12 +1,15 @@
 import { randomUUID } from 'node:crypto';
-import { realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { encrypted } from '../../apiserver/management/snapshots/envelope.ts';
 import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
 import { UsageError } from '../../local/usage.ts';
+import { type ConfirmFlags, confirm } from '../confirm.ts';
+import { keepFile } from '../keep-file.ts';
 import { say } from '../output.ts';
+import { foreignFile, headerOf, type Identity } from './origin.ts';
 import {
   type Findings,
   failure,
@@ -19,15 +22,26 @@ import {
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
-export async function saveSnapshot(source: SnapshotSource, path: string, flags: KeyFlags): Promise<void> {
+export async function saveSnapshot(
+  source: SnapshotSource,
+  path: string,
+  flags: KeyFlags & ConfirmFlags,
+): Promise<void> {
   const secret = secretOf(flags);
+  const foreign = await checkDestination(source, path, secret).catch((error: unknown) => {
+    throw failure(`write ${path}`, error);
+  });
+  await confirm([foreign && `${path} is ${foreign}. It will be kept beside the new file.`], flags);
+  if (flags.dryRun)
+    return void process.stdout.write(`Dry run: ${path} would be ${existsSync(path) ? 'replaced' : 'created'}.\n`);
   const state = initialReadState();
   const findings: Findings = {};
   const plain = partsOf(source, state, 'Saving', findings);
   // The objects are kept for inspection, but never in place of a file that can be restored.
   const suffix = (): string => (findings.fault === undefined ? '' : '.unrestorable');
+  const keeps = (): boolean => foreign !== undefined && suffix() === '';
   const content = secret === undefined ? plain : encrypted(plain, 'passphrase', secret);
-  const written = await replaceFile(path, content, suffix).catch((error: unknown) => {
+  const written = await replaceFile(path, content, suffix, keeps).catch((error: unknown) => {
     throw failure(`write ${path}`, error);
   });
   if (findings.fault !== undefined)
@@ -43,6 +57,18 @@ export async function saveSnapshot(source: SnapshotSource, path: string, flags: 
   );
 }
 
+async function checkDestination(
+  source: SnapshotSource,
+  path: string,
+  secret: string | undefined,
+): Promise<string | undefined> {
+  const byHeader = async (): Promise<Identity> => {
+    const { cluster, clusterUid, createdAt } = await headerOf(await source.open());
+    return { name: cluster, uid: clusterUid, savedAt: createdAt };
+  };
+  return foreignFile(destinationOf(path), secret, source.identify ?? byHeader);
+}
+
 /** Follows a symbolic link, which a rename would replace. */
 export function destinationOf(path: string): string {
   const existing = statSync(path, { throwIfNoEntry: false });
@@ -50,11 +76,15 @@ export function destinationOf(path: string): string {
   return existing === undefined ? join(realpathSync(dirname(path)), basename(path)) : realpathSync(path);
 }
 
-/** The file changes only once all of its content is on disk. `suffix` is then added to its name, which is returned. */
+/**
+ * The file changes only once all of its content is on disk. `suffix` is then added to its name, which is returned. If
+ * `keeps` holds for the file of that name, it stays beside the new one.
+ */
 export async function replaceFile(
   path: string,
   content: AsyncIterable<Uint8Array>,
   suffix = (): string => '',
+  keeps: (existing: string) => boolean | Promise<boolean> = () => false,
 ): Promise<string> {
   const destination = destinationOf(path);
   const temporary = join(dirname(destination), `.gunwale-${randomUUID()}.partial`);
@@ -65,8 +95,10 @@ export async function replaceFile(
   for (const signal of SIGNALS) process.on(signal, interrupt);
   try {
     await writeFile(temporary, content, { flag: 'wx', mode: 0o600, flush: true });
-    renameSync(temporary, destination + suffix());
-    return destination + suffix();
+    const written = destination + suffix();
+    if (existsSync(written) && (await keeps(written))) keepFile(written);
+    renameSync(temporary, written);
+    return written;
   } finally {
     for (const signal of SIGNALS) process.off(signal, interrupt);
     rmSync(temporary, { force: true });
