@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RequestPolicy } from '../../../src/apiserver/policy/guard.ts';
 import { ShardedKeyspace } from '../../../src/keyspace/sharded.ts';
 import { SHARDABLE, shardsFault } from '../../../src/keyspace/shards.ts';
@@ -256,6 +256,20 @@ describe('policy floor', () => {
     expect(await keysOf(volatile)).toEqual(['/registry/events/a/1']);
     const refused = await isolate().propose(plain(put('/registry/events/a/3')), now - 1);
     expect(refused).toEqual({ ok: false, policyMoved: true, policyRevision: now });
+  });
+
+  it('is overridden by main within 5 s if nobody raises it', async () => {
+    vi.useFakeTimers({ toFake: ['Date'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const { main, volatile, isolate } = tenant();
+    await isolate().propose(plain(put(BINDING)));
+    const [writer, reader] = [await request(isolate()), await request(isolate())];
+    for (const { decide } of [writer, reader]) await decide();
+    await main.propose(plain({ type: 'delete', key: BINDING }), undefined);
+    vi.advanceTimersByTime(5_000);
+    expect(await code(reader.policy.keyspace.get(['/registry/events/a/1'], fresh))).toBe(403);
+    expect(await code(writer.policy.keyspace.propose(plain(put('/registry/leases/a/l'))))).toBe(403);
+    expect(await keysOf(volatile)).toEqual([]);
   });
 
   it('needs no second decision where the policy stays', async () => {

@@ -76,6 +76,15 @@ const noDeletionProtection: Check<StoredCluster> = ({ object }) => {
   );
 };
 
+const noOriginalUid: Check<StoredCluster> = ({ name, settings }) => {
+  if (settings?.originalUid === undefined) return undefined;
+  return error(
+    'RestoredAfterDeletion',
+    'It was restored after its deletion, so the release would reject its issued and service account tokens, and change its Ingress names. Its objects are safe.',
+    `Move its users to a clone from "gunwale cluster create NEW --from ${name}" and delete it, or roll back anyway and issue all its tokens again.`,
+  );
+};
+
 const suspending = (name: string, ...commands: string[]): string =>
   [`suspend ${name}`, ...commands, `resume ${name}`].map((command) => `"gunwale cluster ${command}"`).join(', then ');
 
@@ -167,7 +176,12 @@ const withoutQuotaFields =
 
 /** Newest first. The checks of a row also hold for the rows below it. */
 export const EARLIER_RELEASES: readonly EarlierRelease[] = [
-  { version: '0.3.0', deployment: [], cluster: [noOperation, formatUpTo(4), noDeletionProtection], quota: [] },
+  {
+    version: '0.3.0',
+    deployment: [],
+    cluster: [noOperation, formatUpTo(4), noOriginalUid, noDeletionProtection],
+    quota: [],
+  },
   {
     version: '0.2.0',
     deployment: [noIngressDomain],

@@ -60,6 +60,14 @@ it('finds a restore that only the settings show', async () => {
   expect(await issuesFor('0.3.0')).toEqual(['error cluster/a OperationInProgress']);
 });
 
+it('a cluster that was restored after its deletion prevents a rollback, and its clone does not', async () => {
+  await management.create('a');
+  const originalUid = crypto.randomUUID();
+  await (await management.deployment.find('a'))!.updateSettings((stored) => ({ ...stored, originalUid }));
+  await management.create('b', { from: 'a' });
+  expect(await issuesFor('0.3.0')).toEqual(['error cluster/a RestoredAfterDeletion']);
+});
+
 it('reports a cluster that it cannot read, and goes on', async () => {
   await management.create('a');
   await management.create('b', { shards: ['leases'] });

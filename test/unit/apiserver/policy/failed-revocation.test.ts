@@ -75,7 +75,8 @@ describe.each([
   ['a deletion', (token: string) => call('DELETE', `${LEASES}/x`, undefined, token)],
   ['a get', read('/x')],
   ['a list', read('')],
-  ['a list that may be stale', read('?resourceVersion=0')],
+  ['a stale list', read('?resourceVersion=0')],
+  ['a watch', read('?watch=1')],
 ])('%s of leases is denied within the bound', (_, request) => {
   async function statusAfter(token: string, change: (other: Tenant) => Promise<unknown>): Promise<number> {
     expect(await renew(token)).toBe(200);
@@ -140,6 +141,14 @@ describe('a repeated request puts the change in force in the shard', () => {
     expect(await revoke()).toBe(200);
     expect(await accepts(before)).toBe(false);
   });
+});
+
+it('an open watch of leases ends with its credential', async () => {
+  const { id, token } = await issue();
+  const response = await management.fetch('GET', `/clusters/a${LEASES}?watch=1`, undefined, token);
+  const events = response.text();
+  await failElsewhere(remove(`/gunwale/settings/credentials/${id}`));
+  expect(await events).toContain('ADDED');
 });
 
 it('renewals call main once in each period', async () => {
