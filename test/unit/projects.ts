@@ -11,7 +11,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
     'releases-side-by-side app/inherited-keys audit/limits discovery/openapi-large flowcontrol/shares proxy/streams registry/delete-at-limit',
   'apiserver/management': 'backup/ kubeconfig-secret/ snapshots/ versions/ credentials login rotation shards sign-in',
   'apiserver/management/lifecycle':
-    'operations/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
+    'operations/ guards/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
   'apiserver/management/settings': 'protections',
   'apiserver/management/usage': 'api',
   'apiserver/tenants/encryption': 'migration root-key',

@@ -20,8 +20,8 @@ import type { RequestContext } from './context.ts';
 const bodies = new WeakMap<ClientRequest, Promise<Uint8Array>>();
 
 /** Reads a whole request body; see {@link receiveBody}. */
-export function readBody(request: ClientRequest): Promise<Uint8Array> {
-  const body = bodies.get(request) ?? receiveBody(request);
+export function readBody(request: ClientRequest, limit?: number): Promise<Uint8Array> {
+  const body = bodies.get(request) ?? receiveBody(request, limit);
   bodies.set(request, body);
   return body;
 }

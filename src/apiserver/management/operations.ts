@@ -13,7 +13,7 @@ export interface ManagedCluster {
   isNew?: boolean;
 }
 
-/** An authorized request. Its body has not been read. */
+/** An authorized request. Get its body with `readBody`. */
 export interface SubresourceRequest extends ManagedCluster {
   request: ClientRequest;
   url: URL;

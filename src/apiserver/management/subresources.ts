@@ -2,6 +2,7 @@
 
 import type { RequestInfo } from '../../machinery/api/identity.ts';
 import { badRequest, conflict, methodNotSupported, notFound } from '../../machinery/status/status.ts';
+import { readBody } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
 import { CLUSTER_RESOURCE, isReady } from '../tenants/cluster-resource.ts';
 import type { Deployment } from '../tenants/tenant.ts';
@@ -33,7 +34,16 @@ export const isOperation = ({ route, verb, name, subresource }: RequestInfo): bo
   verb !== 'list' &&
   verb !== 'watch';
 
-/** The read of the Cluster object also confirms the request's authorization. */
+async function awaitBody({ request, info }: RequestContext): Promise<void> {
+  if (request.method !== 'POST' && request.method !== 'PUT') return;
+  const isPart = info.subresource === 'restore';
+  await readBody(request, isPart ? (await import('./snapshots/format.ts')).MAX_LINE_BYTES : undefined);
+}
+
+/**
+ * The read of the Cluster object also confirms the request's authorization. It follows the body, which a client could
+ * otherwise hold back until its access has ended.
+ */
 export async function serveOperation(ctx: RequestContext, deployment: Deployment): Promise<Response> {
   const { request, url, user, info } = ctx;
   const handler = (await subresources[info.subresource]!())[request.method as keyof Subresource];
@@ -41,6 +51,7 @@ export async function serveOperation(ctx: RequestContext, deployment: Deployment
     throw methodNotSupported({ ...CLUSTER_RESOURCE, name: `clusters/${info.subresource}` }, info.verb);
   if (url.searchParams.has('dryRun')) throw badRequest(`clusters/${info.subresource} does not support dryRun`);
   if (info.name === 'system') await requireEscalate(ctx, info.name, `clusters/${info.subresource}`);
+  await awaitBody(ctx);
   const cluster = await readCluster(ctx.keyspace, info.name);
   if (cluster === undefined) throw notFound(CLUSTER_RESOURCE, info.name);
   if (cluster.metadata.deletionTimestamp !== undefined)

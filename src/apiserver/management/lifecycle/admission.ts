@@ -25,6 +25,7 @@ import { admitLimits } from '../quotas/operator-limits.ts';
 import { retainRestrictions } from '../quotas/retained.ts';
 import { admitProtections } from '../settings/guards.ts';
 import { inheritanceOf, privilegedClone } from './clone-limits.ts';
+import { recordCloneRequest, validateCloneChange } from './clone-permission.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
 import { overruleFinalizers } from './finalizers.ts';
@@ -51,6 +52,7 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     if (version !== undefined && !isServer(attributes.ctx.user)) object.spec.version ??= version;
     setSpecDefaults(object.spec, old, deployment.placement);
     admitProtections(object.spec, old as ClusterObject | undefined, attributes.ctx.warnings);
+    await recordCloneRequest(attributes, deployment);
     await setMarks(attributes.ctx, object, old);
   },
   validate: (attributes) => validate(attributes, deployment),
@@ -110,6 +112,7 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (errors.length > 0) throw invalid(CLUSTER_KIND, name, errors);
   if (!isSuperuser(ctx.user)) await requirePrivileges(ctx, deployment, cluster, old);
   if (old !== undefined && isChanged(cluster, old)) await requireUnfrozen(ctx, old, 'changing it');
+  await validateCloneChange(attributes, deployment);
   await admitBulkChange(attributes, deployment);
   // Last, because it reads the cluster's objects and names them.
   await checkVersion(attributes, deployment);

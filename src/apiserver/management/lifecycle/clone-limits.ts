@@ -14,6 +14,7 @@ import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { withInherited } from '../settings/inherit.ts';
 import { stillInherited } from '../settings/resolve.ts';
 import { publishedTenant, readCluster } from './objects.ts';
+import { costlyChange } from './privileges.ts';
 
 export async function findSource(
   deployment: Deployment,
@@ -49,9 +50,19 @@ export async function privilegedClone(deployment: Deployment, clone: ClusterObje
   if (object?.metadata.annotations?.[SUSPENDED_BY_ANNOTATION] !== undefined)
     return 'cloning a cluster that the operator has suspended';
   const source = await findSource(deployment, clone);
-  const limit = limitsOf({}, false).policySize;
+  const limit = Math.max(limitsOf({}, false).policySize, limitsOf(clone.spec, false).policySize);
   if (source === undefined || ((await source.config()).limits?.policySize ?? Infinity) <= limit) return undefined;
   const { compiled } = await currentPolicy(source.ref.uid, source.keyspace());
   const size = [...compiled].reduce((sum, [key, { bytes }]) => sum + (key.startsWith(REGISTRY_PREFIX) ? bytes : 0), 0);
   return size > limit ? 'cloning more policy than the default of spec.limits.policySize' : undefined;
+}
+
+/** Describes why copying the source as it is now needs `escalate`. The clone's own spec has been admitted. */
+export async function privilegedCopy(deployment: Deployment, clone: ClusterObject): Promise<string | undefined> {
+  const { settings, version } = clone.spec;
+  const merged = await inheritanceOf(deployment, clone);
+  return (
+    (await privilegedClone(deployment, clone)) ??
+    costlyChange(clone.metadata.name, { settings }, merged({ settings, version }))
+  );
 }

@@ -17,6 +17,7 @@ import {
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { cloneRefusal } from '../jurisdiction.ts';
 import { type ManagedCluster, PermanentError } from '../operations.ts';
+import { requireCopyAllowed } from './clone-permission.ts';
 import { publishedTenant, readCluster } from './objects.ts';
 import { RANGE_FIELD } from './validation.ts';
 
@@ -56,11 +57,14 @@ export async function admitClone(
   return source;
 }
 
-export async function sourceOf({ deployment, cluster: { metadata, spec } }: ManagedCluster): Promise<Tenant> {
+/** Call it before each slice of the copy. Throws unless the copy may go on. */
+export async function sourceOf({ deployment, cluster }: ManagedCluster): Promise<Tenant> {
+  const { metadata, spec } = cluster;
   const source = await deployment.find(spec.from!, 'asLastRead');
   if (source === undefined || source.ref.uid !== metadata.annotations?.[SOURCE_ANNOTATION])
     throw new PermanentError(`cluster "${spec.from}" was deleted before it was copied; delete this cluster`);
   const outside = cloneRefusal(deployment, source.ref.placement.jurisdiction, spec.jurisdiction);
   if (outside !== undefined) throw new PermanentError(`${outside}; delete this cluster`);
+  await requireCopyAllowed(deployment, cluster);
   return source;
 }

@@ -16,6 +16,9 @@ import type { Deployment, Tenant, TenantRef } from '../../tenants/tenant.ts';
 
 const PAGE_BYTES = 1 << 20;
 
+/** The user of the operator's token. */
+export const OPERATOR = 'gunwale:operator';
+
 export const clusterKey = (name: string): string => `${CLUSTERS_PREFIX}${name}`;
 
 export async function readCluster(keyspace: Keyspace, name: string): Promise<ClusterObject | undefined> {
@@ -58,7 +61,7 @@ export const isConflict = (error: unknown): boolean => error instanceof StatusEr
 
 /** A digest of the owner's name. Undefined for the operator's clusters. */
 export function ownerOf({ metadata }: ClusterObject): string | undefined {
-  const hasOwner = !isBuiltIn(metadata.name) && metadata.annotations?.[OWNER_ANNOTATION] !== 'gunwale:operator';
+  const hasOwner = !isBuiltIn(metadata.name) && metadata.annotations?.[OWNER_ANNOTATION] !== OPERATOR;
   return hasOwner ? metadata.labels?.[OWNER_LABEL] : undefined;
 }
 

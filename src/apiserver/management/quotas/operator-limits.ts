@@ -3,6 +3,7 @@ import { isObject } from '../../../machinery/api/object.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { RequestContext } from '../../context/context.ts';
 import {
+  CLUSTERS_PATH,
   type ClusterLimits,
   type ClusterObject,
   isBuiltIn,
@@ -12,6 +13,8 @@ import {
 } from '../../tenants/cluster-resource.ts';
 import { formatBytes, LIMIT_NAMES, limitsOf } from '../../tenants/limits.ts';
 import { formatLimits, type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
+import { callSystem } from '../lifecycle/objects.ts';
 import { isServer } from '../lifecycle/owners.ts';
 import { mayEscalate, requireEscalate } from '../lifecycle/privileges.ts';
 import { differs } from '../lifecycle/validation.ts';
@@ -21,7 +24,7 @@ import { ownedBy } from './records.ts';
 /** Names in `spec.limits`, separated by commas. Only the server sets it. */
 export const OPERATOR_LIMITS: string = `${TENANCY_GROUP}/operator-limits`;
 
-export const markedLimits = (cluster: ClusterObject | undefined): LimitName[] =>
+const markedLimits = (cluster: ClusterObject | undefined): LimitName[] =>
   LIMIT_NAMES.filter((name) => cluster?.metadata.annotations?.[OPERATOR_LIMITS]?.split(',').includes(name));
 
 export function operatorLimits(cluster: ClusterObject): ClusterLimits {
@@ -33,6 +36,25 @@ export function operatorLimits(cluster: ClusterObject): ClusterLimits {
 
 export const haveSameOwner = (a: ClusterObject, b: ClusterObject): boolean =>
   a.metadata.labels?.[OWNER_LABEL] === b.metadata.labels?.[OWNER_LABEL];
+
+/** Lowers a copy's limits to the ceiling, and marks the `inherited` ones as the operator's. Returns the lowered ones. */
+export async function imposeLimits(
+  deployment: Deployment,
+  cluster: ClusterObject,
+  ceiling: ClusterLimits,
+  inherited: string[],
+): Promise<string> {
+  const { name, uid } = cluster.metadata;
+  const limits = exceeded(cluster.spec.limits, ceiling);
+  const [lowered, marked] = [formatLimits(limits), markedLimits(cluster)];
+  const names = new Set([...marked, ...inherited]);
+  if (lowered === '' && names.size === marked.length) return '';
+  await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${name}`, {
+    metadata: { uid, annotations: { [OPERATOR_LIMITS]: [...names].join() || null } },
+    ...(lowered !== '' && { spec: { limits } }),
+  });
+  return lowered;
+}
 
 const isWellTyped = (limits: unknown = {}): boolean =>
   isObject(limits) && Object.values(limits).every((value) => typeof value === 'string' || typeof value === 'number');

@@ -5,7 +5,6 @@ import type { Attributes } from '../../context/context.ts';
 import {
   CLUSTER_NAME,
   CLUSTER_RESOURCE,
-  CLUSTERS_PATH,
   type ClusterObject,
   OWNER_ANNOTATION,
   OWNER_LABEL,
@@ -13,7 +12,6 @@ import {
   TENANCY_VERSION,
 } from '../../tenants/cluster-resource.ts';
 import {
-  formatLimits,
   MAX_RETAINED_NAMES,
   type OwnerQuota,
   type OwnerQuotaSpec,
@@ -26,8 +24,8 @@ import { callSystem, isConflict, readCluster } from '../lifecycle/objects.ts';
 import { isServer } from '../lifecycle/owners.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';
 import type { SubresourceRequest } from '../operations.ts';
-import { exceeded, lowest } from './ceilings.ts';
-import { haveSameOwner, markedLimits, OPERATOR_LIMITS, operatorLimits } from './operator-limits.ts';
+import { lowest } from './ceilings.ts';
+import { haveSameOwner, imposeLimits, operatorLimits } from './operator-limits.ts';
 
 const ATTEMPTS = 32;
 
@@ -90,7 +88,7 @@ async function addToQuota(deployment: Deployment, cluster: ClusterObject, restri
 /** Treats the restore of another cluster's snapshot like a clone of it. Returns a notice if that lowers limits. */
 export async function restrictRestore(request: SubresourceRequest, from: string): Promise<string | undefined> {
   const { deployment, cluster } = request;
-  const { name, uid, labels } = cluster.metadata;
+  const { name, labels } = cluster.metadata;
   if (from === name || !CLUSTER_NAME.test(from) || labels?.[OWNER_LABEL] === undefined) return undefined;
   if (await request.mayEscalate()) return undefined;
   const source = await readCluster(deployment.system.keyspace(), from);
@@ -103,13 +101,7 @@ export async function restrictRestore(request: SubresourceRequest, from: string)
       name,
       `the operator suspended cluster ${from}: restoring its snapshot requires the verb "escalate"`,
     );
-  const limits = exceeded(cluster.spec.limits, lowest(live?.limits, retained?.limits));
-  const [lowered, inherited] = [formatLimits(limits), Object.keys(live?.limits ?? {})];
-  if (lowered === '' && inherited.length === 0) return undefined;
-  const annotations = { [OPERATOR_LIMITS]: [...new Set([...markedLimits(cluster), ...inherited])].join() || null };
-  await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${name}`, {
-    metadata: { uid, annotations },
-    spec: { limits },
-  });
+  const ceiling = lowest(live?.limits, retained?.limits);
+  const lowered = await imposeLimits(deployment, cluster, ceiling, Object.keys(live?.limits ?? {}));
   return lowered === '' ? undefined : `spec.limits now has ${lowered} from the operator's limits on cluster ${from}`;
 }

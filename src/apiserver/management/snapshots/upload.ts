@@ -7,8 +7,8 @@ import { badRequest, conflict, forbidden } from '../../../machinery/status/statu
 import { NoSpaceError, PLAIN_META } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { type Protection, stateOf } from '../../config/protections.ts';
+import { readBody } from '../../context/body.ts';
 import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
-import { receiveBody } from '../../request/upload.ts';
 import { CLUSTER_RESOURCE, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
@@ -124,7 +124,7 @@ async function abort(request: SubresourceRequest): Promise<RestoreStatus> {
 /** A part consists of whole lines. The one with the trailer starts the restore. */
 async function receivePart(request: SubresourceRequest): Promise<RestoreStatus> {
   const { tenant, url, deployment } = request;
-  const body = await receiveBody(request.request, MAX_LINE_BYTES);
+  const body = await readBody(request.request, MAX_LINE_BYTES);
   recordTransfer(request, { bytes: body.length });
   const [current, config] = await Promise.all([RestoreRecord.read(tenant), tenant.config()]);
   const record = requireOwn(request, current);

@@ -1,0 +1,45 @@
+/**
+ * Who asked for a clone. The controller copies in that user's name, so the request is stored with the Cluster. It is signed,
+ * because during a deploy the previous release stores any annotation unchecked.
+ */
+import { createHmac } from 'node:crypto';
+import type { UserInfo } from '../../../machinery/api/identity.ts';
+import {
+  type ClusterObject,
+  OWNER_ANNOTATION,
+  SOURCE_ANNOTATION,
+  TENANCY_GROUP,
+} from '../../tenants/cluster-resource.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
+
+/** `SIGNATURE JSON`. Only the server sets it. */
+export const REQUEST_ANNOTATION: string = `${TENANCY_GROUP}/clone-request`;
+
+export interface CloneRequest {
+  user: UserInfo;
+  /** Only a request shows that a user is in a group. The groups count until this time, in ms since the epoch. */
+  groupsUntil: number;
+}
+
+async function signature({ system }: Deployment, { metadata }: ClusterObject, json: string): Promise<string> {
+  const { name, annotations } = metadata;
+  return createHmac('sha256', (await system.settings())!.adminToken)
+    .update(JSON.stringify([REQUEST_ANNOTATION, name, annotations?.[SOURCE_ANNOTATION], json]))
+    .digest('hex');
+}
+
+/** `clone` has its name and annotations. */
+export async function storeRequest(deployment: Deployment, clone: ClusterObject, request: CloneRequest): Promise<void> {
+  const json = JSON.stringify(request);
+  clone.metadata.annotations![REQUEST_ANNOTATION] = `${await signature(deployment, clone, json)} ${json}`;
+}
+
+/** Undefined for the operator's own clones, and for those that an earlier release admitted. */
+export async function storedRequest(deployment: Deployment, clone: ClusterObject): Promise<CloneRequest | undefined> {
+  const text = clone.metadata.annotations?.[REQUEST_ANNOTATION];
+  if (text === undefined) return undefined;
+  const json = text.slice(text.indexOf(' ') + 1);
+  return text === `${await signature(deployment, clone, json)} ${json}` ? JSON.parse(json) : undefined;
+}
+
+export const ownerName = ({ metadata }: ClusterObject): string => metadata.annotations?.[OWNER_ANNOTATION] ?? '';
