@@ -12,7 +12,9 @@ import { replaceRevokedKubeconfig } from './kubeconfig-secret/step.ts';
 import { clusterAdmission, definitionProtection } from './lifecycle/admission.ts';
 import { installManagement } from './lifecycle/install.ts';
 import { isServer, limitToOwned } from './lifecycle/owners.ts';
+import { clusterRestraint } from './lifecycle/restraint.ts';
 import { liftUnusedFence } from './lifecycle/version.ts';
+import { writePriority } from './lifecycle/write-priority.ts';
 import { quotaAdmission, quotaDefinitionProtection } from './quotas/definition.ts';
 import { quotaEnforcement } from './quotas/enforcement.ts';
 import { storageShares } from './storage-shares.ts';
@@ -39,6 +41,8 @@ export async function serveManagement(
   }
   // Last, so that no webhook or policy can undo what they set.
   const own = [
+    clusterRestraint(deployment),
+    writePriority(deployment),
     clusterAdmission(deployment),
     kubeconfigSecretAdmission(deployment),
     kubeconfigSecretLabels,

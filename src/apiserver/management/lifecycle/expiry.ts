@@ -3,7 +3,7 @@ import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import { CLUSTERS_PATH, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { RunResult } from '../operations.ts';
-import { callSystem } from './objects.ts';
+import { callSystem, retryOnConflict } from './objects.ts';
 
 /** When the TTL ends, in ms since the epoch. Infinity without one. */
 export const expiryOf = ({ metadata, spec }: ClusterObject): number =>
@@ -12,10 +12,13 @@ export const expiryOf = ({ metadata, spec }: ClusterObject): number =>
 export const isExpired = (deployment: Deployment, cluster: ClusterObject): boolean =>
   expiryOf(cluster) <= deployment.now().getTime();
 
-/** The precondition lets a concurrent extension of the TTL win. */
-export async function expire(deployment: Deployment, { metadata }: ClusterObject): Promise<RunResult> {
-  const { name, uid, resourceVersion } = metadata;
-  const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid, resourceVersion } };
-  await callSystem(deployment, 'DELETE', `${CLUSTERS_PATH}/${name}`, options);
+/** The precondition lets an extension win that was admitted in time. Admission refuses the owner's later writes. */
+export async function expire(deployment: Deployment, cluster: ClusterObject): Promise<RunResult> {
+  await retryOnConflict(deployment, cluster, async (current) => {
+    const { name, uid, resourceVersion } = current.metadata;
+    const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid, resourceVersion } };
+    if (isExpired(deployment, current)) await callSystem(deployment, 'DELETE', `${CLUSTERS_PATH}/${name}`, options);
+  });
+  // Either change has queued another run.
   return { dueAt: Infinity };
 }

@@ -13,7 +13,7 @@ import type { Deployment } from '../../tenants/tenant.ts';
 import { readJson } from '../guarded-record.ts';
 import type { RunResult } from '../operations.ts';
 import { expiryOf } from './expiry.ts';
-import { callSystem, readCluster } from './objects.ts';
+import { callSystem, OPERATOR, readCluster, retryOnConflict } from './objects.ts';
 import { mayEscalate } from './privileges.ts';
 import { RECONCILED, unmet, updateStatus } from './status.ts';
 
@@ -34,7 +34,7 @@ const addedFinalizers = ({ metadata }: ClusterObject): string[] =>
 function ownerFinalizers(cluster: ClusterObject): string[] {
   const { annotations = {} } = cluster.metadata;
   // Earlier releases did not record who added a finalizer.
-  if (annotations[OPERATOR_FINALIZERS] === undefined && annotations[OWNER_ANNOTATION] === 'gunwale:operator') return [];
+  if (annotations[OPERATOR_FINALIZERS] === undefined && annotations[OWNER_ANNOTATION] === OPERATOR) return [];
   const operators = new Set(annotations[OPERATOR_FINALIZERS]?.split(','));
   return addedFinalizers(cluster).filter((finalizer) => !operators.has(finalizer));
 }
@@ -71,14 +71,25 @@ export async function overruleFinalizers({ ctx, old, dryRun }: Attributes): Prom
   });
 }
 
+export async function isOverruled({ system }: Deployment, { metadata }: ClusterObject): Promise<boolean> {
+  const record = await readJson<Overruled>(system, overruledKey(metadata.name));
+  return record !== undefined && record.value.uid === metadata.uid;
+}
+
 /** After the purge: removes the server's finalizer and the overruled ones, and reports those that remain. */
 export async function releaseFinalizers(
   deployment: Deployment,
   { metadata: { name, uid } }: ClusterObject,
 ): Promise<RunResult> {
-  const { system } = deployment;
-  let cluster = await readCluster(system.keyspace(), name);
+  const cluster = await readCluster(deployment.system.keyspace(), name);
   if (cluster === undefined || cluster.metadata.uid !== uid) return { dueAt: Infinity };
+  return (await retryOnConflict(deployment, cluster, (current) => release(deployment, current))) ?? { dueAt: Infinity };
+}
+
+async function release(deployment: Deployment, current: ClusterObject): Promise<RunResult> {
+  const { system } = deployment;
+  const { name, uid } = current.metadata;
+  let cluster = current;
   const [key, owners, expiry] = [overruledKey(name), ownerFinalizers(cluster), expiryOf(cluster)];
   const record = owners.length > 0 ? await readJson<Overruled>(system, key) : undefined;
   const overruled = record !== undefined && record.value.uid === uid ? record.value.finalizers : [];

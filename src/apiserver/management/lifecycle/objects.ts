@@ -15,6 +15,7 @@ import {
 import type { Deployment, Tenant, TenantRef } from '../../tenants/tenant.ts';
 
 const PAGE_BYTES = 1 << 20;
+const CONFLICT_ATTEMPTS = 8;
 
 /** The user of the operator's token. */
 export const OPERATOR = 'gunwale:operator';
@@ -58,6 +59,25 @@ export async function callSystem<T>(
 }
 
 export const isConflict = (error: unknown): boolean => error instanceof StatusError && error.status.code === 409;
+
+/** Calls `change` with the latest version of the object after each conflict. Undefined once the object is gone. */
+export async function retryOnConflict<T>(
+  { system }: Deployment,
+  cluster: ClusterObject,
+  change: (current: ClusterObject) => Promise<T>,
+): Promise<T | undefined> {
+  const { name, uid } = cluster.metadata;
+  for (let [current, attempt] = [cluster, 1]; ; attempt++) {
+    try {
+      return await change(current);
+    } catch (error) {
+      if (!isConflict(error) || attempt === CONFLICT_ATTEMPTS) throw error;
+    }
+    const latest = await readCluster(system.keyspace(), name);
+    if (latest === undefined || latest.metadata.uid !== uid) return undefined;
+    current = latest;
+  }
+}
 
 /** A digest of the owner's name. Undefined for the operator's clusters. */
 export function ownerOf({ metadata }: ClusterObject): string | undefined {

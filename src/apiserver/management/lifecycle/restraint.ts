@@ -1,0 +1,59 @@
+/**
+ * While a cluster is frozen, expired or being erased, a user without `escalate` cannot write its object. Any write, even of
+ * `managedFields` alone, would fail the conditional writes that enforce this state.
+ */
+import { refusal } from '../../admission/chain.ts';
+import { isSuperuser } from '../../authz/index.ts';
+import type { Attributes, Plugin } from '../../context/context.ts';
+import { deletionFinalizers } from '../../resources/deletion.ts';
+import { CLUSTER_FINALIZER, type ClusterObject, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
+import type { Deployment } from '../../tenants/tenant.ts';
+import { isExpired } from './expiry.ts';
+import { isOverruled } from './finalizers.ts';
+import { mayEscalate, requireUnfrozen } from './privileges.ts';
+
+/** The owner's finalizers may delay the owner's own deletion, and their controllers may write meanwhile. */
+const isBeingErased = async (deployment: Deployment, cluster: ClusterObject): Promise<boolean> =>
+  cluster.metadata.finalizers?.includes(CLUSTER_FINALIZER) ||
+  isExpired(deployment, cluster) ||
+  isOverruled(deployment, cluster);
+
+async function rejectWhileErased(attributes: Attributes, deployment: Deployment): Promise<void> {
+  const old = attributes.old as unknown as ClusterObject;
+  const { name } = old.metadata;
+  if ((await isBeingErased(deployment, old)) && !(await mayEscalate(attributes.ctx, name)))
+    throw refusal({ ...attributes, name }, 'the cluster is being deleted, so its finalizers can only be removed');
+}
+
+async function restrainUpdate(attributes: Attributes, deployment: Deployment): Promise<undefined> {
+  const { ctx, object } = attributes;
+  const old = attributes.old as unknown as ClusterObject;
+  const { name, deletionTimestamp, finalizers = [] } = old.metadata;
+  if (isSuperuser(ctx.user)) return;
+  if (deletionTimestamp !== undefined) {
+    if (finalizers.every((each) => object!.metadata.finalizers?.includes(each)))
+      await rejectWhileErased(attributes, deployment);
+    return;
+  }
+  await requireUnfrozen(ctx, old, 'changing it');
+  if (isExpired(deployment, old) && !(await mayEscalate(ctx, name)))
+    throw refusal(attributes, `its TTL of ${old.spec.ttl} has ended, so the cluster is being deleted`);
+}
+
+/** A repeated deletion with another `--cascade` could replace each finalizer that the controller is about to release. */
+async function restrainDelete(attributes: Attributes, deployment: Deployment): Promise<void> {
+  const { resource, old, deleteOptions = { dryRun: false } } = attributes;
+  const { deletionTimestamp, finalizers = [] } = old!.metadata;
+  if (deletionTimestamp === undefined || finalizers.includes(CLUSTER_FINALIZER)) return;
+  const adds = deletionFinalizers(resource, old!, deleteOptions).some((each) => !finalizers.includes(each));
+  if (adds) await rejectWhileErased(attributes, deployment);
+}
+
+export const clusterRestraint = (deployment: Deployment): Plugin => ({
+  name: 'ClusterRestraint',
+  resources: [`${TENANCY_GROUP}/clusters`, `${TENANCY_GROUP}/clusters/status`],
+  operations: ['UPDATE', 'DELETE'],
+  validate: (attributes) => (attributes.operation === 'DELETE' ? restrainDelete(attributes, deployment) : undefined),
+  // Only an update that changes the stored bytes is charged, so applying an unchanged manifest still succeeds.
+  charge: (attributes) => restrainUpdate(attributes, deployment),
+});
