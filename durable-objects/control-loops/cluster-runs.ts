@@ -1,9 +1,10 @@
+import { expiryOf } from '../../src/apiserver/management/lifecycle/expiry.ts';
 import { retryLoops } from '../../src/apiserver/management/lifecycle/loop-health.ts';
 import { readCluster } from '../../src/apiserver/management/lifecycle/objects.ts';
 import { reconcileHere, reportFailure } from '../../src/apiserver/management/lifecycle/reconcile.ts';
 import { runRemotely } from '../../src/apiserver/management/lifecycle/remote-run.ts';
 import { isStopOnly, type RunTarget, tenantUidFor } from '../../src/apiserver/management/lifecycle/run-target.ts';
-import { expiryOf, RECONCILED, unmet, updateStatus } from '../../src/apiserver/management/lifecycle/status.ts';
+import { RECONCILED, unmet, updateStatus } from '../../src/apiserver/management/lifecycle/status.ts';
 import { type RunResult, SupersededError } from '../../src/apiserver/management/operations.ts';
 import { steps } from '../../src/apiserver/management/steps.ts';
 import type { ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
