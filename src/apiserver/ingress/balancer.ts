@@ -8,6 +8,7 @@ import { isGlobalUnicast } from '../proxy/target.ts';
 import { pause } from '../request/stage.ts';
 import { DeliveryError, mayReconnect, nodeUnreachable, wasUnreachable } from './delivery.ts';
 import { Page } from './page.ts';
+import { podOf } from './pods.ts';
 import type { NamespaceRoutes, Routes } from './routes.ts';
 import type { Backend } from './rules.ts';
 import { type Endpoint, endpointsOf, noReadyPod } from './services.ts';
@@ -39,6 +40,12 @@ export interface Exchange {
 const simulated = ({ service }: Backend): Page =>
   new Page(503, `The pods of the Service "${service}" are simulated: no container runs in them.`);
 
+const undeclaredPort = ({ service }: Backend, { port }: Endpoint): Page =>
+  new Page(
+    503,
+    `A pod of the Service "${service}" is on the host network, and must declare ${port} as a containerPort.`,
+  );
+
 /** Some of the items, in random order. */
 function sample<T>(items: readonly T[], count: number): T[] {
   const chosen = new Set<T>();
@@ -47,11 +54,13 @@ function sample<T>(items: readonly T[], count: number): T[] {
 }
 
 /** Only a node's own agent is used, never the egress service, so no address leads out of the cluster's nodes. */
-async function agentFor(exchange: Exchange, namespace: string, endpoint: Endpoint): Promise<NodeAgent | Page> {
+async function agentFor(exchange: Exchange, { pods }: NamespaceRoutes, endpoint: Endpoint): Promise<NodeAgent | Page> {
   const { config, bundle, routes, backend } = exchange;
   if (isSimulatedAddress(endpoint.address, config.simulatedNodes)) return simulated(backend);
-  const node = isGlobalUnicast(endpoint.address) ? await routes.nodeOf(namespace, endpoint) : undefined;
-  if (node === undefined) return new DeliveryError(503, noReadyPod(backend.service).message);
+  const pod = isGlobalUnicast(endpoint.address) ? podOf(pods, endpoint) : undefined;
+  if (pod === undefined) return new DeliveryError(503, noReadyPod(backend.service).message);
+  const { node, hostPorts } = pod;
+  if (hostPorts?.includes(endpoint.port) === false) return undeclaredPort(backend, endpoint);
   const agent = bundle.agents.get(node);
   if (agent !== undefined && isAuthorized(bundle, agent)) return agent;
   if (await routes.isSimulatedNode(node)) return simulated(backend);
@@ -59,15 +68,12 @@ async function agentFor(exchange: Exchange, namespace: string, endpoint: Endpoin
 }
 
 /** Pods on nodes that have just failed come last. */
-async function* candidates(
-  exchange: Exchange,
-  { namespace, services }: NamespaceRoutes,
-): AsyncGenerator<[NodeAgent, Endpoint] | Page> {
-  const endpoints = endpointsOf(services, exchange.backend);
+async function* candidates(exchange: Exchange, routes: NamespaceRoutes): AsyncGenerator<[NodeAgent, Endpoint] | Page> {
+  const endpoints = endpointsOf(routes.services, exchange.backend);
   if (endpoints instanceof Page) return yield endpoints;
   const doubtful: [NodeAgent, Endpoint][] = [];
   for (const endpoint of sample(endpoints, CANDIDATES_PER_ROUND)) {
-    const agent = await agentFor(exchange, namespace, endpoint);
+    const agent = await agentFor(exchange, routes, endpoint);
     if (agent instanceof Page) yield agent;
     else if (wasUnreachable(agent)) doubtful.push([agent, endpoint]);
     else yield [agent, endpoint];

@@ -1,30 +1,30 @@
 /** What an isolate knows of a cluster's Ingresses. All reads are passive, so visitors never wake the replicas. */
 import { recordsOf } from '../../keyspace/pages.ts';
-import { at, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { ingressClassOf } from '../../machinery/meta/ingress.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
-import type { Keyspace, ListRequest, Selector, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Keyspace, ListRequest, Revision, Selector, StoredRecord } from '../../protocol/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
-import { ExpiringCache } from '../../util/cache.ts';
 import type { Config } from '../config/index.ts';
 import { isEdgeClass, namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
 import { SERVICE_LABEL } from '../outbound/service.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
+import { type PodSummary, summarizePod } from './pods.ts';
 import { addIngress, type Rules, type Site, servicesOf } from './rules.ts';
-import { type Endpoint, portsOf, type Services } from './services.ts';
+import { portsOf, type Services } from './services.ts';
 
 const INGRESSES = '/registry/ingress/';
+const PODS = '/registry/pods/';
 const CACHE_BYTES = 8 << 20;
-/** Estimated memory of an entry, and of each site, path, port, endpoint or namespace in it. */
+/** Estimated memory of an entry, and of each site, path, port, endpoint, pod or namespace in it. */
 const [ENTRY_BYTES, ITEM_BYTES] = [2_000, 250];
-/** A pod keeps its address and its node. */
-const POD_MS = 600_000;
 
 export interface NamespaceRoutes extends Rules {
   namespace: string;
   services: Services;
+  /** Those that the endpoints name. */
+  pods: Map<string, PodSummary>;
 }
 
 export interface RouteDeps {
@@ -41,7 +41,7 @@ function itemsIn(value: NamespaceRoutes | Namespaces | undefined): number {
   if (value === undefined || value instanceof Map) return value?.size ?? 0;
   const ports = [...value.services.values()].flat();
   const paths = [...value.paths.values()].reduce((sum, { length }) => sum + length, 0);
-  return ports.reduce((sum, { endpoints }) => sum + 1 + endpoints.length, value.sites.size + paths);
+  return ports.reduce((sum, { endpoints }) => sum + 1 + endpoints.length, value.sites.size + paths + value.pods.size);
 }
 
 const cache = new BudgetedCache<string, { last: NamespaceRoutes | Namespaces | undefined }>(
@@ -49,7 +49,6 @@ const cache = new BudgetedCache<string, { last: NamespaceRoutes | Namespaces | u
   // An entry that the cache refused would be read for every request.
   ({ last }) => Math.min(CACHE_BYTES, ENTRY_BYTES + ITEM_BYTES * itemsIn(last)),
 );
-const podNodes = new ExpiringCache<string>(4_000, POD_MS, 256);
 
 export class Routes {
   readonly #deps: RouteDeps;
@@ -70,18 +69,6 @@ export class Routes {
 
   of(namespace: string, freshness?: 'fresh'): Promise<NamespaceRoutes> {
     return this.#recent(namespace, (previous) => this.#readRoutes(namespace, previous), freshness);
-  }
-
-  /** The node of an endpoint's pod. Undefined unless that pod has the address, because slices can be written by hand. */
-  async nodeOf(namespace: string, { pod, address }: Endpoint): Promise<string | undefined> {
-    const key = this.#keyOf(`${namespace}/${pod}/${address}`);
-    const cached = podNodes.get(key, Date.now());
-    if (cached !== undefined) return cached;
-    const object = await this.#get(`/registry/pods/${namespace}/${pod}`);
-    if (!objects(at(object, 'status', 'podIPs')).some(({ ip }) => ip === address)) return undefined;
-    const node = text(at(object, 'spec', 'nodeName'));
-    podNodes.set(key, node, Date.now());
-    return node;
   }
 
   async isSimulatedNode(name: string): Promise<boolean> {
@@ -126,13 +113,40 @@ export class Routes {
   /** The Services of the previous read are read beside the rules, so that all lists share one call. */
   async #readRoutes(namespace: string, previous: NamespaceRoutes | undefined): Promise<NamespaceRoutes> {
     const expected = new Set(previous ? servicesOf(previous) : []);
-    const [rules, early] = await Promise.all([
+    const [rules, early, revisions] = await Promise.all([
       this.#readRules(namespace),
       this.#readServices(namespace, [...expected]),
+      previous?.pods.size ? this.#podRevisions(namespace) : undefined,
     ]);
     const named = servicesOf(rules);
     const services = named.every((name) => expected.has(name)) ? early : await this.#readServices(namespace, named);
-    return { ...rules, namespace, services };
+    const unchanged = [...(previous?.pods ?? [])].filter(([name, { revision }]) => revisions?.get(name) === revision);
+    return { ...rules, namespace, services, pods: await this.#readPods(namespace, services, new Map(unchanged)) };
+  }
+
+  async #podRevisions(namespace: string): Promise<Map<string, Revision>> {
+    const [prefix, revisions] = [`${PODS}${namespace}/`, new Map<string, Revision>()];
+    for await (const { key, modRevision } of this.#records(prefix, { keysOnly: true }))
+      revisions.set(key.slice(prefix.length), modRevision);
+    return revisions;
+  }
+
+  /** Reads only the pods that are not among `unchanged`. */
+  async #readPods(
+    namespace: string,
+    services: Services,
+    unchanged: NamespaceRoutes['pods'],
+  ): Promise<NamespaceRoutes['pods']> {
+    const names = new Set([...services.values()].flat().flatMap(({ endpoints }) => endpoints.map(({ pod }) => pod)));
+    const pods = new Map([...unchanged].filter(([name]) => names.has(name)));
+    const values = [...names].filter((name) => !pods.has(name));
+    if (values.length === 0) return pods;
+    const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'metadata.name', values }] };
+    for await (const record of this.#records(`${PODS}${namespace}/`, { selector })) {
+      const pod = decodeStored(record);
+      pods.set(pod.metadata.name!, summarizePod(pod, record.modRevision));
+    }
+    return pods;
   }
 
   async #readRules(namespace: string): Promise<Rules> {

@@ -10,6 +10,8 @@ export interface Endpoint {
   port: number;
   scheme: 'http' | 'https';
   pod: string;
+  /** Of the pod. A slice that is written by hand may have none. */
+  uid: string | undefined;
 }
 
 export interface ServicePort {
@@ -33,7 +35,13 @@ export function portsOf(service: KubeObject, slices: readonly KubeObject[], serv
       // A dual-stack pod is in a slice of each family, and the primary one comes first.
       const endpoints = new Map<string, Endpoint>();
       for (const { address, port, target } of ready.toReversed())
-        endpoints.set(text(target.name), { address, port, scheme, pod: text(target.name) });
+        endpoints.set(text(target.name), {
+          address,
+          port,
+          scheme,
+          pod: text(target.name),
+          uid: text(target.uid) || undefined,
+        });
       return { name: text(one.name), number: int(one.port), endpoints: [...endpoints.values()] };
     });
 }
