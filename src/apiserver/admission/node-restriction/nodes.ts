@@ -21,22 +21,26 @@ const KUBELET_LABELS: ReadonlySet<string> = new Set([
 const isWithin = (domain: string, ...parents: readonly string[]): boolean =>
   parents.some((parent) => domain === parent || domain.endsWith(`.${parent}`));
 
-/** Whether a label steers pods, and so is not for a node to set on itself. */
+const domainOf = (key: string): string => key.slice(0, Math.max(0, key.indexOf('/')));
+
+/** These labels and annotations steer the built-in controllers, for example by making a node simulated. */
+const isReserved = (key: string): boolean => isWithin(domainOf(key), 'gunwale.dev');
+
+/** Whether a label steers pods or controllers, and so is not for a node to set on itself. */
 function isForbidden(label: string): boolean {
-  const slash = label.indexOf('/');
-  const domain = slash < 0 ? '' : label.slice(0, slash);
-  if (isWithin(domain, 'node-restriction.kubernetes.io')) return true;
+  const domain = domainOf(label);
+  if (isReserved(label) || isWithin(domain, 'node-restriction.kubernetes.io')) return true;
   if (!isWithin(domain, 'kubernetes.io', 'k8s.io')) return false;
   return !KUBELET_LABELS.has(label) && !isWithin(domain, 'kubelet.kubernetes.io', 'node.kubernetes.io');
 }
 
 type Labels = Readonly<Record<string, string>>;
 
-function forbiddenChanges(labels: Labels, before: Labels): string[] {
+function changedKeys(labels: Labels = {}, before: Labels = {}): string[] {
   const keys = new Set([...Object.keys(labels), ...Object.keys(before)]);
   const differs = (key: string) =>
     Object.hasOwn(labels, key) !== Object.hasOwn(before, key) || labels[key] !== before[key];
-  return [...keys].filter((key) => differs(key) && isForbidden(key)).sort();
+  return [...keys].filter(differs).sort();
 }
 
 const isEmpty = (value: JsonValue | undefined) => value === undefined || (Array.isArray(value) && value.length === 0);
@@ -52,7 +56,9 @@ export function restrictNode(attributes: Attributes, node: string): void {
   if (asked !== node) throw refuse(`node ${own} is not allowed to modify node ${JSON.stringify(asked)}`);
   if (object === undefined) return;
   const { configSource, taints } = mapOf(object.spec);
-  const bad = forbiddenChanges(object.metadata.labels ?? {}, old?.metadata.labels ?? {});
+  const bad = changedKeys(object.metadata.labels, old?.metadata.labels).filter(isForbidden);
+  const reserved = changedKeys(object.metadata.annotations, old?.metadata.annotations).filter(isReserved);
+  if (reserved.length > 0) throw refuse(`node ${own} is not allowed to modify annotations: ${reserved.join(', ')}`);
   if (old === undefined) {
     if (configSource !== undefined) {
       throw refuse(`node ${own} is not allowed to create pods with a non-nil configSource`);

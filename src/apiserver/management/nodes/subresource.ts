@@ -1,6 +1,7 @@
 /** `clusters/NAME/nodes`: join tokens, and the nodes that have used one. */
 import * as v from 'valibot';
 import { dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
+import { simulatedIndex } from '../../../machinery/meta/simulation.ts';
 import { badRequest, notFound } from '../../../machinery/status/status.ts';
 import { chosen } from '../../config/admission/order.ts';
 import { advertisesLoopback } from '../../config/agents.ts';
@@ -19,12 +20,14 @@ import { listNodes, markForServiceTraffic } from './store.ts';
 const JOIN_USER = 'gunwale:node-join';
 const HOUR_SECONDS = 3600;
 
+/** An agent with a generated name would get the credentials of the simulated node's pods. */
 export const nodeName = v.pipe(
   v.string(),
   v.check(
     (name) => dnsSubdomainErrors(name).length === 0,
     'must be a node name: up to 253 lowercase letters, digits, hyphens and dots',
   ),
+  v.check((name) => simulatedIndex(name) === undefined, 'is reserved for simulated nodes: choose another node name'),
 );
 
 const tokenRequest = v.strictObject({
