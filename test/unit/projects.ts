@@ -12,7 +12,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'apiserver/management':
     'backup/ kubeconfig-secret/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
   'apiserver/management/lifecycle':
-    'operations/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
+    'operations/ guards/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
   'apiserver/management/settings': 'protections',
   'apiserver/management/usage': 'api',
   'apiserver/tenants/encryption': 'migration root-key',

@@ -20,7 +20,7 @@ export interface ClusterRun extends ManagedCluster {
   isNew?: boolean;
 }
 
-/** An authorized request. Its body has not been read. */
+/** An authorized request. Get its body with `readBody`. */
 export interface SubresourceRequest extends ManagedCluster {
   request: ClientRequest;
   url: URL;

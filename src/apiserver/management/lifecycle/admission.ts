@@ -27,6 +27,7 @@ import { admitLimits } from '../quotas/operator-limits.ts';
 import { retainRestrictions } from '../quotas/retained.ts';
 import { admitProtections } from '../settings/guards.ts';
 import { inheritanceOf, privilegedClone } from './clone-limits.ts';
+import { recordCloneRequest, validateCloneChange } from './clone-permission.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
 import { overruleFinalizers } from './finalizers.ts';
@@ -53,6 +54,7 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     if (version !== undefined && !isServer(attributes.ctx.user)) object.spec.version ??= version;
     setSpecDefaults(object.spec, old, deployment.placement);
     admitProtections(object.spec, old as ClusterObject | undefined, attributes.ctx.warnings);
+    await recordCloneRequest(attributes, deployment);
     await setMarks(attributes.ctx, object, old);
   },
   validate: (attributes) => validate(attributes, deployment),
@@ -114,6 +116,7 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (old !== undefined && isChanged(cluster, old)) await requireUnfrozen(ctx, old, 'changing it');
   const warning = old && expiryWarning(old, cluster.spec, deployment.now());
   if (warning !== undefined) ctx.warnings.push(warning);
+  await validateCloneChange(attributes, deployment);
   await admitBulkChange(attributes, deployment);
   // Last, because it reads the cluster's objects and names them.
   await checkVersion(attributes, deployment);
