@@ -4,7 +4,7 @@ import type { ShardSpec } from '../../keyspace/shards.ts';
 import type { ObjectMeta } from '../../machinery/api/object.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Subject } from '../../machinery/status/status.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import { type Placement, tenantUidParts } from '../../protocol/placement.ts';
 import type { Protection } from '../config/protections.ts';
 
 export const TENANCY_GROUP = 'tenancy.gunwale.dev';
@@ -47,6 +47,12 @@ export const isBuiltIn = (name: string): boolean => BUILT_IN_CLUSTERS.includes(n
 
 export const isReady = ({ status }: ClusterObject): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
+
+/** The uid that the object had before any deletion and restore. */
+export function firstUidOf({ metadata: { uid, annotations } }: ClusterObject): string | undefined {
+  const original = annotations?.[ORIGINAL_UID_ANNOTATION];
+  return original === undefined ? uid : tenantUidParts(original).objectUid;
+}
 
 /** `ID`, or `SHARD/ID`. */
 export const isReplicaId = (text: string): boolean => /^([a-z0-9-]{1,63}\/)?[1-9]\d{0,8}$/.test(text);

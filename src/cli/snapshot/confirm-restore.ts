@@ -6,7 +6,7 @@ import { UsageError } from '../../local/usage.ts';
 import type { Client } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import { clusterPath } from '../management.ts';
-import { findClusterObject, foreignSnapshot } from './origin.ts';
+import { findClusterObject, foreignSnapshot, identityOf } from './origin.ts';
 import type { SnapshotFile } from './source.ts';
 
 /** Without `file`, it is a scheduled snapshot, which the server takes only from the cluster's own. */
@@ -22,7 +22,7 @@ export async function confirmRestore(
   const obstacle = cluster && obstacleOf(cluster);
   if (obstacle !== undefined && flags.dryRun) throw new UsageError(`Cluster ${name} cannot be restored${obstacle}.`);
   // The server decides, and its rejection needs no question.
-  const foreign = file && !obstacle ? foreignSnapshot(file.header, cluster?.metadata ?? { name }) : undefined;
+  const foreign = file && !obstacle ? foreignSnapshot(file.header, identityOf(name, cluster)) : undefined;
   await confirm([foreign && `this replaces all objects of cluster ${name} with ${foreign}.`], flags);
   if (!flags.dryRun) return;
   const what = file

@@ -8,7 +8,7 @@ import {
   type SnapshotHeader,
   verifiedLines,
 } from '../../apiserver/management/snapshots/format.ts';
-import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { type ClusterObject, firstUidOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { type Client, RequestError } from '../client.ts';
 import { clusterPath } from '../management.ts';
 
@@ -24,6 +24,13 @@ export function findClusterObject(system: Pick<Client, 'json'>, name: string): P
     if (error instanceof RequestError) return undefined;
     throw error;
   });
+}
+
+/** A cluster that was restored after its deletion is older than its object, and its earlier snapshots are its own. */
+export function identityOf(name: string, cluster: ClusterObject | undefined): Identity {
+  if (cluster === undefined) return { name };
+  const uid = firstUidOf(cluster);
+  return uid === cluster.metadata.uid ? cluster.metadata : { name, uid };
 }
 
 /** Describes the snapshot, unless it is of this cluster. */

@@ -14,7 +14,7 @@ import { UsageError } from '../../local/usage.ts';
 import type { Client } from '../client.ts';
 import { clusterPath } from '../management.ts';
 import { say } from '../output.ts';
-import { findClusterObject, type Identity } from './origin.ts';
+import { findClusterObject, type Identity, identityOf } from './origin.ts';
 
 const PART_BYTES = 1 << 20;
 const PROGRESS_MS = 1_000;
@@ -146,6 +146,6 @@ export function download(system: Client, name: string, scheduled?: string): Snap
   return {
     label: `the snapshot of ${name}`,
     open: async () => (await system.transfer('GET', path)).body,
-    identify: async () => (await findClusterObject(system, name))?.metadata ?? { name },
+    identify: async () => identityOf(name, await findClusterObject(system, name)),
   };
 }

@@ -44,9 +44,9 @@ const typing = (keys: string, line: string, env?: NodeJS.ProcessEnv): Promise<Ou
   inTerminal(line.split(' '), keys, folder, env);
 const isOwn = async (): Promise<boolean> => (await namesAt(dev, MAPS)).includes('own');
 
-async function follow(heading: string, afterEach?: () => Promise<void>): Promise<void> {
+async function follow(heading: string, { flags = '', afterEach = async () => {} } = {}): Promise<void> {
   unused.delete(heading);
-  for (const line of runbooks.get(heading)!) await ok(line).then(afterEach);
+  for (const line of runbooks.get(heading)!) await ok(`${line} ${flags}`.trim()).then(afterEach);
 }
 
 /** Neither a dry run nor a "no" goes on. Returns what the dry run printed. */
@@ -132,15 +132,18 @@ test('a deletion', async () => {
   expect(forced).toMatchObject({ code: 0, stdout: expect.not.stringContaining(QUESTION) });
   await follow('A cluster was deleted');
   expect(await isOwn()).toBe(true);
+  for (const own of ['file', 'dev.snapshot'])
+    expect((await ok(`snapshot restore dev ${own} --dry-run`)).stderr).toBe('');
   const inCi = await typing('\n', 'cluster delete other', { CI: 'true' });
   expect(inCi).toMatchObject({ code: 0, stdout: expect.not.stringContaining(QUESTION) });
 });
 
 test('deletion protection', async () => {
   const states: unknown[] = [];
-  await follow('Protect a cluster', async () => {
+  const afterEach = async (): Promise<void> => {
     states.push((await clusterNamed('dev'))!.spec.deletionProtection ?? false);
-  });
+  };
+  await follow('Protect a cluster', { afterEach });
   expect(states).toEqual([true, false]);
   expect((await ok('cluster list')).stdout).not.toContain('PROTECTED');
   await Promise.all([
@@ -157,7 +160,7 @@ test('deletion protection', async () => {
   expect((await ok('snapshot restore other other.snapshot --dry-run')).stderr).toContain('another cluster named other');
 });
 
-test('a server of release 0.3.0, which also stands for the empty deployment after a lost data folder', async () => {
+test('a server of release 0.3.0', async () => {
   const server = await startLocalCluster(['--replicas=1'], undefined, releaseFolder(RELEASE_0_3_0));
   onTestFinished(() => server.stop().then(server.remove));
   const data = `--data ${join(server.folder, 'data')}`;
@@ -167,10 +170,19 @@ test('a server of release 0.3.0, which also stands for the empty deployment afte
     );
   await ok(`cluster create a --no-deletion-protection ${data}`);
   await ok(`cluster delete a ${data}`);
+});
 
+test('the empty deployment after a lost data folder', async () => {
+  await ok('snapshot save default default.snapshot');
+  const server = await startLocalCluster(['--replicas=1']);
+  onTestFinished(() => server.stop().then(server.remove));
+  const data = `--data ${join(server.folder, 'data')}`;
+  for (const line of ['restore default default.snapshot --dry-run', 'save default default.snapshot'])
+    expect((await ok(`snapshot ${line} ${data}`)).stderr).toContain('another cluster named default');
   writeFileSync(join(folder, 'root.key'), read('.gunwale/root.key'));
   await ok(`backup save gunwale.backup ${data}`);
-  await follow('A backup was replaced');
+  await follow('A backup was replaced', { flags: data });
+  await ok(`cluster get dev ${data}`);
 });
 
 test('every runbook was followed', () => {

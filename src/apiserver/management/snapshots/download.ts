@@ -3,6 +3,7 @@
 import { Buffer } from 'node:buffer';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import { endsOnce } from '../../request/ends-once.ts';
+import { firstUidOf } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import type { Subresource } from '../operations.ts';
 import { admitOperation } from '../quotas/operations.ts';
@@ -78,7 +79,7 @@ export const snapshot: Subresource = {
     const meter = new TransferMeter(request);
     const source =
       name === null
-        ? snapshotChunks(await ObjectReader.open(meter.over(tenant)), deployment.now(), signal, cluster.metadata.uid)
+        ? snapshotChunks(await ObjectReader.open(meter.over(tenant)), deployment.now(), signal, firstUidOf(cluster))
         : await new SnapshotBucket(request, meter).open(name);
     return snapshotResponse(flushing(source, meter), signal);
   },

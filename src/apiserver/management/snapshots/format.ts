@@ -6,7 +6,7 @@
  *   `kubernetesVersion`. Without the latter it is 1.36. Any other release makes the file version 2, which older code refuses.
  *   An offline cluster's file is version 3, because older code would call the addresses in its objects. Only there does
  *   `settings` have `offline`, `skipSimulatedWebhooks` and `simulatedNodes`. A copy's file lists its `protections` there.
- *   `clusterUid`, if present, is the uid of the Cluster object, which tells clusters of the same name apart.
+ *   `clusterUid`, if present, is the first uid of the Cluster object, which tells clusters of the same name apart.
  * - One line per object. It starts with `{"resource":` and the plural name, and its `object` has no resourceVersion. A
  *   custom resource also has `definition`: its CRD's `generation`, and the `selectableFields` when it was last written.
  * - Trailer: `objects` (the count) and `checksum`. A download that fails ends with `error` instead.

@@ -5,7 +5,7 @@ import { traitsOfName } from '../../../protocol/cluster-traits.ts';
 import { isFromFuture } from '../../../util/elapsed.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import type { Limits } from '../../config/restrictions.ts';
-import type { ClusterCondition } from '../../tenants/cluster-resource.ts';
+import { type ClusterCondition, firstUidOf } from '../../tenants/cluster-resource.ts';
 import { conditionOf } from '../../tenants/conditions.ts';
 import { DAY_MS, demandOf, formatBytes, limitsOf } from '../../tenants/limits.ts';
 import { shardsOf } from '../../tenants/settings-source.ts';
@@ -184,7 +184,7 @@ async function* saveAndCheck(
   const saved = failed ? undefined : (await bucket.list()).find((each) => each.revision === revision);
   const name = saved?.name ?? snapshotName(now, revision);
   if (saved === undefined) {
-    const chunks = snapshotChunks(await ObjectReader.open(tenant), now, undefined, managed.cluster.metadata.uid);
+    const chunks = snapshotChunks(await ObjectReader.open(tenant), now, undefined, firstUidOf(managed.cluster));
     yield* bucket.write(name, encrypted(chunks, 'root-key', deployment.env.GUNWALE_ROOT_KEY!));
   }
   return { ...(yield* check(bucket, name)), status: { lastSnapshot: { name, time: now.toISOString(), revision } } };
