@@ -1,5 +1,6 @@
 import { reconcileEncryption } from './encryption/step.ts';
 import { reconcileKubeconfigSecret } from './kubeconfig-secret/step.ts';
+import { protectedTTLStep } from './lifecycle/protected-ttl.ts';
 import type { ReconcileStep } from './operations.ts';
 import { reconcilePlacement } from './placement/step.ts';
 import { recordUsage } from './usage/accounts.ts';
@@ -18,4 +19,5 @@ export const steps: Record<string, ReconcileStep> = {
   encryption: reconcileEncryption,
   kubeconfigSecret: reconcileKubeconfigSecret,
   usage: recordUsage,
+  ttl: protectedTTLStep,
 };

@@ -46,6 +46,12 @@ export const isBuiltIn = (name: string): boolean => BUILT_IN_CLUSTERS.includes(n
 export const isReady = ({ status }: ClusterObject): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
 
+export const isDeletionProtected = ({ metadata, spec }: ClusterObject): boolean =>
+  spec.deletionProtection === true && metadata.deletionTimestamp === undefined;
+
+export const protectionRemedy = ({ metadata }: ClusterObject): string =>
+  `run "gunwale cluster update ${metadata.name} --no-deletion-protection" first`;
+
 /** `ID`, or `SHARD/ID`. */
 export const isReplicaId = (text: string): boolean => /^([a-z0-9-]{1,63}\/)?[1-9]\d{0,8}$/.test(text);
 
@@ -93,7 +99,7 @@ export interface ClusterSpec extends Partial<Placement> {
   version?: Release;
   /** A duration such as `2h`, counted from creation. */
   ttl?: string;
-  /** Refuses deletion, a TTL and a restore. Only `false` switches it off: an update that leaves it out keeps it. */
+  /** Refuses deletion, a TTL and a restore. A PUT that leaves it out keeps it. */
   deletionProtection?: boolean;
   /** The cluster to clone. Immutable. */
   from?: string;

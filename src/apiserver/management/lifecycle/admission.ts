@@ -28,6 +28,7 @@ import { inheritanceOf, privilegedClone } from './clone-limits.ts';
 import { recordCloneRequest, validateCloneChange } from './clone-permission.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
+import { deletionProtectionErrors, keepDeletionProtection, requireUnprotected } from './deletion-protection.ts';
 import { overruleFinalizers } from './finalizers.ts';
 import { isChanged, setMarks } from './marks.ts';
 import { isServer, ownerId } from './owners.ts';
@@ -46,6 +47,7 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     object.spec ??= {};
     if (!isObject(object.spec)) return;
     takeVersionSetting(object.spec, old);
+    keepDeletionProtection(attributes, object.spec);
     const source = old === undefined ? await admitClone(attributes, object.spec, deployment) : undefined;
     await admitLimits(attributes.ctx, object as unknown as ClusterObject, old as ClusterObject | undefined, source);
     const version = old === undefined ? DEFAULT_RELEASE : at(old, 'spec', 'version');
@@ -99,6 +101,7 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (cluster === undefined) {
     if (isBuiltIn(name)) throw refusal({ ...attributes, name }, 'a built-in cluster cannot be deleted');
     await requireUnfrozen(ctx, old!, 'deleting it');
+    await requireUnprotected(attributes);
     await retainRestrictions(attributes, deployment);
     return overruleFinalizers(attributes);
   }
@@ -106,6 +109,7 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   const errors = [
     ...(old === undefined ? nameErrors(name) : []),
     ...lostReplicaErrors(cluster),
+    ...deletionProtectionErrors(cluster, old),
     ...jurisdictionErrors(deployment, cluster, old),
     ...(differs(cluster.spec, old?.spec) ? specErrors(cluster, old) : []),
   ];

@@ -1,13 +1,17 @@
 /** The end of a cluster's TTL. */
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
-import { CLUSTERS_PATH, type ClusterObject } from '../../tenants/cluster-resource.ts';
+import { CLUSTERS_PATH, type ClusterObject, isDeletionProtected } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { RunResult } from '../operations.ts';
 import { callSystem, retryOnConflict } from './objects.ts';
 
-/** When the TTL ends, in ms since the epoch. Infinity without one. */
-export const expiryOf = ({ metadata, spec }: ClusterObject): number =>
+/** In ms since the epoch. Infinity without a TTL. */
+export const endOfTTL = ({ metadata, spec }: ClusterObject): number =>
   Date.parse(metadata.creationTimestamp!) + (durationMilliseconds(spec.ttl ?? '') ?? Infinity);
+
+/** When the cluster is due for deletion. Infinity if never. */
+export const expiryOf = (cluster: ClusterObject): number =>
+  isDeletionProtected(cluster) ? Infinity : endOfTTL(cluster);
 
 export const isExpired = (deployment: Deployment, cluster: ClusterObject): boolean =>
   expiryOf(cluster) <= deployment.now().getTime();

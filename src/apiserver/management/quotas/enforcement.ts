@@ -19,11 +19,11 @@ import {
 import { type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';
-import { type Amounts, amountsOf, increase, NOTHING, plus } from './amounts.ts';
+import { type Amounts, amountsOf, increase, limitOf, NOTHING, plus } from './amounts.ts';
 import { countCreations, recordCreation } from './creations.ts';
 import { ownedBy, QUOTAS_KEY } from './records.ts';
 import { Reservation, type Reserved } from './reservation.ts';
-import { type Growth, growing, violations, violationsWithEscalate } from './violations.ts';
+import { bindingQuota, type Growth, growing, violations, violationsWithEscalate } from './violations.ts';
 
 /** A write that fits only if earlier ones fail waits for them, and then takes them for cancelled. */
 const WAITS_MS: readonly number[] = [20, 80, 200, 700, 1_000, 2_000];
@@ -62,6 +62,14 @@ function quotasOf({ attributes: { ctx }, keyspace, growth: { cluster, owner } }:
   // The default is for tenants: it would stop the operator from creating a cluster without a TTL.
   const ids = ownerOf(cluster) === ctx.user.name && isSuperuser(ctx.user) ? [owner.id] : [owner.id, ''];
   return Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, ids));
+}
+
+export async function hasMaxTTL(keyspace: Keyspace, ownerId: string): Promise<boolean> {
+  const quota = bindingQuota(
+    await Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, [ownerId, ''])),
+    'maxTTL',
+  );
+  return quota !== undefined && limitOf(quota.spec, 'maxTTL') !== Infinity;
 }
 
 /** Whether the write fits beside these reservations. Throws 403 if it does not fit even without them. */

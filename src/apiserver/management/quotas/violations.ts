@@ -20,7 +20,7 @@ export const growing = ({ before, after }: Growth): Dimension[] =>
   DIMENSIONS.filter((name) => after[name] > before[name]);
 
 /** The strictest of the owner's own quotas that set this limit, else the default. */
-function bindingQuota(quotas: OwnerQuota[], dimension: Dimension): OwnerQuota | undefined {
+export function bindingQuota(quotas: OwnerQuota[], dimension: Dimension): OwnerQuota | undefined {
   const setting = [...quotas, BUILT_IN].filter(({ spec }) => spec[dimension] !== undefined);
   const own = setting.filter(({ spec }) => spec.owner !== undefined);
   return own.sort((a, b) => limitOf(a.spec, dimension)! - limitOf(b.spec, dimension)!)[0] ?? setting[0];

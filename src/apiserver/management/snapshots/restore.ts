@@ -16,6 +16,7 @@ import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import type { Config } from '../../config/index.ts';
 import { type StoredSettings, withState } from '../../tenants/settings.ts';
+import { restoreRejection } from '../lifecycle/restore-protection.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { settingsStatus } from '../settings/status.ts';
@@ -55,14 +56,16 @@ async function* settle(managed: ManagedCluster): Job {
     await record.update({ phase: 'Aborted', message: 'the upload timed out' });
   if (record.value.phase === 'Uploading') return { dueAt: expiresAt };
   const config = await tenant.config();
-  if (record.value.phase === 'Verified') await decide(record, config);
+  if (record.value.phase === 'Verified') await decide(managed, record, config);
   if (isCommitted(record.value)) return yield* rollForward(managed, record, config);
   yield* removeStaged(managed, record);
   return {};
 }
 
 /** The last point at which a restore can fail: every replica must be able to advance its revision. */
-async function decide(record: RestoreRecord, config: Config): Promise<void> {
+async function decide(managed: ManagedCluster, record: RestoreRecord, config: Config): Promise<void> {
+  const rejection = await restoreRejection(managed, record.value);
+  if (rejection !== undefined) return record.update({ phase: 'Aborted', message: rejection });
   if (releaseOf(record.value) !== config.kubernetesVersion)
     return record.update({ phase: 'Aborted', message: VERSION_CHANGED });
   try {

@@ -11,6 +11,7 @@ import { readBody } from '../../context/body.ts';
 import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
 import { CLUSTER_RESOURCE, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
+import { restoreRejection } from '../lifecycle/restore-protection.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
 import { admitOperation } from '../quotas/operations.ts';
 import { restrictRestore } from '../quotas/retained.ts';
@@ -76,7 +77,6 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     await resumeRestore(managed, current);
     throw conflictOf(managed, 'another restore is in progress');
   }
-  await admitOperation(managed, 'change');
   const { simulatedNodes, kubernetesVersion } = await tenant.config();
   const isClone = managed.url.searchParams.get('clone') === 'true';
   const fresh: Restore = {
@@ -96,6 +96,9 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     expiresAt: expiry(managed),
     previous: current?.value.phase === 'Done' ? statusOf(current.value) : current?.value.previous,
   };
+  const rejection = await restoreRejection(managed, fresh);
+  if (rejection !== undefined) throw forbidden(CLUSTER_RESOURCE, managed.cluster.metadata.name, rejection);
+  await admitOperation(managed, 'change');
   await (current ?? new RestoreRecord(tenant, fresh)).update(fresh);
   await markRestore(deployment, tenant);
   return fresh;
