@@ -21,7 +21,7 @@ import {
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { admitBulkChange } from '../quotas/operations.ts';
-import { admitLimits } from '../quotas/operator-limits.ts';
+import { admitLimits, haveSameOwner } from '../quotas/operator-limits.ts';
 import { retainRestrictions } from '../quotas/retained.ts';
 import { admitProtections } from '../settings/guards.ts';
 import { inheritanceOf, privilegedClone } from './clone-limits.ts';
@@ -116,6 +116,8 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (errors.length > 0) throw invalid(CLUSTER_KIND, name, errors);
   if (!isSuperuser(ctx.user)) await requirePrivileges(ctx, deployment, cluster, old);
   if (old !== undefined && isChanged(cluster, old)) await requireUnfrozen(ctx, old, 'changing it');
+  if (old !== undefined && !haveSameOwner(cluster, old) && cluster.metadata.ownerReferences?.length)
+    ctx.warnings.push('the cluster keeps its ownerReferences: whoever can delete those objects can delete it');
   await validateCloneChange(attributes, deployment);
   await admitBulkChange(attributes, deployment);
   // Last, because it reads the cluster's objects and names them.

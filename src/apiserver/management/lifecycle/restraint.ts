@@ -6,10 +6,17 @@ import { refusal } from '../../admission/chain.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes, Plugin } from '../../context/context.ts';
 import { deletionFinalizers } from '../../resources/deletion.ts';
-import { CLUSTER_FINALIZER, type ClusterObject, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
+import {
+  CLUSTER_FINALIZER,
+  type ClusterObject,
+  SUSPENDED_BY_ANNOTATION,
+  TENANCY_GROUP,
+} from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { isExpired } from './expiry.ts';
 import { isOverruled } from './finalizers.ts';
+import { ownerOf } from './objects.ts';
+import { isServer } from './owners.ts';
 import { mayEscalate, requireUnfrozen } from './privileges.ts';
 
 /** The owner's finalizers may delay the owner's own deletion, and their controllers may write meanwhile. */
@@ -40,10 +47,21 @@ async function restrainUpdate(attributes: Attributes, deployment: Deployment): P
     throw refusal(attributes, `its TTL of ${old.spec.ttl} has ended, so the cluster is being deleted`);
 }
 
+/** An owner reference from before the freeze would let the owner delete the cluster through the garbage collector. */
+function isCollectedWhileFrozen({ ctx, old }: Attributes, deployment: Deployment): boolean {
+  const cluster = old as unknown as ClusterObject;
+  const { annotations, ownerReferences = [], deletionTimestamp } = cluster.metadata;
+  const isFrozen = annotations?.[SUSPENDED_BY_ANNOTATION] !== undefined && deletionTimestamp === undefined;
+  const isCollected = isServer(ctx.user) && ownerReferences.length > 0 && !isExpired(deployment, cluster);
+  return isFrozen && isCollected && ownerOf(cluster) !== undefined;
+}
+
 /** A repeated deletion with another `--cascade` could replace each finalizer that the controller is about to release. */
 async function restrainDelete(attributes: Attributes, deployment: Deployment): Promise<void> {
   const { resource, old, deleteOptions = { dryRun: false } } = attributes;
   const { deletionTimestamp, finalizers = [] } = old!.metadata;
+  if (isCollectedWhileFrozen(attributes, deployment))
+    throw refusal(attributes, 'the operator has suspended the cluster, so it outlasts its ownerReferences');
   if (deletionTimestamp === undefined || finalizers.includes(CLUSTER_FINALIZER)) return;
   const adds = deletionFinalizers(resource, old!, deleteOptions).some((each) => !finalizers.includes(each));
   if (adds) await rejectWhileErased(attributes, deployment);

@@ -218,26 +218,30 @@ describe('with control loops', () => {
     { settings: { simulatedNodes: 3, ingress: 'private' }, shards: ['events', 'leases'] },
     { version: '1.37', settings: { simulatedNodes: 1 } },
   ])("a cluster with %j counts as new after its controllers' work", async (spec) => {
-    await host.create('a', { deletionProtection: true, ...spec });
+    const loops = await host.create('a', { deletionProtection: true, ...spec });
+    expect(await loops.count('/api/v1/nodes')).toBe(spec.settings?.simulatedNodes ?? 0);
     expect((await begin('?clone=true')).body).toMatchObject({ phase: 'Uploading' });
   });
 
-  test("the garbage collector deletes an owner's cluster only once it is switched off", async () => {
-    vi.spyOn(console, 'error').mockReturnValue();
-    const roles = '/clusters/system/apis/rbac.authorization.k8s.io/v1/clusterroles';
-    const { name, uid } = (await m.call('POST', roles, { metadata: { name: 'parent' } })).body.metadata;
-    const ownerReferences = [{ apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', name, uid }];
-    await m.call(
-      'POST',
-      CLUSTERS,
-      manifest('a', PROTECTED, { ownerReferences, annotations: { [OWNER_ANNOTATION]: 'ann' } }),
-    );
-    await host.system.run(60_000);
-    await m.call('DELETE', `${roles}/parent`);
-    await host.system.run(60_000);
-    expect((await m.get('a')).metadata.deletionTimestamp).toBeUndefined();
-    await host.update('a', { deletionProtection: false });
-    await host.system.run(HOUR);
-    expect(await exists()).toBe(false);
-  });
+  test.each(['deletionProtection', 'suspended'])(
+    "the garbage collector deletes an owner's cluster only after the operator ends spec.%s",
+    async (field) => {
+      vi.spyOn(console, 'error').mockReturnValue();
+      const roles = '/clusters/system/apis/rbac.authorization.k8s.io/v1/clusterroles';
+      const { name, uid } = (await m.call('POST', roles, { metadata: { name: 'parent' } })).body.metadata;
+      const ownerReferences = [{ apiVersion: 'rbac.authorization.k8s.io/v1', kind: 'ClusterRole', name, uid }];
+      await m.call(
+        'POST',
+        CLUSTERS,
+        manifest('a', { [field]: true }, { ownerReferences, annotations: { [OWNER_ANNOTATION]: 'ann' } }),
+      );
+      await host.system.run(60_000);
+      await m.call('DELETE', `${roles}/parent`);
+      await host.system.run(60_000);
+      expect((await m.get('a')).metadata.deletionTimestamp).toBeUndefined();
+      await host.update('a', { [field]: false });
+      await host.system.run(HOUR);
+      expect(await exists()).toBe(false);
+    },
+  );
 });

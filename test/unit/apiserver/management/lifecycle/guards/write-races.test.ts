@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { clusterKey, readCluster } from '../../../../../../src/apiserver/management/lifecycle/objects.ts';
 import { reconcileHere } from '../../../../../../src/apiserver/management/lifecycle/reconcile.ts';
+import { OWNER_ANNOTATION } from '../../../../../../src/apiserver/tenants/cluster-resource.ts';
 import type { Batch } from '../../../../../../src/protocol/keyspace.ts';
 import type { Answer } from '../../../../../support/app.ts';
 import { MemoryDeployment } from '../../../../../support/memory-deployment.ts';
@@ -173,4 +174,10 @@ test("an owner's controller can write while its finalizer delays the owner's own
   expect((await annotate()).status).toBe(200);
   await own('PATCH', { metadata: { finalizers: null } });
   expect((await m.get('a')).code).toBe(404);
+});
+
+test("a transfer warns of the former owner's ownerReferences", async () => {
+  await own('PATCH', { metadata: { ownerReferences: [{ apiVersion: 'v1', kind: 'Node', name: 'a', uid: 'a' }] } });
+  const { headers } = await m.call('PATCH', PATH, { metadata: { annotations: { [OWNER_ANNOTATION]: 'bob' } } });
+  expect(headers.get('warning')).toContain('keeps its ownerReferences');
 });
