@@ -209,9 +209,7 @@ export class ShardedKeyspace implements Store {
       const onlyChecked = isBase && part.operationsAt.length === 0;
       const base = isBase && !isBulkCopy(batch) ? await this.#base(part, policyRevision) : undefined;
       if (base !== undefined) ({ fences } = base);
-      // A restore's write must not arrive after the restore has ended, which raises the floor.
-      const floor = policyRevision ?? (committed && isBulkCopy(batch) ? committed.result.policyRevision : undefined);
-      const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, floor);
+      const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, policyRevision);
       if (!result.ok) {
         if (committed !== undefined && !isBulkCopy(batch)) await this.#takeBack(committed.part, committed.result);
         return 'policyMoved' in result ? result : this.#refusal(batch, parts, part, result, policyRevision);

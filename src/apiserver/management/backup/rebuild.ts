@@ -9,6 +9,7 @@ import { conflict, StatusError } from '../../../machinery/status/status.ts';
 import { enqueue } from '../../../protocol/controller-work.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { type Operation, PLAIN_META, StorageLostError } from '../../../protocol/keyspace.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import type { Placement } from '../../../protocol/placement.ts';
 import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
@@ -122,7 +123,10 @@ export async function finishRebuild(
   if (value.phase === 'Done') return progress.status;
   const cluster = await readCluster(deployment.system.keyspace(), name).catch(unlessSystemIsDown);
   // So that the cluster is ready when the command returns.
-  if (cluster !== undefined && isRecreated(cluster) && !isReady(cluster)) await awaitRestore(deployment, cluster);
+  if (cluster !== undefined && isRecreated(cluster) && !isReady(cluster))
+    await awaitRestore(deployment, cluster).catch((error: unknown) => {
+      if (!(error instanceof SupersededError)) throw error;
+    });
   if (cluster !== undefined) await resetCluster(deployment, name, newPlacement(deployment, cluster, progress));
   // A backup has no timers, so the controller must see every cluster, including those that were not rebuilt.
   const work = name === 'system' ? [enqueue(await workForAllClusters(tenant.keyspace()))] : [];

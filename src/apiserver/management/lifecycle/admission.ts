@@ -23,13 +23,14 @@ import type { Deployment } from '../../tenants/tenant.ts';
 import { expiryWarning } from '../../tenants/ttl.ts';
 import { isRecreation } from '../backup/recreated.ts';
 import { admitBulkChange } from '../quotas/operations.ts';
-import { admitLimits } from '../quotas/operator-limits.ts';
+import { admitLimits, haveSameOwner } from '../quotas/operator-limits.ts';
 import { retainRestrictions } from '../quotas/retained.ts';
 import { admitProtections } from '../settings/guards.ts';
 import { inheritanceOf, privilegedClone } from './clone-limits.ts';
 import { recordCloneRequest, validateCloneChange } from './clone-permission.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
+import { deletionProtectionErrors, keepDeletionProtection, requireUnprotected } from './deletion-protection.ts';
 import { overruleFinalizers } from './finalizers.ts';
 import { isChanged, setMarks } from './marks.ts';
 import { isServer, ownerId } from './owners.ts';
@@ -48,6 +49,7 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     object.spec ??= {};
     if (!isObject(object.spec)) return;
     takeVersionSetting(object.spec, old);
+    keepDeletionProtection(attributes, object.spec);
     const source = old === undefined ? await admitClone(attributes, object.spec, deployment) : undefined;
     await admitLimits(attributes.ctx, object as unknown as ClusterObject, old as ClusterObject | undefined, source);
     const version = old === undefined ? DEFAULT_RELEASE : at(old, 'spec', 'version');
@@ -101,6 +103,7 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (cluster === undefined) {
     if (isBuiltIn(name)) throw refusal({ ...attributes, name }, 'a built-in cluster cannot be deleted');
     await requireUnfrozen(ctx, old!, 'deleting it');
+    await requireUnprotected(attributes);
     await retainRestrictions(attributes, deployment);
     return overruleFinalizers(attributes);
   }
@@ -108,6 +111,7 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   const errors = [
     ...(old === undefined ? nameErrors(name) : []),
     ...lostReplicaErrors(cluster),
+    ...deletionProtectionErrors(cluster, old),
     ...jurisdictionErrors(deployment, cluster, old),
     ...(differs(cluster.spec, old?.spec) ? specErrors(cluster, old) : []),
   ];
@@ -116,6 +120,8 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (old !== undefined && isChanged(cluster, old)) await requireUnfrozen(ctx, old, 'changing it');
   const warning = old && expiryWarning(old, cluster.spec, deployment.now());
   if (warning !== undefined) ctx.warnings.push(warning);
+  if (old !== undefined && !haveSameOwner(cluster, old) && cluster.metadata.ownerReferences?.length)
+    ctx.warnings.push('the cluster keeps its ownerReferences: whoever can delete those objects can delete it');
   await validateCloneChange(attributes, deployment);
   await admitBulkChange(attributes, deployment);
   // Last, because it reads the cluster's objects and names them.

@@ -2,7 +2,9 @@
  * Whether a clone may be copied now. Its requester can delay the copy at will, so this is decided for each request that can
  * start it, and again by the controller before each slice.
  */
+
 import type { UserInfo } from '../../../machinery/api/identity.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import { refusal } from '../../admission/chain.ts';
 import { AuthorizerError, isSuperuser } from '../../authz/index.ts';
 import type { Attributes } from '../../context/context.ts';
@@ -10,7 +12,7 @@ import { generatedName } from '../../resources/names.ts';
 import { type ClusterObject, isReady, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 import { failureOf } from '../../tenants/conditions.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
-import { PermanentError, SupersededError } from '../operations.ts';
+import { PermanentError } from '../operations.ts';
 import { haveSameOwner, imposeLimits, operatorLimits } from '../quotas/operator-limits.ts';
 import { privilegedCopy } from './clone-limits.ts';
 import { ownerName, REQUEST_ANNOTATION, storedRequest, storeRequest } from './clone-request.ts';

@@ -20,11 +20,11 @@ import { type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { isRecreation } from '../backup/recreated.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';
-import { type Amounts, amountsOf, increase, NOTHING, plus } from './amounts.ts';
+import { type Amounts, amountsOf, increase, limitOf, NOTHING, plus } from './amounts.ts';
 import { countCreations, recordCreation } from './creations.ts';
 import { ownedBy, QUOTAS_KEY } from './records.ts';
 import { Reservation, type Reserved } from './reservation.ts';
-import { type Growth, growing, violations, violationsWithEscalate } from './violations.ts';
+import { bindingQuota, type Growth, growing, violations, violationsWithEscalate } from './violations.ts';
 
 /** A write that fits only if earlier ones fail waits for them, and then takes them for cancelled. */
 const WAITS_MS: readonly number[] = [20, 80, 200, 700, 1_000, 2_000];
@@ -68,6 +68,14 @@ async function quotasOf({ attributes, keyspace, growth: { cluster, owner } }: Wr
   const quotas = await Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, ids));
   // A restored cluster has no choice of name, and `{uid}` matches only in the owner's own requests.
   return isRestored ? quotas.map((quota) => ({ ...quota, spec: { ...quota.spec, names: undefined } })) : quotas;
+}
+
+export async function hasMaxTTL(keyspace: Keyspace, ownerId: string): Promise<boolean> {
+  const quota = bindingQuota(
+    await Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, [ownerId, ''])),
+    'maxTTL',
+  );
+  return quota !== undefined && limitOf(quota.spec, 'maxTTL') !== Infinity;
 }
 
 /** Whether the write fits beside these reservations. Throws 403 if it does not fit even without them. */

@@ -79,7 +79,12 @@ export const snapshot: Subresource = {
     const meter = new TransferMeter(request);
     const source =
       name === null
-        ? snapshotChunks(await ObjectReader.open(meter.over(tenant), cluster), deployment.now(), signal, firstUidOf(cluster))
+        ? snapshotChunks(
+            await ObjectReader.open(meter.over(tenant), cluster),
+            deployment.now(),
+            signal,
+            firstUidOf(cluster),
+          )
         : await new SnapshotBucket(request, meter).open(name);
     return snapshotResponse(flushing(source, meter), signal);
   },

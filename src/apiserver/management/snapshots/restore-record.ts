@@ -13,8 +13,6 @@ import type { CopySize } from './storage-limit.ts';
 
 export const VERSION_CHANGED = "the cluster's Kubernetes version has changed since the upload began";
 
-export const EVENTS_DROPPED = "the snapshot's events do not fit the storage limit, and are left out";
-
 export const partKey = (index: number): string => `${STAGING_PREFIX}${index}`;
 
 /** What clients see. From `Clearing` on, a restore is committed and always finishes. */

@@ -16,6 +16,7 @@ import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import { isSettled } from '../../tenants/conditions.ts';
 import { type StoredSettings, withState } from '../../tenants/settings.ts';
+import { restoreRejection } from '../lifecycle/restore-protection.ts';
 import { operationInProgress, RESTORE_KEY } from '../operation-state.ts';
 import type { ClusterRun, ManagedCluster, ReconcileStep, StepResult } from '../operations.ts';
 import { withProtections } from '../settings/resolve.ts';
@@ -31,9 +32,9 @@ import { restoreMarker } from './marker.ts';
 import { withoutRealNodes } from './real-nodes.ts';
 import {
   addNotice,
-  EVENTS_DROPPED,
   isCommitted,
   partKey,
+  type Restore,
   RestoreRecord,
   type RestoreStatus,
   VERSION_CHANGED,
@@ -95,6 +96,8 @@ async function decide(managed: ManagedCluster, record: RestoreRecord): Promise<v
   const { tenant } = managed;
   const config = await tenant.config();
   const abort = (message: string): Promise<void> => record.update({ phase: 'Aborted', message });
+  const rejection = await restoreRejection(managed, record.value);
+  if (rejection !== undefined) return abort(rejection);
   if (releaseOf(record.value) !== config.kubernetesVersion) return abort(VERSION_CHANGED);
   const shards = without(config.tenant.shards, await givenUpAmong(managed, config.tenant.shards));
   const limits = { ...config, tenant: { shards } };
@@ -106,9 +109,9 @@ async function decide(managed: ManagedCluster, record: RestoreRecord): Promise<v
     if (!(error instanceof UnavailableError)) throw error;
     return abort('a replica is unreachable or runs an older version');
   }
-  const committed = { ...record.value, phase: 'Clearing' } as const;
-  if (!committed.dropsEvents && !eventsFit(committed, limits))
-    addNotice(Object.assign(committed, { dropsEvents: true }), EVENTS_DROPPED);
+  const dropsEvents = record.value.dropsEvents || !eventsFit(record.value, limits);
+  const committed: Restore = { ...record.value, phase: 'Clearing', dropsEvents };
+  if (dropsEvents) addNotice(committed, "the snapshot's events do not fit the storage limit, and are left out");
   await record.update(committed);
 }
 

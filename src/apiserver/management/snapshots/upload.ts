@@ -11,6 +11,7 @@ import { readBody } from '../../context/body.ts';
 import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
 import { CLUSTER_RESOURCE, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
+import { restoreRejection } from '../lifecycle/restore-protection.ts';
 import { requireNoOperation } from '../lifecycle/unfinished.ts';
 import { operationInProgress, waitMessage } from '../operation-state.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
@@ -39,7 +40,6 @@ import { markRestore } from './marker.ts';
 import { countNode, emptyCensus } from './real-nodes.ts';
 import {
   addNotice,
-  EVENTS_DROPPED,
   isCommitted,
   partKey,
   type Restore,
@@ -80,8 +80,6 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     await resumeRestore(managed, current);
     throw conflictOf(managed, 'another restore is in progress');
   }
-  await requireNoOperation(managed);
-  await admitOperation(managed, 'change');
   const { simulatedNodes, kubernetesVersion } = await tenant.config();
   const isClone = managed.url.searchParams.get('clone') === 'true';
   const fresh: Restore = {
@@ -101,6 +99,10 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     expiresAt: expiry(managed),
     previous: current?.value.phase === 'Done' ? statusOf(current.value) : current?.value.previous,
   };
+  const rejection = await restoreRejection(managed, fresh);
+  if (rejection !== undefined) throw forbidden(CLUSTER_RESOURCE, managed.cluster.metadata.name, rejection);
+  await requireNoOperation(managed);
+  await admitOperation(managed, 'change');
   await (current ?? new RestoreRecord(tenant, fresh)).update(fresh);
   await markRestore(deployment, tenant);
   return fresh;
@@ -210,7 +212,6 @@ async function acceptLines(
   const [saved, own] = [read.header?.settings.serviceClusterIPRange, config.serviceClusterIPRange];
   if (saved !== undefined && saved !== own)
     restore.message ??= `restored Services keep their addresses in ${saved}, but new ones get addresses in ${own}`;
-  if (read.complete && restore.dropsEvents) addNotice(restore, EVENTS_DROPPED);
   checkProtections(request.cluster, restore, config);
   if (read.complete) addNotice(restore, await restrictRestore(request, read.header!.cluster));
   return accepted;
