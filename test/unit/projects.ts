@@ -10,7 +10,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   apiserver:
     'releases-side-by-side app/inherited-keys audit/limits discovery/openapi-large flowcontrol/shares policy/failed-revocation proxy/streams registry/delete-at-limit',
   'apiserver/management':
-    'backup/ kubeconfig-secret/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
+    'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
   'apiserver/management/lifecycle':
     'operations/ guards/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
   'apiserver/management/settings': 'protections',

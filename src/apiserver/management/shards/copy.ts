@@ -1,10 +1,17 @@
 /** Copies events or leases from one shard to another, within the storage limit of the destination. */
+
 import { SHARDABLE, type ShardSpec } from '../../../keyspace/shards.ts';
 import { visitPage } from '../../../keyspace/single-page.ts';
 import { shardSize } from '../../../keyspace/size.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
-import { compactEveryShard, type Operation, type Revision, type StoredRecord } from '../../../protocol/keyspace.ts';
+import {
+  compactEveryShard,
+  type Operation,
+  REGISTRY_PREFIX,
+  type Revision,
+  type StoredRecord,
+} from '../../../protocol/keyspace.ts';
 import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import type { Steps } from '../../../util/steps.ts';
 import type { Config } from '../../config/index.ts';
@@ -60,10 +67,16 @@ export async function* checkRoom(job: Resharding, change: MapChange): Steps<bool
   if (incoming.length === 0) return true;
   const config = await tenant.config();
   const limits = { storageQuotaBytes: config.storageQuotaBytes, tenant: { shards: change.to } };
-  const size: CopySize = { bytes: (await shardSize(deployment.env, currentRef(tenant, await tenant.settings()))) ?? 0 };
+  const used = await shardSize(deployment.env, currentRef(tenant, await tenant.settings()));
+  const size: CopySize = { bytes: used ?? 0 };
   const measure = (records: StoredRecord[]): void => {
     for (const record of records) addObject(size, record.key, storedBytes(operationsOf(entryOf(record), config)));
   };
+  // No replica has told its size.
+  for (let after = used === undefined ? '' : undefined; after !== undefined; yield)
+    after = await visitPage(reaching(tenant, undefined).keyspace(), { prefix: REGISTRY_PREFIX, after }, (records) => {
+      for (const { value } of records) size.bytes += value.length;
+    });
   for (const resource of incoming) {
     const source = homeOf(change.from, resource);
     const keyspace = reaching(tenant, source).keyspace();

@@ -101,7 +101,7 @@ describe.each([
   });
 
   it('after a suspension', async () => {
-    expect(await statusAfter('admin', (other) => storeSuspension(other, true))).toBe(503);
+    expect(await statusAfter('admin', (other) => storeSuspension({ tenant: other }, true))).toBe(503);
   });
 });
 
