@@ -19,6 +19,8 @@ export interface Case {
 
 /** The number of ranges. */
 const POINTS = { pair: 3, upgrade: 6 };
+/** A job fits into one run, or needs several. */
+const MS_PER_PAGE = { fast: 10, slow: 700 };
 const NAMES = Object.keys(OPERATIONS) as OperationName[];
 
 const pointsOf = (second: Case['second']): number => (second === 'upgrade' ? POINTS.upgrade : POINTS.pair);
@@ -70,27 +72,23 @@ export class Planner {
   async planOf(each: Case): Promise<Plan> {
     const { first, second, shape, point, isStale } = each;
     const random = randomFor(this.#seed, nameOf(each));
-    const plan = { ...this.#planAlone(first, shape), seed: Math.floor(random() * 2 ** 31) };
-    const { calls, runCalls } = await this.#playAlone(first, shape);
+    const msPerPage = random() < 0.4 ? MS_PER_PAGE.fast : MS_PER_PAGE.slow;
+    const plan: Plan = { seed: Math.floor(random() * 2 ** 31), first, shape, msPerPage };
+    const { calls, runCalls } = await this.#playAlone(plan);
     const atCall = 1 + Math.floor(((point - 1 + random()) * calls) / pointsOf(second));
     if (second === 'upgrade') return { ...plan, upgrade: { atCall, code: this.#upgrade! } };
     const pair = { ...plan, second: { operation: second, atCall, pauseMs: pick(random, [0, 500, 10_000]) } };
     if (!isStale) return pair;
     // A short operation stalls as often as a long one.
-    const later = (await this.#playAlone(second, shape)).runCalls;
+    const later = (await this.#playAlone({ ...plan, first: second })).runCalls;
     const [from, count] = runCalls === 0 || (later > 0 && random() < 0.4) ? [runCalls, later] : [0, runCalls];
     const forCalls = random() < 0.6 ? Infinity : 1 + Math.floor(random() * (runCalls + later));
     return { ...pair, stale: { atCall: from + 1 + Math.floor(random() * count), forCalls } };
   }
 
-  #planAlone(first: OperationName, shape: Shape): Plan {
-    const msPerPage = pick(randomFor(this.#seed, shape), [400, 700, 1_100]);
-    return { seed: this.#seed, first, shape, msPerPage };
-  }
-
-  async #playAlone(operation: OperationName, shape: Shape): Promise<Outcome> {
-    const name = `${operation}/alone/${shape}`;
-    if (!this.#alone.has(name)) this.#alone.set(name, await play(this.#code, this.#planAlone(operation, shape)));
+  async #playAlone(plan: Plan): Promise<Outcome> {
+    const name = `${plan.first} alone on shape ${plan.shape}, at ${plan.msPerPage} ms a page`;
+    if (!this.#alone.has(name)) this.#alone.set(name, await play(this.#code, { ...plan, seed: this.#seed }));
     return this.#alone.get(name)!;
   }
 }
