@@ -25,6 +25,7 @@ import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/co
 import { declareNodeToken } from './node/token.ts';
 import { outputOption } from './output.ts';
 import { declareQuota } from './quota.ts';
+import { declareRollbackCheck } from './rollback.ts';
 import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
 import { withTargetFlags } from './target.ts';
 import { declareUsage } from './usage.ts';
@@ -67,6 +68,7 @@ const managementCommands: Declare[] = [
   declareConsole,
   group('snapshot', 'save and restore snapshots of a cluster', snapshotCommands),
   group('backup', 'back up a whole deployment, and rebuild it', backupCommands),
+  group('rollback', 'prepare a rollback to an earlier release of Gunwale', [declareRollbackCheck]),
 ];
 
 export function emptyProgram(): Command {
@@ -92,6 +94,7 @@ function addReplicas(command: Command): void {
     .argument('[id]', 'the replica to replace or to abandon as lost, or the new leader')
     .option('--shard <name>', 'the Raft group (main)')
     .option('--yes', 'recover without asking for confirmation')
+    .option('--dry-run', 'with recover: say what would be lost; nothing is changed')
     .action(async () => {
       process.exitCode = await (await import('./replicas.ts')).replicas(command.args, command.opts());
     });

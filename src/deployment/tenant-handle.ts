@@ -17,6 +17,7 @@ import {
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { FirstBatch, SettingsChange, Tenant, TenantRef, UpdateOptions } from '../apiserver/tenants/tenant.ts';
+import { type Fence, fenced } from '../keyspace/fence.ts';
 import type { ShardSpec } from '../keyspace/shards.ts';
 import { SharedRound } from '../keyspace/shared-round.ts';
 import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
@@ -33,6 +34,7 @@ import {
   SETTINGS_KEY,
   type Store,
 } from '../protocol/keyspace.ts';
+import { OPERATION_KEY } from '../protocol/operation.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { allSteps, type Steps } from '../util/steps.ts';
@@ -86,6 +88,7 @@ interface HandleOptions {
   map: { shards: readonly ShardSpec[] | undefined; isFixed?: true };
   round?: SharedRound | undefined;
   layer?: (store: Store) => Store;
+  fence?: Fence;
 }
 
 /** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
@@ -117,13 +120,17 @@ export class TenantHandle implements Tenant {
   keyspace(): KeyspaceView {
     const { map, layer } = this.#options;
     const open = (): KeyspaceView => this.#inRound(this.#mapped());
-    const keyspace = map.shards ? open() : withLazyMap(open, async (read) => map.shards ?? this.settings(read));
+    const keyspace = this.#fenced(
+      map.shards ? open() : withLazyMap(open, async (read) => map.shards ?? this.settings(read)),
+    );
     return layer ? Object.assign(layer(keyspace), { outboxOf: keyspace.outboxOf?.bind(keyspace) }) : keyspace;
   }
 
   async awaitReplicas(): Promise<number> {
     if (this.#options.map.shards === undefined) await this.settings();
-    return (await this.#mapped().awaitReplicas?.()) ?? 0;
+    const keyspace = this.#mapped();
+    await keyspace.enforcePolicy?.(await keyspace.policyRevision());
+    return (await keyspace.awaitReplicas?.()) ?? 0;
   }
 
   #mapped(): KeyspaceView {
@@ -140,6 +147,11 @@ export class TenantHandle implements Tenant {
     return this.#options.round?.overStore(keyspace) ?? keyspace;
   }
 
+  #fenced(keyspace: KeyspaceView): KeyspaceView {
+    const { fence } = this.#options;
+    return fence ? fenced(keyspace, fence) : keyspace;
+  }
+
   #with(options: Partial<HandleOptions>): Tenant {
     return new TenantHandle(this.ref, this.#runtime, this.api, this.#creation, { ...this.#options, ...options });
   }
@@ -154,25 +166,30 @@ export class TenantHandle implements Tenant {
     return this.#with({ layer });
   }
 
+  withFence(fence: Fence): Tenant {
+    return this.#with({ fence });
+  }
+
   withShards(shards: readonly ShardSpec[]): Tenant {
     return this.#with({ map: { shards, isFixed: true }, round: undefined });
   }
 
-  async create(batchOf: FirstBatch): Promise<boolean> {
+  async create(batchOf: FirstBatch): Promise<Revision | undefined> {
     const prepare = async (): Promise<Operation[]> => {
       const { stored, alongside } = await batchOf(await this.#creation.settings(), (each) => this.#validate(each));
       return [...(await this.#operations(stored, false)), ...alongside];
     };
     const keyspace = this.#runtime().creatingKeyspace({ isNew: true });
     const [isFounded, operations] = await Promise.all([keyspace.found?.(), prepare()]);
-    if (isFounded === false) return false;
+    if (isFounded === false) return undefined;
     const result = await this.#inRound(keyspace).propose({
-      conditions: [{ type: 'absent', key: SETTINGS_KEY }],
+      conditions: [SETTINGS_KEY, OPERATION_KEY].map((key) => ({ type: 'absent', key })),
       operations,
     });
     notePolicyRevision(this.ref.uid, result.policyRevision);
-    if (result.ok) this.#noteMap(undefined);
-    return result.ok;
+    if (!result.ok) return undefined;
+    this.#noteMap(undefined);
+    return result.revisions.at(-1);
   }
 
   async config(): Promise<Config> {
@@ -199,7 +216,7 @@ export class TenantHandle implements Tenant {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const existing = await this.#read();
       const state = existing?.stored.state;
-      const changed = await change(existing?.stored ?? (await this.#creation.settings()));
+      const changed = await change(existing?.stored ?? (await this.#creation.settings()), existing === undefined);
       const stored = normalized(changed);
       if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
       const versionChange = rebuild === 'begin' ? undefined : await this.#versionChange(existing?.stored, stored);
@@ -225,7 +242,7 @@ export class TenantHandle implements Tenant {
 
   /** False if the record has changed since it was read. */
   async #replace(existing: Existing | undefined, operations: Operation[]): Promise<boolean> {
-    const result = await (existing ? this.keyspace() : this.#runtime().creatingKeyspace()).propose({
+    const result = await (existing ? this.keyspace() : this.#fenced(this.#runtime().creatingKeyspace())).propose({
       conditions: [atRevision(SETTINGS_KEY, existing?.revision)],
       operations,
     });

@@ -13,6 +13,7 @@ import { bootstrap } from '../bootstrap/index.ts';
 import { expressionLimitError } from '../config/expression-limits.ts';
 import { SETTING_NAMES } from '../config/index.ts';
 import { readBody } from '../context/body.ts';
+import { betweenOperations, repeatIfSuperseded, startOperation } from '../management/run.ts';
 import type { Resharding } from '../management/shards/reshard.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { answerError } from '../request/error-response.ts';
@@ -55,7 +56,9 @@ export function serveCluster(
     if (stored === undefined) throw notFound(CLUSTERS, NAME);
     const { placement, adminToken, settings } = stored;
     const clientCertificates = settings.edgeClientCertificates === true;
-    return { name: NAME, placement, adminToken, clientCertificates, kubernetesVersion: releaseOf(stored) };
+    const { settingsStatus } = await import('../management/settings/status.ts');
+    const shown = { settings: settingsStatus(tenant, stored).settings, flags: settings.flags as ClusterInfo['flags'] };
+    return { name: NAME, placement, adminToken, clientCertificates, kubernetesVersion: releaseOf(stored), ...shown };
   });
 }
 
@@ -67,7 +70,9 @@ export function serveVersion(request: ClientRequest, tenant: Tenant, changed: ()
     if (request.method === 'GET') return { kubernetesVersion: releaseOf(existing) };
     const { kubernetesVersion, dryRun } = await readJson(request, versionUpdateSchema);
     if (kubernetesVersion !== releaseOf(existing)) {
-      await tenant.updateSettings((stored) => ({ ...stored, kubernetesVersion }), [], { dryRun, warnings });
+      await betweenOperations(tenant, (fenced) =>
+        fenced.updateSettings((stored) => ({ ...stored, kubernetesVersion }), [], { dryRun, warnings }),
+      );
       if (!dryRun) changed();
     }
     return { kubernetesVersion };
@@ -145,12 +150,19 @@ async function apply(
       'a deploy cannot change its shards; suspend it and use "gunwale cluster update default --shard"',
     );
   const unchanged = existing !== undefined && JSON.stringify(existing) === JSON.stringify(change(existing));
-  const stored = unchanged ? existing : await tenant.updateSettings(change, [], { dryRun, warnings });
+  const store = (handle: Tenant): Promise<StoredSettings> => handle.updateSettings(change, [], { dryRun, warnings });
+  const isServed = existing !== undefined && existing.state !== 'provisioning';
+  const changesVersion = isServed && releaseOf(change(existing)) !== releaseOf(existing);
+  const stored = unchanged ? existing : await (changesVersion ? betweenOperations(tenant, store) : store(tenant));
   if (dryRun) return stored;
   if (stored.state === 'provisioning') {
     const { reshard } = await import('../management/shards/reshard.ts');
-    await allSteps(reshard({ deployment, tenant }, shards ?? []));
-    await tenant.updateSettings((current) => withState(current, undefined));
+    await repeatIfSuperseded(async () => {
+      const { tenant: fenced } = await startOperation(tenant, 'provisioning');
+      if ((await fenced.settings())?.state !== 'provisioning') return;
+      await allSteps(reshard({ deployment, tenant: fenced }, shards ?? []));
+      await fenced.updateSettings((current) => withState(current, undefined));
+    });
   }
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), new Date());
   // A deploy restarts the server. Changed settings have requested the resync already.

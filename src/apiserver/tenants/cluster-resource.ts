@@ -4,7 +4,7 @@ import type { ShardSpec } from '../../keyspace/shards.ts';
 import type { ObjectMeta } from '../../machinery/api/object.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Subject } from '../../machinery/status/status.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import { type Placement, tenantUidParts } from '../../protocol/placement.ts';
 import type { Protection } from '../config/protections.ts';
 
 export const TENANCY_GROUP = 'tenancy.gunwale.dev';
@@ -23,6 +23,8 @@ export const OWNER_ANNOTATION: string = `${TENANCY_GROUP}/owner`;
 export const OWNER_LABEL: string = `${TENANCY_GROUP}/owner-id`;
 /** The tenant uid of a clone's source. */
 export const SOURCE_ANNOTATION: string = `${TENANCY_GROUP}/source-uid`;
+/** Of a cluster that was restored after its deletion: the tenant uid that it had first. Only the server sets it. */
+export const ORIGINAL_UID_ANNOTATION: string = `${TENANCY_GROUP}/original-uid`;
 /** The user with `escalate` who suspended the cluster. */
 export const SUSPENDED_BY_ANNOTATION: string = `${TENANCY_GROUP}/suspended-by`;
 /** `false`: the cluster's scheduled snapshots may be removed some time after its deletion. */
@@ -45,6 +47,17 @@ export const isBuiltIn = (name: string): boolean => BUILT_IN_CLUSTERS.includes(n
 
 export const isReady = ({ status }: ClusterObject): boolean =>
   status?.conditions?.find(({ type }) => type === 'Ready')?.status === 'True';
+
+/** The uid that the object had before any deletion and restore. */
+export function firstUidOf({ metadata: { uid, annotations } }: ClusterObject): string | undefined {
+  const original = annotations?.[ORIGINAL_UID_ANNOTATION];
+  return original === undefined ? uid : tenantUidParts(original).objectUid;
+}
+export const isDeletionProtected = ({ metadata, spec }: ClusterObject): boolean =>
+  spec.deletionProtection === true && metadata.deletionTimestamp === undefined;
+
+export const protectionRemedy = ({ metadata }: ClusterObject): string =>
+  `run "gunwale cluster update ${metadata.name} --no-deletion-protection" first`;
 
 /** `ID`, or `SHARD/ID`. */
 export const isReplicaId = (text: string): boolean => /^([a-z0-9-]{1,63}\/)?[1-9]\d{0,8}$/.test(text);
@@ -93,6 +106,8 @@ export interface ClusterSpec extends Partial<Placement> {
   version?: Release;
   /** A duration such as `2h`, counted from creation. */
   ttl?: string;
+  /** Refuses deletion, a TTL and a restore. A PUT that leaves it out keeps it. */
+  deletionProtection?: boolean;
   /** The cluster to clone. Immutable. */
   from?: string;
   /** Stops the cluster's requests and controllers, and keeps its data. */

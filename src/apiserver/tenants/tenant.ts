@@ -1,10 +1,11 @@
 /** What cluster management needs of a deployment and its tenants. `src/deployment` implements it. */
 
+import type { Fence } from '../../keyspace/fence.ts';
 import type { ShardSpec } from '../../keyspace/shards.ts';
 import type { SideGroups } from '../../keyspace/side-groups.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Batch, Store } from '../../protocol/keyspace.ts';
+import type { Batch, Revision, Store } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import type { Steps } from '../../util/steps.ts';
 import type { Config } from '../config/index.ts';
@@ -14,7 +15,8 @@ import type { TenantRef } from './tenant-ref.ts';
 
 export type { TenantRef };
 
-export type SettingsChange = (current: StoredSettings) => StoredSettings | Promise<StoredSettings>;
+/** With `isFirst`, none are stored, and `current` has generated keys. */
+export type SettingsChange = (current: StoredSettings, isFirst?: boolean) => StoredSettings | Promise<StoredSettings>;
 
 export interface UpdateOptions {
   /** Validates and checks the change, and stores nothing. */
@@ -56,16 +58,18 @@ export interface Tenant {
   /** The same, with a step for each page of objects that a change of version reads. */
   updateSettingsInSteps(change: SettingsChange): Steps<StoredSettings>;
   /**
-   * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. False if it
-   * has settings already, or a replica is unreachable.
+   * For a tenant that the directory has just been found to lack: founds its shard and writes its first batch. Returns the
+   * revision of the last write, or undefined if it has settings already or a replica is unreachable.
    */
-  create(batchOf: FirstBatch): Promise<boolean>;
+  create(batchOf: FirstBatch): Promise<Revision | undefined>;
   /** Waits until every replica that serves the policy has applied what is acknowledged. Returns how many did not confirm that. */
   awaitReplicas(): Promise<number>;
   /** A handle for one task, whose reads share a quorum round (`SharedRound`). */
   sharingRound(): Tenant;
   /** A handle whose storage calls pass through `layer`, instead of any earlier one. */
   withLayer(layer: (store: Store) => Store): Tenant;
+  /** A handle whose writes are conditional on `fence`, instead of any earlier one. */
+  withFence(fence: Fence): Tenant;
   /** A handle that places keys by this map, whatever the settings say. */
   withShards(shards: readonly ShardSpec[]): Tenant;
   /** Calls the tenant's Kubernetes API as the server itself. */

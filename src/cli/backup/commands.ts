@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { withConfirmFlags } from '../confirm.ts';
 import { clusterName, managementCommand } from '../management.ts';
 import { outputOption } from '../output.ts';
 import type { BackupFlags } from './keys.ts';
@@ -7,9 +8,10 @@ const withKeyFile = (command: Command): Command =>
   command.option('--key-file <file>', "the root key (default: $GUNWALE_ROOT_KEY, or the data folder's)");
 
 function declareSave(parent: Command): void {
-  withKeyFile(
-    managementCommand(parent, 'save <file>', 'save every cluster with its keys, encrypted under the root key'),
-  ).action(async (file: string, flags: BackupFlags) => (await import('./actions.ts')).save(file, flags));
+  const summary = 'save every cluster with its keys, encrypted under the root key';
+  withConfirmFlags(withKeyFile(managementCommand(parent, 'save <file>', summary))).action(
+    async (file: string, flags: BackupFlags) => (await import('./actions.ts')).save(file, flags),
+  );
 }
 
 function declareVerify(parent: Command): void {
@@ -22,9 +24,8 @@ function declareVerify(parent: Command): void {
 }
 
 function declareExtract(parent: Command): void {
-  withKeyFile(
-    parent.command('extract <file> <name> <snapshot>').description("write one cluster's objects to a snapshot"),
-  )
+  const summary = "write one cluster's objects to a snapshot";
+  withConfirmFlags(withKeyFile(parent.command('extract <file> <name> <snapshot>').description(summary)))
     .option('--data <dir>', 'the data folder that has the root key (.gunwale)')
     .action(async (file: string, name: string, snapshot: string, flags: BackupFlags) =>
       (await import('./actions.ts')).extract(file, clusterName(name), snapshot, flags),
@@ -38,12 +39,15 @@ function declarePrepare(parent: Command): void {
 }
 
 function declareRestore(parent: Command): void {
-  withKeyFile(managementCommand(parent, 'restore <file>', 'rebuild a deployment in a new, empty one'))
+  withKeyFile(
+    managementCommand(parent, 'restore <file>', 'rebuild a deployment in a new, empty one, or bring back one cluster'),
+  )
     .option(
       '--cluster <name>',
-      'restore only this cluster, whose replicas are all lost; also from a snapshot',
+      'restore only this cluster, which was deleted or has lost all replicas; the latter also from a snapshot',
       clusterName,
     )
+    .option('--dry-run', 'say what would be restored; nothing is changed')
     .action(async (file: string, flags: BackupFlags & { cluster?: string }) =>
       (await import('./actions.ts')).restore(file, flags),
     );

@@ -3,6 +3,7 @@
 import { Buffer } from 'node:buffer';
 import { isolateMemory } from '../../../util/memory-budget.ts';
 import { endsOnce } from '../../request/ends-once.ts';
+import { firstUidOf } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import type { Subresource } from '../operations.ts';
 import { admitOperation } from '../quotas/operations.ts';
@@ -71,14 +72,19 @@ async function* flushing(source: Source, meter: TransferMeter): Source {
 
 export const snapshot: Subresource = {
   async GET(request) {
-    const { tenant, deployment, url } = request;
+    const { tenant, deployment, url, cluster } = request;
     const { signal } = request.request;
     const name = url.searchParams.get('scheduled');
     await admitOperation(request, 'download');
     const meter = new TransferMeter(request);
     const source =
       name === null
-        ? snapshotChunks(await ObjectReader.open(meter.over(tenant)), deployment.now(), signal)
+        ? snapshotChunks(
+            await ObjectReader.open(meter.over(tenant), cluster),
+            deployment.now(),
+            signal,
+            firstUidOf(cluster),
+          )
         : await new SnapshotBucket(request, meter).open(name);
     return snapshotResponse(flushing(source, meter), signal);
   },

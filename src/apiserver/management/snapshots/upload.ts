@@ -7,10 +7,13 @@ import { badRequest, conflict, forbidden } from '../../../machinery/status/statu
 import { NoSpaceError, PLAIN_META } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { type Protection, stateOf } from '../../config/protections.ts';
+import { readBody } from '../../context/body.ts';
 import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
-import { receiveBody } from '../../request/upload.ts';
 import { CLUSTER_RESOURCE, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
+import { restoreRejection } from '../lifecycle/restore-protection.ts';
+import { requireNoOperation } from '../lifecycle/unfinished.ts';
+import { operationInProgress, waitMessage } from '../operation-state.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
 import { admitOperation } from '../quotas/operations.ts';
 import { restrictRestore } from '../quotas/retained.ts';
@@ -36,6 +39,7 @@ import {
 import { markRestore } from './marker.ts';
 import { countNode, emptyCensus } from './real-nodes.ts';
 import {
+  addNotice,
   isCommitted,
   partKey,
   type Restore,
@@ -44,7 +48,7 @@ import {
   VERSION_CHANGED,
 } from './restore-record.ts';
 import { resumeRestore } from './resume.ts';
-import { addObject, fitsQuota } from './storage-limit.ts';
+import { addObject, eventsFit, fitsQuota, isEvent } from './storage-limit.ts';
 
 /** An upload is abandoned after this long without a part. */
 export const UPLOAD_IDLE_MS = 300_000;
@@ -76,7 +80,6 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     await resumeRestore(managed, current);
     throw conflictOf(managed, 'another restore is in progress');
   }
-  await admitOperation(managed, 'change');
   const { simulatedNodes, kubernetesVersion } = await tenant.config();
   const isClone = managed.url.searchParams.get('clone') === 'true';
   const fresh: Restore = {
@@ -96,6 +99,10 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
     expiresAt: expiry(managed),
     previous: current?.value.phase === 'Done' ? statusOf(current.value) : current?.value.previous,
   };
+  const rejection = await restoreRejection(managed, fresh);
+  if (rejection !== undefined) throw forbidden(CLUSTER_RESOURCE, managed.cluster.metadata.name, rejection);
+  await requireNoOperation(managed);
+  await admitOperation(managed, 'change');
   await (current ?? new RestoreRecord(tenant, fresh)).update(fresh);
   await markRestore(deployment, tenant);
   return fresh;
@@ -110,7 +117,10 @@ async function status(request: SubresourceRequest): Promise<RestoreStatus> {
   const record = await RestoreRecord.read(request.tenant);
   if (record !== undefined) await resumeRestore(request, record);
   const previous = record?.value.previous;
-  return previous?.id === request.url.searchParams.get('id') ? previous : requireOwn(request, record).value;
+  if (previous?.id === request.url.searchParams.get('id')) return previous;
+  const { value } = requireOwn(request, record);
+  const met = value.phase === 'Verified' ? await operationInProgress(request.tenant) : undefined;
+  return met === undefined || met === 'restore' ? value : { ...value, message: waitMessage('restore', met) };
 }
 
 async function abort(request: SubresourceRequest): Promise<RestoreStatus> {
@@ -124,7 +134,7 @@ async function abort(request: SubresourceRequest): Promise<RestoreStatus> {
 /** A part consists of whole lines. The one with the trailer starts the restore. */
 async function receivePart(request: SubresourceRequest): Promise<RestoreStatus> {
   const { tenant, url, deployment } = request;
-  const body = await receiveBody(request.request, MAX_LINE_BYTES);
+  const body = await readBody(request.request, MAX_LINE_BYTES);
   recordTransfer(request, { bytes: body.length });
   const [current, config] = await Promise.all([RestoreRecord.read(tenant), tenant.config()]);
   const record = requireOwn(request, current);
@@ -184,10 +194,11 @@ async function acceptLines(
       restore.message = 'the objects of a CRD that is named like a built-in resource are left out';
       continue;
     }
-    const { bytes, policyBytes } = size;
-    addObject(restore, bytes);
-    if (!fitsQuota(restore, config.storageQuotaBytes))
-      throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
+    const { key, bytes, policyBytes } = size;
+    addObject(restore, key, bytes);
+    restore.dropsEvents ||= !eventsFit(restore, config);
+    if (restore.dropsEvents && isEvent(size)) continue;
+    if (!fitsQuota(restore, config)) throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
     restore.policyBytes += policyBytes;
     if (restore.policyBytes > policySize * SERVER_FACTOR)
       throw overLimit(config, `policy size limit of ${policySize} bytes`);
@@ -221,11 +232,6 @@ function checkProtections({ metadata: { name }, spec }: ClusterObject, restore: 
   const added = missing.filter((each) => !isRequestedOff(each));
   if (added.length === 0 || !restore.read.complete) return;
   addNotice(restore, `the snapshot is of a protected copy, so the cluster now has ${flagsFor(added)}`);
-}
-
-function addNotice(restore: Restore, notice: string | undefined): void {
-  if (notice === undefined) return;
-  restore.message = restore.message === undefined ? notice : `${restore.message}; ${notice}`;
 }
 
 const responding =

@@ -2,14 +2,13 @@ import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { signLegacyToken } from '../../../../../src/apiserver/authn/legacy-token.ts';
 import { storeSuspension } from '../../../../../src/apiserver/management/lifecycle/suspension.ts';
-import { cloneInto } from '../../../../../src/apiserver/management/snapshots/clone.ts';
 import { partKey } from '../../../../../src/apiserver/management/snapshots/restore-record.ts';
 import { UPLOAD_IDLE_MS } from '../../../../../src/apiserver/management/snapshots/upload.ts';
 import { isEncrypted } from '../../../../../src/protocol/encrypted-value.ts';
-import { NoSpaceError, STAGING_PREFIX, UnavailableError } from '../../../../../src/protocol/keyspace.ts';
+import { type Batch, NoSpaceError, STAGING_PREFIX, UnavailableError } from '../../../../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../../../../support/memory-deployment.ts';
 import type { MemoryKeyspace } from '../../../../support/memory-keyspace.ts';
-import { CORE, fileOf, hold, runStep, TestCluster } from '../../../../support/snapshots.ts';
+import { CORE, cloneStep, fileOf, hold, runStep, TestCluster } from '../../../../support/snapshots.ts';
 
 const FILE = readFileSync(`${import.meta.dirname}/testdata/v1.jsonl`);
 const [HEADER, , CONFIG_MAP, WIDGET] = FILE.toString().split('\n') as [string, string, string, string];
@@ -161,10 +160,10 @@ describe('restore', () => {
     const cluster = await create();
     await cluster.upload(FILE);
     const finish = await hold(deployment.storage, cluster.tenant.ref.uid, nth, () => cluster.reconcile());
-    await storeSuspension(cluster.tenant, true);
+    await storeSuspension(cluster, true);
     await finish!();
     expect((await cluster.tenant.settings())?.state).toBe('suspended');
-    await storeSuspension(cluster.tenant, false);
+    await storeSuspension(cluster, false);
     expect((await cluster.tenant.settings())?.state).toBeUndefined();
   });
 
@@ -173,7 +172,7 @@ describe('restore', () => {
     await cluster.upload(FILE);
     const finish = await hold(deployment.storage, cluster.tenant.ref.uid, 3, () => cluster.reconcile());
     await cluster.reconcile();
-    await expect(finish!()).rejects.toThrow('another request has changed the restore');
+    await expect(finish!()).rejects.toThrow('another run has taken over');
     expect((await cluster.tenant.settings())?.state).toBeUndefined();
   });
 
@@ -241,8 +240,12 @@ describe('a restore that does not commit', () => {
 
   it('gives up if a replica cannot advance its revision', async () => {
     const { id } = await cluster.upload(FILE);
-    vi.spyOn(shardOf(cluster), 'propose').mockRejectedValueOnce(new UnavailableError());
+    cluster.deployment.storage.intercept = (_uid, method, [batch]) => {
+      if (method === 'propose' && (batch as Batch).operations.some(({ type }) => type === 'compact'))
+        throw new UnavailableError();
+    };
     await cluster.reconcile();
+    cluster.deployment.storage.intercept = undefined;
     expect((await cluster.call('GET', `id=${id}`)).message).toContain('older version');
   });
 
@@ -270,7 +273,7 @@ it('clones objects and settings, but no credentials and nothing of an earlier at
   await source.api(`${CORE}/configmaps`, { metadata: { name: 'kube-root-ca.crt' }, data: { 'ca.crt': 'source' } });
   await source.api(`${SYSTEM}/secrets`, bootstrapToken('source'));
   const clone = await create();
-  await runStep(() => cloneInto(clone, source.tenant));
+  await runStep(() => cloneStep(clone, source.tenant));
 
   const [original, copy, config] = [await source.records(), await clone.records(), await clone.tenant.config()];
   expect(Object.keys({ ...original, ...copy }).filter((key) => original[key] !== copy[key])).toEqual([
