@@ -45,10 +45,10 @@ registerHooks({
     if (specifier === 'cloudflare:workers') return next(`${CHECKOUT}test/faults/simulation/cloudflare-workers.ts`);
     if (specifier.includes(QUERY)) return { url: specifier, shortCircuit: true };
     const role = context.parentURL?.split(QUERY)[1];
-    if (role === undefined) return next(specifier, context);
     const isRelative = specifier.startsWith('.') && specifier.endsWith('.ts');
-    const { url } = isRelative ? { url: new URL(specifier, context.parentURL).href } : next(specifier, context);
-    return url.endsWith('.ts') ? { url: url + QUERY + role, shortCircuit: true } : next(specifier, context);
+    if (role === undefined || !(isRelative || specifier.startsWith('#'))) return next(specifier, context);
+    const url = isRelative ? new URL(specifier, context.parentURL).href : next(specifier, context).url;
+    return { url: url + QUERY + role, shortCircuit: true };
   },
   load(url, context, next) {
     const [file = '', role] = url.split(QUERY);
@@ -77,5 +77,6 @@ export async function loadCode(release?: string): Promise<Code> {
   if (release !== undefined) roots.unshift([root, state]);
   const isolates: Partial<Code['isolates']> = {};
   for (const role of ROLES) isolates[role] = await import(root + ENTRY + QUERY + role);
+  if (state.resets.length === 0) throw new Error('no module has registered its state, so cases would share it');
   return { name: release ?? 'current', isolates: isolates as Code['isolates'], reset: state.resetModuleState };
 }
