@@ -24,7 +24,7 @@ import { ownedBy } from './records.ts';
 /** Names in `spec.limits`, separated by commas. Only the server sets it. */
 export const OPERATOR_LIMITS: string = `${TENANCY_GROUP}/operator-limits`;
 
-const markedLimits = (cluster: ClusterObject | undefined): LimitName[] =>
+export const markedLimits = (cluster: ClusterObject | undefined): LimitName[] =>
   LIMIT_NAMES.filter((name) => cluster?.metadata.annotations?.[OPERATOR_LIMITS]?.split(',').includes(name));
 
 export function operatorLimits(cluster: ClusterObject): ClusterLimits {
