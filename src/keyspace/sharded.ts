@@ -23,6 +23,8 @@ import {
 } from '../protocol/keyspace.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { within } from '../protocol/within.ts';
+import { isFence, proposeInShard } from './fence.ts';
+import { type ConfirmationOptions, PolicyConfirmation } from './policy-confirmation.ts';
 import { MAIN, Placement, type ShardSpec } from './shards.ts';
 import { atLeader, type Floor, openNamespace, SideShard } from './side-shard.ts';
 import { isEmpty } from './single-page.ts';
@@ -53,7 +55,8 @@ interface Part {
  * are as with one; revisions of different shards have nothing to do with each other, as in kube-apiserver with an etcd
  * per resource. What crosses shards:
  *
- * - policy: a change of it in `main` raises the floor of the shard of leases before it is answered;
+ * - policy: a change of it in `main` raises the floor of the shard of leases before it is answered. If that fails,
+ *   `policy-confirmation.ts` bounds the delay;
  * - a namespace: a write into another shard is conditioned on the namespace in `main` by reading it, and fenced by its uid
  *   once the namespace is removed. A restore brings uids back, so a fence of a namespace that is alive is removed;
  * - the outbox: the rows of all shards are one list, and a row that depends on records elsewhere is always written;
@@ -61,16 +64,24 @@ interface Part {
  *   many, until the next recount.
  */
 export class ShardedKeyspace implements Store {
-  readonly #main: KeyspaceView;
+  readonly #main: Store;
+  readonly #bareMain: KeyspaceView;
   readonly #sides: readonly SideShard[];
   readonly #placement: Placement;
 
   /** `open` gives the client of a shard with the isolate's memory of its floor. */
-  constructor(shards: readonly ShardSpec[], open: (name: string) => { keyspace: Store; floor: Floor }) {
-    this.#main = open(MAIN).keyspace;
+  constructor(
+    shards: readonly ShardSpec[],
+    open: (name: string) => { keyspace: Store; floor: Floor },
+    options: ConfirmationOptions = {},
+  ) {
+    const main = open(MAIN);
+    const confirmation = new PolicyConfirmation(main.keyspace, main.floor.confirmed, options);
+    this.#bareMain = main.keyspace;
+    this.#main = confirmation.main;
     this.#sides = shards.map((spec) => {
       const { keyspace, floor } = open(spec.name);
-      return new SideShard(spec, this.#main, keyspace, floor);
+      return new SideShard(spec, confirmation, keyspace, floor);
     });
     this.#placement = new Placement(shards);
   }
@@ -132,7 +143,7 @@ export class ShardedKeyspace implements Store {
   }
 
   endTurn(): void {
-    this.#main.endTurn?.();
+    this.#bareMain.endTurn?.();
   }
 
   policyRevision(): Promise<Revision> {
@@ -141,6 +152,10 @@ export class ShardedKeyspace implements Store {
 
   policyChanges(after: Revision): Promise<PolicyChanges> {
     return this.#main.policyChanges(after);
+  }
+
+  async enforcePolicy(revision: Revision): Promise<void> {
+    await Promise.all(this.#sides.map((side) => announce(side, revision, [])));
   }
 
   async work(limit: number, notOlderThan?: Revision): ReturnType<Outbox['work']> {
@@ -194,9 +209,7 @@ export class ShardedKeyspace implements Store {
       const onlyChecked = isBase && part.operationsAt.length === 0;
       const base = isBase && !isBulkCopy(batch) ? await this.#base(part, policyRevision) : undefined;
       if (base !== undefined) ({ fences } = base);
-      // A restore's write must not arrive after the restore has ended, which raises the floor.
-      const floor = policyRevision ?? (committed && isBulkCopy(batch) ? committed.result.policyRevision : undefined);
-      const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, floor);
+      const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, policyRevision);
       if (!result.ok) {
         if (committed !== undefined && !isBulkCopy(batch)) await this.#takeBack(committed.part, committed.result);
         return 'policyMoved' in result ? result : this.#refusal(batch, parts, part, result, policyRevision);
@@ -233,6 +246,8 @@ export class ShardedKeyspace implements Store {
         part.operationsAt.push(i);
       }
     }
+    for (const part of parts.values())
+      if (part.shard !== HOME) part.batch.conditions.push(...conditions.filter(isFence));
     const confirmsPolicy = isUnderPolicy && this.#sides.some((side, i) => side.isExpendable && parts.has(i + 1));
     if (parts.size === 0 || confirmsPolicy) partOf(HOME);
     return [...parts.values()].sort((a, b) => a.shard - b.shard);
@@ -266,7 +281,7 @@ export class ShardedKeyspace implements Store {
   async #proposePart({ shard, batch }: Part, fences: Condition[], policyRevision?: Revision): Promise<ProposeResult> {
     if (shard !== HOME) {
       const fenced = { ...batch, conditions: [...batch.conditions, ...fences] };
-      return this.#side(shard).propose(fenced, policyRevision);
+      return proposeInShard(this.#main, fenced, (each) => this.#side(shard).propose(each, policyRevision));
     }
     for (const key of removedNamespaces(batch)) {
       const refusal = await this.#close(key, policyRevision);

@@ -13,7 +13,7 @@ export async function readJson<T>(tenant: Tenant, key: string): Promise<Stored<T
   return record && { value: JSON.parse(new TextDecoder().decode(record.value)) as T, revision: record.modRevision };
 }
 
-/** The progress of a long operation. Its writes are conditional on this record, so a run that is overtaken stops. */
+/** The progress of a long operation. Each change is conditional on the last, because a client's requests make them too. */
 export abstract class GuardedRecord<T extends object> {
   readonly tenant: Tenant;
   value: T;
@@ -29,11 +29,6 @@ export abstract class GuardedRecord<T extends object> {
 
   /** The error for a record that has changed. */
   protected abstract changed(): Error;
-
-  async confirm(): Promise<void> {
-    const current = await readJson(this.tenant, this.key);
-    if (current === undefined || current.revision !== this.#revision) throw this.changed();
-  }
 
   async commit(operations: Operation[]): Promise<Revision[]> {
     const condition = atRevision(this.key, this.#revision);

@@ -57,7 +57,7 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** In `default`, whose version has several sources: what each has last asked for. Each request is applied once. */
   requestedVersions?: { config?: Release; spec?: Release };
   fence?: VersionFence;
-  /** Of the Cluster object whose spec was last written here. Runs for earlier ones are refused. */
+  /** Of the Cluster object that last suspended it. Release 0.3.0 stops its runs for earlier ones by this. */
   generation?: number | undefined;
   /** A digest of the owner's name. Absent for the operator's clusters. */
   owner?: string;
@@ -70,7 +70,7 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** Besides `main`. Absent: those of the settings' source. */
   shards?: ShardSpec[] | undefined;
   /** While resources move between shards, the cluster must not serve. `to` is the next map, until that is in force. */
-  resharding?: { to?: ShardSpec[] | undefined; attempt?: string } | undefined;
+  resharding?: { to?: ShardSpec[] | undefined } | undefined;
   /** Groups that are still to be purged. */
   retiredShards?: ShardSpec[] | undefined;
   /** What the operator set: top-level fields of {@link Config}, before defaults. */
@@ -217,9 +217,15 @@ export async function generateSettings(placement: Placement, algorithm?: 'RS256'
 }
 
 function formatOf(stored: StoredSettings): number {
-  if (stored.shards ?? stored.resharding ?? stored.retiredShards) return FORMATS.shards;
+  if (stored.shards?.length || stored.resharding || stored.retiredShards?.length) return FORMATS.shards;
   if ({ ...stored.inherited, ...stored.settings }.offline === true) return FORMATS.offline;
   return releaseOf(stored) === DEFAULT_RELEASE ? FORMATS.defaultRelease : FORMATS.otherRelease;
+}
+
+/** The format in a record's header. */
+export function storedFormat(value: Uint8Array): number {
+  if (decodeVersionOnly(value) !== undefined) return FORMATS.otherRelease;
+  return decodeProtectedHeader(new TextDecoder().decode(value)).version as number;
 }
 
 export async function encryptSettings(

@@ -6,6 +6,7 @@ import { type Release, releaseOf } from '../../../machinery/api/releases.ts';
 import { badRequest, conflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { PLAIN_META, SETTINGS_KEY, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import { firstMembers } from '../../../protocol/placement.ts';
 import { allSteps } from '../../../util/steps.ts';
 import { isBootstrapped } from '../../bootstrap/index.ts';
@@ -27,11 +28,13 @@ import {
 } from '../../tenants/settings.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { initialRef, readCluster } from '../lifecycle/objects.ts';
-import { publishUnlessDeleted } from '../lifecycle/supersession.ts';
-import { type ManagedCluster, SupersededError } from '../operations.ts';
+import { publishUnlessSuperseded } from '../lifecycle/supersession.ts';
+import { differs } from '../lifecycle/validation.ts';
+import type { ClusterRun } from '../operations.ts';
+import { repeatIfSuperseded, startOperation } from '../run.ts';
 import { requireProtections } from '../settings/guards.ts';
 import { reshard } from '../shards/reshard.ts';
-import { clearObjects, deletesOf } from '../snapshots/writer.ts';
+import { clearObjects, commitTo, deletesOf } from '../snapshots/writer.ts';
 import { Progress, type Rebuild } from './progress.ts';
 import { type RebuildRequest, type RebuildStatus, unseal } from './protocol.ts';
 import { unlessSystemIsDown } from './rebuild.ts';
@@ -48,6 +51,8 @@ interface Plan {
   saved: StoredSettings | undefined;
   missing: MissingStorage | undefined;
   earlier: Progress | undefined;
+  /** The record of a rebuild as it was before the checks, even where storage is missing. */
+  seen: Rebuild | undefined;
   isUnfinished: boolean;
 }
 
@@ -63,13 +68,14 @@ async function planRebuild(
   const saved = settings && successor ? { ...settings, originalUid: settings.originalUid ?? head!.ref.uid } : settings;
   if (successor !== undefined && successor.metadata.annotations?.[ORIGINAL_UID_ANNOTATION] !== saved?.originalUid)
     throw otherCluster(name);
+  const found = await Progress.read(tenant).catch(unlessSystemIsDown);
   const missing = await missingStorage(tenant, tenant.source.shards).catch((error: unknown) => {
     if (!(error instanceof ShardDeletedError)) throw error;
     throw refusal(name, `a deletion has erased its storage: run "gunwale cluster delete ${name}", and repeat this`);
   });
-  const earlier = missing ? undefined : await Progress.read(tenant);
+  const earlier = missing ? undefined : found;
   if (earlier?.value.id === id && earlier.value.phase !== 'Clearing') return earlier.status;
-  const isUnfinished = earlier !== undefined && !(await hasServed(earlier));
+  const isUnfinished = earlier !== undefined && !(await earlier.hasServed());
   if (isUnfinished && earlier.value.whole && earlier.value.id !== id)
     throw refusal(name, 'a rebuild from another backup is unfinished: repeat that command, or use a new deployment');
   if (missing === undefined && !isUnfinished) {
@@ -82,7 +88,7 @@ async function planRebuild(
   if (whole && name === 'system' && !isUnfinished) await requireEmptyDefault(deployment);
   if (protections !== undefined && !isBuiltIn(name)) await requireProtectable(deployment, name, protections);
   if (!missing?.includesMain && !isUnfinished) await requireUnprotected(deployment, name, whole);
-  return { tenant, successor, saved, missing, earlier, isUnfinished };
+  return { tenant, successor, saved, missing, earlier, seen: found?.value, isUnfinished };
 }
 
 /** What {@link beginRebuild} would return or throw. */
@@ -96,7 +102,9 @@ export async function checkRebuild(
 }
 
 /** `origin` is where the request arrived. */
-export async function beginRebuild(
+export const beginRebuild: typeof begin = (...request) => repeatIfSuperseded(() => begin(...request));
+
+async function begin(
   deployment: Deployment,
   name: string,
   request: RebuildRequest,
@@ -106,13 +114,18 @@ export async function beginRebuild(
   if (whole && name !== 'system') await requireBegun(deployment, id);
   const plan = await planRebuild(deployment, name, request);
   if ('phase' in plan) return plan;
-  const { successor, saved, missing, earlier, isUnfinished } = plan;
+  const { successor, saved, missing, earlier, seen, isUnfinished } = plan;
   let { tenant } = plan;
   if (missing !== undefined) {
     const ref = { ...tenant.ref, members: missing.members ?? tenant.ref.members };
     await deployment.foundAgain(ref);
     tenant = deployment.open(ref);
   }
+  const run = await startOperation(tenant, 'rebuild');
+  tenant = run.tenant;
+  const latest = await Progress.read(tenant);
+  // Another command has rebuilt it since the plan was made.
+  if (differs(latest?.value, seen)) throw new SupersededError();
   const suspended = saved?.state === 'suspended';
   const placement = head?.ref.placement;
   const finalVersion = head ? undefined : isUnfinished ? earlier!.value.finalVersion : await versionOf(tenant);
@@ -127,7 +140,7 @@ export async function beginRebuild(
     finalVersion,
     protections,
   };
-  const progress = (missing ? await Progress.read(tenant) : earlier) ?? new Progress(tenant, fresh);
+  const progress = latest ?? new Progress(tenant, fresh);
   // Isolates take settings only at a revision above those that they have cached.
   await progress.update(fresh, progress.advance(deployment.now()));
   await storeSettings(
@@ -137,7 +150,7 @@ export async function beginRebuild(
     head ? releaseOf(saved) : releaseOf(request),
   );
   if (successor === undefined) await deployment.publish(tenant.ref);
-  else await publishSuccessor({ deployment, cluster: successor, tenant }, saved!.originalUid!);
+  else await publishSuccessor({ deployment, cluster: successor, tenant, run }, saved!.originalUid!);
   const sharded = saved ? saved.shards?.flatMap(({ resources }) => resources) : await specifiedShards(deployment, name);
   if (sharded !== undefined) await allSteps(reshard({ deployment, tenant: progress.tenant }, sharded));
   await clear(deployment, progress);
@@ -146,11 +159,9 @@ export async function beginRebuild(
   return progress.status;
 }
 
-async function publishSuccessor(managed: ManagedCluster, originalUid: string): Promise<void> {
+async function publishSuccessor(managed: ClusterRun, originalUid: string): Promise<void> {
   const { deployment, tenant } = managed;
-  await publishUnlessDeleted(managed, tenant.ref).catch((error: unknown) => {
-    throw error instanceof SupersededError ? refusal(tenant.ref.name, 'it was deleted during the restore') : error;
-  });
+  await publishUnlessSuperseded(managed, tenant.ref);
   await deployment.system.keyspace().propose(successorBatch(originalUid, tenant.ref));
 }
 
@@ -183,13 +194,6 @@ async function specifiedShards({ system }: Deployment, name: string): Promise<st
 async function versionOf(tenant: Tenant): Promise<Release | undefined> {
   const stored = await tenant.settings();
   return stored ? releaseOf(stored) : tenant.source.requestedVersion;
-}
-
-/** A crash may come between a cluster's release and the record of it. */
-async function hasServed({ tenant, value: { phase } }: Progress): Promise<boolean> {
-  if (phase !== 'Writing') return phase === 'Done';
-  const stored = await tenant.settings();
-  return (stored?.interrupted ?? stored?.state) !== 'restoring';
 }
 
 async function savedSettings(
@@ -275,7 +279,7 @@ async function storeSettings(
       state: 'restoring',
     };
     const value = await encryptSettings(stored, env.GUNWALE_ROOT_KEY!, tenant.ref.uid);
-    await progress.commit([{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }]);
+    await commitTo(progress.tenant)([{ type: 'put', key: SETTINGS_KEY, value, meta: PLAIN_META }]);
   }
   const restoring = (current: StoredSettings) => withState(withVersion(current, kubernetesVersion), 'restoring');
   await tenant.updateSettings(restoring, [beginEpoch(Date.now())], { rebuild: 'begin' });
@@ -284,13 +288,13 @@ async function storeSettings(
 async function clear(deployment: Deployment, progress: Progress): Promise<void> {
   const keyspace = progress.tenant.keyspace();
   const advance = progress.advance(deployment.now(), 'everyShard');
-  await progress.commit(advance);
-  for await (const _ of clearObjects(keyspace, (operations) => progress.commit([...operations, ...advance])));
+  await commitTo(progress.tenant)(advance);
+  for await (const _ of clearObjects(keyspace, (operations) => commitTo(progress.tenant)([...operations, ...advance])));
 }
 
 async function clearCredentials(progress: Progress): Promise<void> {
   const keyspace = progress.tenant.keyspace();
-  const remove = (records: StoredRecord[]) => records.length > 0 && progress.commit(deletesOf(records));
+  const remove = (records: StoredRecord[]) => records.length > 0 && commitTo(progress.tenant)(deletesOf(records));
   for (const query of [BOOTSTRAP_TOKENS, ...CREDENTIAL_PREFIXES.map((prefix) => ({ prefix }))])
     while ((await visitPage(keyspace, query, remove)) !== undefined);
 }

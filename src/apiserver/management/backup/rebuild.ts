@@ -2,12 +2,14 @@
  * Writes a section into a cluster whose rebuild has begun, and lets it serve. Unlike a restore it stages nothing, because
  * there is nothing to lose, and it needs no controller, because `system` may be what is rebuilt.
  */
+
 import type { Buffer } from 'node:buffer';
 import { isSamePlacement } from '../../../keyspace/move.ts';
 import { conflict, StatusError } from '../../../machinery/status/status.ts';
 import { enqueue } from '../../../protocol/controller-work.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { type Operation, PLAIN_META, StorageLostError } from '../../../protocol/keyspace.ts';
+import { SupersededError } from '../../../protocol/operation.ts';
 import type { Placement } from '../../../protocol/placement.ts';
 import { SUSPENDED_KEY } from '../../../protocol/suspension.ts';
 import { isolateMemory } from '../../../util/memory-budget.ts';
@@ -21,14 +23,15 @@ import {
   isReady,
 } from '../../tenants/cluster-resource.ts';
 import { ifAbsent, type StoredSettings, withVersion } from '../../tenants/settings.ts';
-import type { Deployment } from '../../tenants/tenant.ts';
+import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { workForAllClusters } from '../lifecycle/install.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { withSpec, withSpecExceptVersion } from '../lifecycle/spec-settings.ts';
+import { repeatIfSuperseded, startOperation } from '../run.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { type Entry, entryOf } from '../snapshots/entries.ts';
 import { linesOf } from '../snapshots/format.ts';
-import { PART_MEMORY, writeEntries } from '../snapshots/writer.ts';
+import { commitTo, PART_MEMORY, writeEntries } from '../snapshots/writer.ts';
 import { resetCluster, restoredCluster } from './cluster-objects.ts';
 import { Progress } from './progress.ts';
 import { isRecordLine, type RebuildStatus } from './protocol.ts';
@@ -37,11 +40,26 @@ import { awaitRestore, isRecreated } from './recreated.ts';
 
 const RECORDS_PER_BATCH = 200;
 
-async function progressOf(deployment: Deployment, name: string, id: string): Promise<Progress> {
-  const tenant = await deployment.find(name);
+async function progressIn(tenant: Tenant | undefined, name: string, id: string): Promise<Progress> {
   const progress = tenant && (await Progress.read(tenant));
   if (progress?.value.id === id && progress.value.phase !== 'Clearing') return progress;
   throw conflict(CLUSTER_RESOURCE, name, 'its rebuild has not begun, or another has replaced it');
+}
+
+/** Calls `act` behind a new fence, unless the cluster has been released. Returns the progress, without a fence. */
+function continueRebuild(
+  deployment: Deployment,
+  name: string,
+  id: string,
+  act: (progress: Progress) => Promise<void>,
+): Promise<Progress> {
+  return repeatIfSuperseded(async () => {
+    const found = await progressIn(await deployment.find(name), name, id);
+    if (await found.hasServed()) return found;
+    const progress = await progressIn((await startOperation(found.tenant, 'rebuild')).tenant, name, id);
+    if (!(await progress.hasServed())) await act(progress);
+    return progressIn(found.tenant, name, id);
+  });
 }
 
 /** `part` has whole lines, of which the first is number `from`. One that is written already is ignored. */
@@ -51,9 +69,12 @@ export async function writePart(
   { id, from }: { id: string; from: number },
   part: Uint8Array,
 ): Promise<RebuildStatus> {
-  const progress = await progressOf(deployment, name, id);
-  const { phase, lines: written } = progress.value;
-  if (phase === 'Done' || from < written) return progress.status;
+  return (await continueRebuild(deployment, name, id, (progress) => write(deployment, progress, from, part))).status;
+}
+
+async function write(deployment: Deployment, progress: Progress, from: number, part: Uint8Array): Promise<void> {
+  const [{ name }, written] = [progress.tenant.ref, progress.value.lines];
+  if (from < written) return;
   if (from > written) throw conflict(CLUSTER_RESOURCE, name, `expected line ${written} of the backup`);
   const config = await progress.tenant.config();
   const advance = progress.advance(deployment.now(), 'everyShard');
@@ -62,12 +83,11 @@ export async function writePart(
     const lines = await Array.fromAsync(linesOf([part]));
     await writeRecords(progress, lines.filter(isRecordLine));
     const entries = entriesOf(deployment, name, lines);
-    await writeEntries(entries, config, (operations) => progress.commit([...operations, ...advance]));
+    await writeEntries(entries, config, (operations) => commitTo(progress.tenant)([...operations, ...advance]));
     await progress.update({ lines: from + lines.length });
   } finally {
     memory.release();
   }
-  return progress.status;
 }
 
 /** A cluster that was rebuilt before `system` has a newer directory entry than the backup. */
@@ -78,7 +98,7 @@ async function writeRecords(progress: Progress, lines: Buffer[]): Promise<void> 
     const present =
       keys.length > 0 ? (await progress.tenant.keyspace().get(keys, { type: 'linearizable' })).records : [];
     const operations = puts.filter(({ key }) => !present.some((record) => record?.key === key));
-    if (operations.length > 0) await progress.commit(operations);
+    if (operations.length > 0) await commitTo(progress.tenant)(operations);
   }
 }
 
@@ -98,9 +118,26 @@ export async function finishRebuild(
   name: string,
   { id, lines }: { id: string; lines: number },
 ): Promise<RebuildStatus> {
-  const progress = await progressOf(deployment, name, id);
+  const progress = await continueRebuild(deployment, name, id, (fenced) => release(deployment, fenced, lines));
   const { tenant, value } = progress;
   if (value.phase === 'Done') return progress.status;
+  const cluster = await readCluster(deployment.system.keyspace(), name).catch(unlessSystemIsDown);
+  // So that the cluster is ready when the command returns.
+  if (cluster !== undefined && isRecreated(cluster) && !isReady(cluster))
+    await awaitRestore(deployment, cluster).catch((error: unknown) => {
+      if (!(error instanceof SupersededError)) throw error;
+    });
+  if (cluster !== undefined) await resetCluster(deployment, name, newPlacement(deployment, cluster, progress));
+  // A backup has no timers, so the controller must see every cluster, including those that were not rebuilt.
+  const work = name === 'system' ? [enqueue(await workForAllClusters(tenant.keyspace()))] : [];
+  await progress.update({ phase: 'Done' }, work);
+  return progress.status;
+}
+
+/** Applies the spec, and lets the cluster serve. */
+async function release(deployment: Deployment, progress: Progress, lines: number): Promise<void> {
+  const { tenant, value } = progress;
+  const { name } = tenant.ref;
   if (lines !== value.lines) throw conflict(CLUSTER_RESOURCE, name, `${value.lines} of ${lines} lines are written`);
   const cluster = await readCluster(deployment.system.keyspace(), name).catch(unlessSystemIsDown);
   const specified = (stored: StoredSettings, keepsVersion: boolean): StoredSettings => {
@@ -126,13 +163,6 @@ export async function finishRebuild(
   const released = ({ state: _state, interrupted: _interrupted, ...stored }: StoredSettings): StoredSettings =>
     suspended ? { ...stored, state: 'suspended' } : stored;
   await tenant.updateSettings(released, [marker, beginEpoch(Date.now())]);
-  // So that the cluster is ready when the command returns.
-  if (cluster !== undefined && isRecreated(cluster) && !isReady(cluster)) await awaitRestore(deployment, cluster);
-  if (cluster !== undefined) await resetCluster(deployment, name, newPlacement(deployment, cluster, progress));
-  // A backup has no timers, so the controller must see every cluster, including those that were not rebuilt.
-  const work = name === 'system' ? [enqueue(await workForAllClusters(tenant.keyspace()))] : [];
-  await progress.update({ phase: 'Done' }, work);
-  return progress.status;
 }
 
 /** `default` can be restored while `system` is lost too. */

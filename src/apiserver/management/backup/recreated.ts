@@ -4,7 +4,7 @@ import { type ClusterObject, ORIGINAL_UID_ANNOTATION, TENANCY_GROUP } from '../.
 import type { Deployment } from '../../tenants/tenant.ts';
 import { publishedTenant } from '../lifecycle/objects.ts';
 import { isServer } from '../lifecycle/owners.ts';
-import { READY, RECONCILED, readyStatus, unmet, updateStatus } from '../lifecycle/status.ts';
+import { READY, RECONCILED, readyStatus, reportRun, unmet } from '../lifecycle/status.ts';
 import type { RunResult } from '../operations.ts';
 
 export const isRecreated = ({ metadata }: ClusterObject): boolean =>
@@ -36,11 +36,11 @@ export async function awaitRestore(deployment: Deployment, cluster: ClusterObjec
   if (tenant === undefined || stored === undefined || state !== undefined) {
     const message = 'it is being restored from a backup: if "gunwale backup restore" has stopped, run it again';
     const conditions = [unmet(READY, 'Restoring', message), unmet(RECONCILED, 'Progressing', message)];
-    await updateStatus(deployment, cluster, {}, conditions);
+    await reportRun(deployment, cluster, {}, conditions);
     return { dueAt: Infinity };
   }
   // The next run compares the restored settings with the spec.
   const { observedGeneration: _generation, ...status } = await readyStatus(deployment, cluster, tenant.ref);
-  await updateStatus(deployment, cluster, status, [READY, unmet(RECONCILED, 'Progressing', '')]);
+  await reportRun(deployment, cluster, status, [READY, unmet(RECONCILED, 'Progressing', '')]);
   return { dueAt: deployment.now().getTime() };
 }

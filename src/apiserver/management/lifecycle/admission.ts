@@ -23,7 +23,7 @@ import type { Deployment } from '../../tenants/tenant.ts';
 import { expiryWarning } from '../../tenants/ttl.ts';
 import { isRecreation } from '../backup/recreated.ts';
 import { admitBulkChange } from '../quotas/operations.ts';
-import { admitLimits } from '../quotas/operator-limits.ts';
+import { admitLimits, haveSameOwner } from '../quotas/operator-limits.ts';
 import { retainRestrictions } from '../quotas/retained.ts';
 import { admitProtections } from '../settings/guards.ts';
 import { inheritanceOf, privilegedClone } from './clone-limits.ts';
@@ -120,6 +120,8 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (old !== undefined && isChanged(cluster, old)) await requireUnfrozen(ctx, old, 'changing it');
   const warning = old && expiryWarning(old, cluster.spec, deployment.now());
   if (warning !== undefined) ctx.warnings.push(warning);
+  if (old !== undefined && !haveSameOwner(cluster, old) && cluster.metadata.ownerReferences?.length)
+    ctx.warnings.push('the cluster keeps its ownerReferences: whoever can delete those objects can delete it');
   await validateCloneChange(attributes, deployment);
   await admitBulkChange(attributes, deployment);
   // Last, because it reads the cluster's objects and names them.

@@ -12,6 +12,8 @@ import { SERVER_FACTOR } from '../../flowcontrol/limits/policy-size.ts';
 import { CLUSTER_RESOURCE, type ClusterObject } from '../../tenants/cluster-resource.ts';
 import { respondJson } from '../json.ts';
 import { restoreRejection } from '../lifecycle/restore-protection.ts';
+import { requireNoOperation } from '../lifecycle/unfinished.ts';
+import { operationInProgress, waitMessage } from '../operation-state.ts';
 import type { ManagedCluster, Subresource, SubresourceRequest } from '../operations.ts';
 import { admitOperation } from '../quotas/operations.ts';
 import { restrictRestore } from '../quotas/retained.ts';
@@ -37,6 +39,7 @@ import {
 import { markRestore } from './marker.ts';
 import { countNode, emptyCensus } from './real-nodes.ts';
 import {
+  addNotice,
   isCommitted,
   partKey,
   type Restore,
@@ -45,7 +48,7 @@ import {
   VERSION_CHANGED,
 } from './restore-record.ts';
 import { resumeRestore } from './resume.ts';
-import { addObject, fitsQuota } from './storage-limit.ts';
+import { addObject, eventsFit, fitsQuota, isEvent } from './storage-limit.ts';
 
 /** An upload is abandoned after this long without a part. */
 export const UPLOAD_IDLE_MS = 300_000;
@@ -98,6 +101,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
   };
   const rejection = await restoreRejection(managed, fresh);
   if (rejection !== undefined) throw forbidden(CLUSTER_RESOURCE, managed.cluster.metadata.name, rejection);
+  await requireNoOperation(managed);
   await admitOperation(managed, 'change');
   await (current ?? new RestoreRecord(tenant, fresh)).update(fresh);
   await markRestore(deployment, tenant);
@@ -113,7 +117,10 @@ async function status(request: SubresourceRequest): Promise<RestoreStatus> {
   const record = await RestoreRecord.read(request.tenant);
   if (record !== undefined) await resumeRestore(request, record);
   const previous = record?.value.previous;
-  return previous?.id === request.url.searchParams.get('id') ? previous : requireOwn(request, record).value;
+  if (previous?.id === request.url.searchParams.get('id')) return previous;
+  const { value } = requireOwn(request, record);
+  const met = value.phase === 'Verified' ? await operationInProgress(request.tenant) : undefined;
+  return met === undefined || met === 'restore' ? value : { ...value, message: waitMessage('restore', met) };
 }
 
 async function abort(request: SubresourceRequest): Promise<RestoreStatus> {
@@ -187,10 +194,11 @@ async function acceptLines(
       restore.message = 'the objects of a CRD that is named like a built-in resource are left out';
       continue;
     }
-    const { bytes, policyBytes } = size;
-    addObject(restore, bytes);
-    if (!fitsQuota(restore, config.storageQuotaBytes))
-      throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
+    const { key, bytes, policyBytes } = size;
+    addObject(restore, key, bytes);
+    restore.dropsEvents ||= !eventsFit(restore, config);
+    if (restore.dropsEvents && isEvent(size)) continue;
+    if (!fitsQuota(restore, config)) throw overLimit(config, `storage limit of ${config.storageQuotaBytes} bytes`);
     restore.policyBytes += policyBytes;
     if (restore.policyBytes > policySize * SERVER_FACTOR)
       throw overLimit(config, `policy size limit of ${policySize} bytes`);
@@ -224,11 +232,6 @@ function checkProtections({ metadata: { name }, spec }: ClusterObject, restore: 
   const added = missing.filter((each) => !isRequestedOff(each));
   if (added.length === 0 || !restore.read.complete) return;
   addNotice(restore, `the snapshot is of a protected copy, so the cluster now has ${flagsFor(added)}`);
-}
-
-function addNotice(restore: Restore, notice: string | undefined): void {
-  if (notice === undefined) return;
-  restore.message = restore.message === undefined ? notice : `${restore.message}; ${notice}`;
 }
 
 const responding =

@@ -190,9 +190,9 @@ it('is finished by repeating the command after a crash at any write, and never s
     hasCrashed = await restoreCluster(site.operator, backup, 'dev', keys).then(
       () => false,
       ({ message }: Error) => {
- expect(message).toContain('crash');
- return true;
-},
+        expect(message).toContain('crash');
+        return true;
+      },
     );
     site.storage.intercept = undefined;
     site.restart();
@@ -220,7 +220,10 @@ it.each(['part', 'begin'])('is not provisioned while a restore has stopped at %s
   await expect(restore(backup)).rejects.toThrow('again to continue');
   site.storage.intercept = undefined;
   await site.settle();
-  expect([await conditions(), site.storage.shards.size]).toMatchObject([{ Ready: 'Restoring' }, step === 'part' ? 3 : 2]);
+  expect([await conditions(), site.storage.shards.size]).toMatchObject([
+    { Ready: 'Restoring' },
+    step === 'part' ? 3 : 2,
+  ]);
   await remove();
   expect([site.storage.shards.size, await site.deployment.find('dev')]).toEqual([2, undefined]);
 });
@@ -321,7 +324,10 @@ it('loses its owner references, and in another deployment its kubeconfig Secret'
   expect((await secret()).data).toEqual(data);
   site = await Site.deploy();
   await restore(backup);
-  expect([(await object()).spec.kubeconfigSecret, await site.status('/clusters/dev/api', token)]).toEqual([undefined, 200]);
+  expect([(await object()).spec.kubeconfigSecret, await site.status('/clusters/dev/api', token)]).toEqual([
+    undefined,
+    200,
+  ]);
   expect(printed).toMatch(/ownerReferences are left out[\s\S]*kubeconfigSecret is left out/);
 });
 
