@@ -16,7 +16,9 @@ import {
   CLUSTER_RESOURCE,
   type ClusterObject,
   isBuiltIn,
+  isDeletionProtected,
   ORIGINAL_UID_ANNOTATION,
+  protectionRemedy,
 } from '../../tenants/cluster-resource.ts';
 import { successorBatch } from '../../tenants/directory.ts';
 import {
@@ -170,10 +172,10 @@ async function requireUnprotected({ system }: Deployment, name: string, whole: b
   if (whole && name !== 'system') return;
   for (const each of whole ? BUILT_IN_CLUSTERS : [name]) {
     const cluster = await readCluster(system.keyspace(), each).catch(unlessSystemIsDown);
-    if (cluster?.spec.deletionProtection === true)
+    if (cluster !== undefined && isDeletionProtected(cluster))
       throw refusal(
         each,
-        'it has deletion protection, and a restore replaces its objects: set spec.deletionProtection to false first',
+        `it has deletion protection, and a restore would replace its objects: ${protectionRemedy(cluster)}`,
       );
   }
 }
