@@ -31,6 +31,7 @@ const OUTCOMES = {
   Recreated: 'was deleted, and is restored with its spec, keys and credentials',
   Unchanged: 'was already restored from this file',
   Kept: 'still has its own storage, and was left as it is',
+  Deleted: 'was deleted since the backup, and is listed without its data',
 } as const;
 
 const PLANS: Record<keyof typeof OUTCOMES, string> = {
@@ -38,6 +39,7 @@ const PLANS: Record<keyof typeof OUTCOMES, string> = {
   Recreated: 'was deleted, and would be restored with its spec, keys and credentials',
   Unchanged: OUTCOMES.Unchanged,
   Kept: 'still has its own storage, and would be left as it is',
+  Deleted: 'was deleted since the backup, and would be listed without its data',
 };
 
 /** `folder` is where the deployment's keys may be. */
@@ -155,7 +157,12 @@ export async function restore(path: string, flags: BackupFlags & { cluster?: str
   const keys = await findRootKeys(folder, flags.keyFile);
   const backup = await BackupFile.open(path, keys);
   if (cluster !== undefined) return report(await restoreCluster(operator, backup, cluster, keys, flags), flags, backup);
-  report(await restoreDeployment(operator, backup, await verifyBackup(backup), flags), flags, backup);
+  const outcome = await restoreDeployment(operator, backup, await verifyBackup(backup), flags);
+  report(outcome, flags, backup);
+  if ([...outcome.values()].includes('Deleted'))
+    throw new UsageError(
+      'To bring back a deleted cluster, run "gunwale cluster delete NAME" if it is listed, and then this command with --cluster NAME.',
+    );
   requireComplete(backup.manifest, 'The backup lacks some clusters: restore each from another file with --cluster.');
 }
 

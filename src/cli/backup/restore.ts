@@ -33,7 +33,7 @@ const RETRY_MS = 60_000;
 type Operator = Pick<Client, 'json'>;
 
 /** What became of each cluster. `Recreated`: it had been deleted. `Unchanged`: an earlier command has restored it. */
-export type Outcome = Map<string, 'Restored' | 'Recreated' | 'Unchanged' | 'Kept'>;
+export type Outcome = Map<string, 'Restored' | 'Recreated' | 'Unchanged' | 'Kept' | 'Deleted'>;
 
 type RestoreFlags = Pick<ConfirmFlags, 'dryRun'>;
 
@@ -86,6 +86,7 @@ class Rebuild {
     this.#begun.set(name, status);
     const written = request.successor === undefined ? 'Restored' : 'Recreated';
     this.outcome.set(name, status.phase === 'Kept' ? 'Kept' : status.phase === 'Done' ? 'Unchanged' : written);
+    if (status.deleted) this.outcome.set(name, 'Deleted');
     return status.phase;
   }
 

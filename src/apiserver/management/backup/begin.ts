@@ -1,7 +1,6 @@
 /** The first step of a cluster's rebuild: gives it storage and its saved keys, and leaves it empty and not serving. */
 
 import { visitPage } from '../../../keyspace/single-page.ts';
-import { ShardDeletedError } from '../../../keyspace/tombstone.ts';
 import { type Release, releaseOf } from '../../../machinery/api/releases.ts';
 import { badRequest, conflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
@@ -71,10 +70,11 @@ async function planRebuild(
   if (successor !== undefined && successor.metadata.annotations?.[ORIGINAL_UID_ANNOTATION] !== saved?.originalUid)
     throw otherCluster(name);
   const found = await Progress.read(tenant).catch(unlessSystemIsDown);
-  const missing = await missingStorage(tenant, tenant.source.shards).catch((error: unknown) => {
-    if (!(error instanceof ShardDeletedError)) throw error;
+  const missing = await missingStorage(tenant, tenant.source.shards);
+  // A rebuild of the deployment that has begun must be able to finish.
+  if (missing?.isPurged && whole) return { phase: 'Kept', lines: 0, deleted: true };
+  if (missing?.isPurged)
     throw refusal(name, `a deletion has erased its storage: run "gunwale cluster delete ${name}", and repeat this`);
-  });
   const earlier = missing ? undefined : found;
   if (earlier?.value.id === id && earlier.value.phase !== 'Clearing') return earlier.status;
   const isUnfinished = earlier !== undefined && !(await earlier.hasServed());
@@ -226,7 +226,8 @@ async function targetOf(
     return { tenant: deployment.open({ ...head!.ref, members: firstMembers(head!.ref.placement) }) };
   const cluster = whole || isBuiltIn(name) ? undefined : await readCluster(deployment.system.keyspace(), name);
   if (cluster !== undefined) requireUndeleted(cluster);
-  if (cluster !== undefined && head !== undefined && successor !== undefined) {
+  if (head !== undefined && successor !== undefined) {
+    if (cluster === undefined) throw refusal(name, 'it was deleted during the restore');
     const ref = initialRef(cluster);
     if (ref.uid !== successor) throw otherCluster(name);
     return { tenant: found?.ref.uid === ref.uid ? found : deployment.open(ref), successor: cluster };

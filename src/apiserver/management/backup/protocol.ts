@@ -131,6 +131,8 @@ export interface RebuildStatus {
   phase: 'Clearing' | 'Writing' | 'Done' | 'Kept';
   /** How many records and objects are written. */
   lines: number;
+  /** With `Kept`: it was deleted since the backup, so only its tombstones have survived. */
+  deleted?: true;
 }
 
 const sealingKey = (rootKey: string, uid: string): Promise<Uint8Array> => deriveKey(rootKey, `backup/${uid}`);

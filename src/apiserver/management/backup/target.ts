@@ -1,6 +1,7 @@
 /** Finds out whether a rebuild would destroy anything. */
 
 import { prefixesOf, type ShardSpec } from '../../../keyspace/shards.ts';
+import { ShardDeletedError } from '../../../keyspace/tombstone.ts';
 import {
   isTotalLoss,
   REGISTRY_PREFIX,
@@ -24,6 +25,8 @@ export interface MissingStorage {
   includesMain: boolean;
   /** The voters of `main`, if that shard is the lost one. */
   members: number[] | undefined;
+  /** Whether the cluster was deleted. Its replicas never serve again. */
+  isPurged?: boolean;
 }
 
 /** Undefined if every shard serves. Throws if a replica of one that does not may still have its data. */
@@ -39,6 +42,8 @@ export async function missingStorage(
       // Nothing has been stored yet: a rebuild may have ended just after it founded the group.
       if (includesMain && policyRevision === 0) missing = { includesMain, members: undefined };
     } catch (error) {
+      if (includesMain && error instanceof ShardDeletedError)
+        return { includesMain, members: undefined, isPurged: true };
       const loss = error instanceof StorageLostError ? error.loss : undefined;
       const isTotal = loss !== undefined && isTotalLoss(loss);
       if (!isTotal && !(error instanceof ShardAbsentError)) throw error;

@@ -274,6 +274,26 @@ it('is refused while it is being deleted, and once its name belongs to another',
   expect((await object()).metadata.annotations[ORIGINAL_UID_ANNOTATION]).toBe(uid);
 });
 
+it('says what to do with a Cluster that a restore of system has left without storage', async () => {
+  const token = await site.create('dev');
+  const backup = await saveAndRemove();
+  await site.lose('system');
+  site.restart();
+  await restoreCluster(site.operator, backup, 'system', await rootKeysByFingerprint([site.rootKey]));
+  await expect(restore(backup)).rejects.toThrow('run "gunwale cluster delete dev", and repeat this');
+  await remove();
+  expect([await restore(backup), await site.status(OWN, token)]).toEqual(['Recreated', 200]);
+});
+
+it('does not stop a restore of the whole deployment that deleted it', async () => {
+  const token = await site.create('dev');
+  const backup = await saveAndRemove();
+  const outcome = await restoreDeployment(site.operator, backup, await verifyBackup(backup));
+  expect(Object.fromEntries(outcome)).toEqual({ system: 'Restored', default: 'Restored', dev: 'Deleted' });
+  await remove();
+  expect([await restore(backup), await site.status(OWN, token)]).toEqual(['Recreated', 200]);
+});
+
 it("counts against its owner's quota, whatever names that allows now", async () => {
   await create({}, ANN);
   const backup = await saveAndRemove();
