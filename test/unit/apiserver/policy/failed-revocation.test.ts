@@ -144,6 +144,7 @@ describe('a repeated request puts the change in force in the shard', () => {
 });
 
 it('an open watch of leases ends with its credential', async () => {
+  vi.stubGlobal('IdentityTransformStream', TransformStream);
   const { id, token } = await issue();
   const response = await management.fetch('GET', `/clusters/a${LEASES}?watch=1`, undefined, token);
   const events = response.text();
