@@ -264,7 +264,10 @@ describe('policy floor', () => {
     const { main, volatile, isolate } = tenant();
     await isolate().propose(plain(put(BINDING)));
     const [writer, reader] = [await request(isolate()), await request(isolate())];
-    for (const { decide } of [writer, reader]) await decide();
+    for (const { decide, policy } of [writer, reader]) {
+      await decide();
+      await policy.keyspace.get(['/registry/leases/a/l'], fresh);
+    }
     await main.propose(plain({ type: 'delete', key: BINDING }), undefined);
     vi.advanceTimersByTime(5_000);
     expect(await code(reader.policy.keyspace.get(['/registry/events/a/1'], fresh))).toBe(403);
