@@ -18,6 +18,7 @@ import { type DeployFlags, declareDeployFlags } from '../../../src/cli/deploy/fl
 import { provision } from '../../../src/cli/deploy/provision.ts';
 import { deploySettings } from '../../../src/cli/deploy/settings.ts';
 import { undoWarning } from '../../../src/cli/deploy/stored-settings.ts';
+import { recover } from '../../../src/cli/recover.ts';
 import { foreignSnapshot } from '../../../src/cli/snapshot/origin.ts';
 import { restoreSnapshot } from '../../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../../src/cli/snapshot/save.ts';
@@ -160,4 +161,16 @@ test('after its upload, a deploy warns of what the earlier code did not tell, an
     3,
     [expect.stringContaining('--anonymous-auth'), 'Waiting: a move is in progress\n'],
   ]);
+});
+
+test('a dry run of a recovery says what would be lost, and only reads', async () => {
+  const printed = captureStderr();
+  const replicas = [
+    { id: 1, state: 'intact', standing: { lastIndex: 7, lastWriteAt: 0 } },
+    { id: 2, state: 'missing' },
+  ];
+  const json = vi.fn(async () => ({ action: 'recover', survivor: 1, replicas }));
+  await recover({ json } as unknown as Client, { name: 'dev', shard: 'main', yes: true, dryRun: true });
+  expect(json.mock.calls).toEqual([['GET', '/gunwale/shards/main/recovery']]);
+  expect(printed.join('')).toMatch(/may be lost.*Dry run: nothing was changed/s);
 });
