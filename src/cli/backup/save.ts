@@ -1,5 +1,6 @@
 /** Saves every cluster of a deployment that can be read. */
 
+import { warnOfOmissions } from '../snapshot/source.ts';
 import type { Buffer } from 'node:buffer';
 import { BACKUP_PATH, type ClusterNames } from '../../apiserver/management/backup/protocol.ts';
 import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
@@ -73,6 +74,7 @@ async function* saveCluster(
   try {
     yield* encoder.section(name, chunksOf(lines(), CHUNK_BYTES));
     encoder.heads.set(name, state.head!);
+    warnOfOmissions(`the backup of cluster ${name}`, state);
   } catch (error) {
     if (isNew) return say(`Skipped cluster ${name}, which has not served yet.`);
     if (uid !== '' && (await isDeleted(operator, name, uid)))

@@ -18,6 +18,7 @@ import {
   type SnapshotSource,
   secretOf,
   warnOfLimits,
+  warnOfOmissions,
 } from './source.ts';
 
 const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
@@ -49,6 +50,7 @@ export async function saveSnapshot(
       `The snapshot cannot be restored: ${findings.fault}.\n${path} is unchanged, and the snapshot is in ${written}.`,
     );
   warnOfLimits(findings);
+  warnOfOmissions(path, state);
   say(`Saved ${state.objects} objects at revision ${state.header!.revision} to ${path}.`);
   say(
     secret === undefined

@@ -93,6 +93,12 @@ async function* checked(
   }
 }
 
+/** `subject` names the snapshot. */
+export function warnOfOmissions(subject: string, { omitted = [] }: ReadState): void {
+  if (omitted.length > 0)
+    process.stderr.write(`Warning: ${subject} lacks ${omitted.join(' and ')}, whose shard was lost or unreachable.\n`);
+}
+
 export function warnOfLimits({ beyondLimits }: Findings): void {
   if (beyondLimits !== undefined)
     process.stderr.write(`Warning: ${beyondLimits}: restoring it requires the verb "escalate".\n`);
@@ -137,6 +143,7 @@ export async function openSnapshot(path: string, flags: KeyFlags): Promise<Snaps
   for await (const _ of partsOf(source, state, 'Verifying', findings));
   if (findings.fault !== undefined) throw new UsageError(`${path} cannot be restored: ${findings.fault}.`);
   warnOfLimits(findings);
+  warnOfOmissions(path, state);
   return { ...source, header: state.header!, objects: state.objects };
 }
 

@@ -140,10 +140,10 @@ class PlainTenant implements Tenant {
     this.source = { ...storedTenantSource(), shards: [...cluster.shards] };
   }
 
-  keyspace(): KeyspaceView {
+  readonly keyspace = (): KeyspaceView => {
     const view = this.#open(this.#fixed ?? this.#map.shards);
     return this.#fence ? fenced(view, this.#fence) : view;
-  }
+  };
 
   async config(): Promise<Config> {
     await this.settings();
