@@ -48,7 +48,7 @@ registerHooks({
     const isRelative = specifier.startsWith('.') && specifier.endsWith('.ts');
     if (role === undefined || !(isRelative || specifier.startsWith('#'))) return next(specifier, context);
     const url = isRelative ? new URL(specifier, context.parentURL).href : next(specifier, context).url;
-    return { url: url + QUERY + role, shortCircuit: true };
+    return { url: url.endsWith('.ts') ? url + QUERY + role : url, shortCircuit: true };
   },
   load(url, context, next) {
     const [file = '', role] = url.split(QUERY);
