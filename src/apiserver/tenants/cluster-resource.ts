@@ -53,6 +53,7 @@ export function firstUidOf({ metadata: { uid, annotations } }: ClusterObject): s
   const original = annotations?.[ORIGINAL_UID_ANNOTATION];
   return original === undefined ? uid : tenantUidParts(original).objectUid;
 }
+
 export const isDeletionProtected = ({ metadata, spec }: ClusterObject): boolean =>
   spec.deletionProtection === true && metadata.deletionTimestamp === undefined;
 
