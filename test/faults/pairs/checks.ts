@@ -102,10 +102,12 @@ const CHECKS = {
     for (const { key, value } of records) yield* differing(`the data key of ${key}`, dataKeyIdOf(value), keyVersion);
   },
 
-  async *rotation({ site, subject: { name, rotations } }) {
+  async *rotation({ site, subject }) {
+    const { name, rotations, firstAuthority } = subject;
     const { body } = await site.request('GET', `${CLUSTERS}/${name}/rotate`);
     const expected = rotations.at(-1) === 'begin' ? ['ca', 'service-account'] : [];
     yield* differing('the keys in rotation', body.rotating, expected);
+    if (rotations.includes('finish') && (await subject.authority()) === firstAuthority) yield 'the old CA is in use';
   },
 
   async *kubeconfig({ site, subject, cluster: { spec } }) {

@@ -111,10 +111,12 @@ function move(client: Client): Promise<void> {
 }
 
 async function rotateKeys(client: Client): Promise<void> {
-  const { rotations } = client.subject();
+  const subject = client.subject();
+  const authority = await subject.authority();
+  subject.firstAuthority ??= authority;
   for (const phase of ['begin', 'finish'] as const) {
     await client.call('POST', '/a/rotate', { phase });
-    rotations.push(phase);
+    subject.rotations.push(phase);
   }
 }
 

@@ -20,6 +20,8 @@ export class Subject implements History {
   readonly changes: { generation: number; spec: ClusterSpec }[] = [];
   /** The accepted phases of key rotations. */
   readonly rotations: ('begin' | 'finish')[] = [];
+  /** Its CA certificate before them. */
+  firstAuthority: string | undefined;
   isDeleted = false;
   readonly #site: Site;
   /** The keys that an update or deletion may find. */
@@ -42,6 +44,12 @@ export class Subject implements History {
   /** The fields that clients have set, in the order in which the server accepted them. */
   get spec(): ClusterSpec {
     return Object.assign({}, ...this.changes.toSorted((a, b) => a.generation - b.generation).map(({ spec }) => spec));
+  }
+
+  /** Undefined while it has no storage. */
+  async authority(): Promise<string | undefined> {
+    const tenant = await this.#site.deployment.find(this.name);
+    return (await tenant?.settings())?.keys.ca.cert;
   }
 
   pathOf(resource: string): string {
