@@ -120,8 +120,8 @@ async function rotateKeys(client: Client): Promise<void> {
   }
 }
 
-const DELETION = /delet|not found/;
-const CREATION = /provision|clon|copying|not ready|while the cluster is ready|delet|not found/;
+const DELETION = /delet|not found/i;
+const CREATION = /provision|clon|copying|not ready|while the cluster is ready|delet|not found/i;
 const SHARDS = /shard|suspended/;
 
 export const OPERATIONS = {
