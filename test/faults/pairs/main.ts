@@ -1,6 +1,6 @@
 // Starts every ordered pair of management operations on one cluster while a client writes to it.
-// usage: main.ts [--seed N] [--sample COUNT] [--part I/N] [--only TEXT] [--case NAME [--calls]] [--upgrade | --released]
-// --sample: only the first cases of the seeded order; --only: those whose name contains the text;
+// usage: main.ts [--seed N] [--sample COUNT] [--part I/N] [--only REGEX] [--case NAME [--calls]] [--upgrade | --released]
+// --sample: only the first cases of the seeded order; --only: those whose name matches;
 // --case: replays one and tells its story, with --calls every storage call; --released: runs on release 0.3.0;
 // --upgrade: instead of pairs, 0.3.0 begins each operation and the checkout finishes it on the same disks.
 //
@@ -22,7 +22,7 @@ import { play } from './play.ts';
 
 /** Of so many cases one is played twice, to see that nothing but the seed decides it. */
 const AGAIN_EVERY = 50;
-const PROGRESS_EVERY = 200;
+const PROGRESS_EVERY = 50;
 
 const { values } = parseArgs({
   options: {
@@ -47,8 +47,10 @@ const positive = (name: string, text = ''): number =>
 const seed = positive('seed', values.seed);
 const [part, parts] = [0, 1].map((index) => positive('part', values.part.split('/')[index])) as [number, number];
 if (values.upgrade && values.released) usage('--upgrade and --released exclude each other');
+// regex-dynamic: a developer's own argument
+const only = new RegExp(values.only);
 const cases = casesOf(values.upgrade ? 'upgrades' : 'pairs', seed)
-  .filter((each) => (values.case === undefined ? nameOf(each).includes(values.only) : nameOf(each) === values.case))
+  .filter((each) => (values.case === undefined ? only.test(nameOf(each)) : nameOf(each) === values.case))
   .slice(0, values.sample === undefined ? undefined : positive('sample', values.sample))
   .filter((_, index) => index % parts === part - 1);
 if (cases.length === 0) usage('no case matches; a name is FIRST/SECOND/SHAPE/POINT[/stale]');
