@@ -111,15 +111,17 @@ function move(client: Client): Promise<void> {
 }
 
 async function rotateKeys(client: Client): Promise<void> {
-  const { rotations } = client.subject();
+  const subject = client.subject();
+  const authority = await subject.authority();
+  subject.firstAuthority ??= authority;
   for (const phase of ['begin', 'finish'] as const) {
     await client.call('POST', '/a/rotate', { phase });
-    rotations.push(phase);
+    subject.rotations.push(phase);
   }
 }
 
-const DELETION = /delet|not found/;
-const CREATION = /provision|clon|copying|not ready|while the cluster is ready|delet|not found/;
+const DELETION = /delet|not found/i;
+const CREATION = /provision|clon|copying|not ready|while the cluster is ready|delet|not found/i;
 const SHARDS = /shard|suspended/;
 
 export const OPERATIONS = {
