@@ -1,6 +1,5 @@
 /** Saves every cluster of a deployment that can be read. */
 
-import { warnOfOmissions } from '../snapshot/source.ts';
 import type { Buffer } from 'node:buffer';
 import { BACKUP_PATH, type ClusterNames } from '../../apiserver/management/backup/protocol.ts';
 import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
@@ -8,7 +7,7 @@ import { chunksOf } from '../../apiserver/management/snapshots/format.ts';
 import { CLUSTERS_PATH, type ClusterObject, isBuiltIn, isReady } from '../../apiserver/tenants/cluster-resource.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { say } from '../output.ts';
-import { progressPrinter } from '../snapshot/source.ts';
+import { progressPrinter, warnOfOmissions } from '../snapshot/source.ts';
 import { clusterIn } from './contents.ts';
 import type { BackupEncoder } from './file.ts';
 import { initialSectionState, sectionLines } from './section.ts';

@@ -40,8 +40,9 @@ export async function admitClone(
       refusal(attributes, `cloning "${from}" requires "get" on its clusters/snapshot`),
     );
   }
-  const usable = isReady(source) && source.metadata.deletionTimestamp === undefined;
-  const tenant = usable ? await publishedTenant(deployment, source, 'asLastRead') : undefined;
+  if (source.metadata.deletionTimestamp !== undefined)
+    throw reject(causes.invalid('spec.from', from, 'this cluster is being deleted'));
+  const tenant = isReady(source) ? await publishedTenant(deployment, source, 'asLastRead') : undefined;
   if (tenant === undefined) throw reject(causes.invalid('spec.from', from, 'this cluster is not ready'));
   object!.metadata.annotations![SOURCE_ANNOTATION] = tenant.ref.uid;
   if (source.spec.jurisdiction !== undefined) spec.jurisdiction ??= source.spec.jurisdiction;

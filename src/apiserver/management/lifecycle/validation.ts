@@ -97,6 +97,14 @@ function durationErrors(field: string, text: string): StatusCause[] {
   return [causes.invalid(field, text, `must be a duration from 1s to ${MAX_TTL_HOURS}h, such as 90m or 48h`)];
 }
 
+/** Why the cluster can neither move nor change its shards now. */
+function obstacleIn(cluster: ClusterObject): string | undefined {
+  if (cluster.metadata.deletionTimestamp !== undefined) return 'cannot be changed while the cluster is being deleted';
+  return isReady(cluster)
+    ? undefined
+    : 'can only be changed while the cluster is ready, and it is still being provisioned';
+}
+
 function shardErrors(
   { metadata, spec: { shards, suspended } }: ClusterObject,
   old: ClusterObject | undefined,
@@ -111,8 +119,8 @@ function shardErrors(
   if (errors.length > 0 || old === undefined) return errors;
   const before = old.spec.shards?.map((resource) => ({ resources: [resource] })) ?? old.status?.shards ?? [];
   if (isShardedBy(before, shards)) return [];
-  if (!isReady(old) || old.metadata.deletionTimestamp !== undefined)
-    return [causes.forbidden(field, 'can only be changed while the cluster is ready')];
+  const obstacle = obstacleIn(old);
+  if (obstacle !== undefined) return [causes.forbidden(field, obstacle)];
   const remedy = `run "gunwale cluster suspend ${metadata.name}" first`;
   return suspended || old.spec.suspended
     ? []
@@ -192,10 +200,10 @@ function changeErrors(spec: ClusterSpec, old: ClusterObject): StatusCause[] {
     fields
       .filter((field) => differs(spec[field], old.spec[field]))
       .map((field) => causes.forbidden(`spec.${field}`, why));
+  const obstacle = obstacleIn(old);
   const errors = refuseChange(['from', 'jurisdiction'], 'field is immutable');
   if (old.metadata.name === 'system')
     errors.push(...refuseChange(['replicas', 'locations', 'egress'], 'cannot be changed for "system"'));
-  else if (!isReady(old) || old.metadata.deletionTimestamp !== undefined)
-    errors.push(...refuseChange(['replicas', 'locations'], 'can only be changed while the cluster is ready'));
+  else if (obstacle !== undefined) errors.push(...refuseChange(['replicas', 'locations'], obstacle));
   return errors;
 }
