@@ -9,6 +9,7 @@ import type { StoredSettings } from '../../tenants/settings.ts';
 import { shardsOf } from '../../tenants/settings-source.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { ifGivenUp, type ShardOwner, withoutAbandoned } from '../shards/availability.ts';
+import { closeShard } from '../shards/copy.ts';
 import { commitTo } from '../snapshots/writer.ts';
 import type { Condition } from './status.ts';
 import { closeStreams } from './streams.ts';
@@ -57,14 +58,16 @@ export async function storeSuspension(owner: ShardOwner, wanted: boolean): Promi
   return true;
 }
 
-/** A compaction that advances the revision ends every watch, in isolates of the previous release too. */
+/**
+ * A compaction that advances the revision ends every watch, in isolates of the previous release too. Closing a shard also
+ * tells it of the suspension, in case the write of the settings failed to.
+ */
 async function endWatches(managed: ManagedCluster): Promise<void> {
   const { tenant } = managed;
-  const end = (key: string): Promise<unknown> => commitTo(tenant)([{ type: 'compact', key, advanceTo: 1 }]);
   const { shards } = (await tenant.config()).tenant;
   await Promise.all([
-    end(REGISTRY_PREFIX),
-    ...shards.map((spec) => end(prefixesOf(spec)[0]!).catch(ifGivenUp(managed, spec))),
+    commitTo(tenant)([{ type: 'compact', key: REGISTRY_PREFIX, advanceTo: 1 }]),
+    ...shards.map((spec) => closeShard(tenant, prefixesOf(spec)[0]!).catch(ifGivenUp(managed, spec))),
   ]);
 }
 

@@ -104,6 +104,8 @@ async function readStored(
   return {
     settings,
     format: record ? storedFormat(record.value) : 0,
-    configured: inFolder ? { place: 'cluster.json', shards: inFolder } : { place: 'GUNWALE_CONFIG', shards },
+    configured: inFolder
+      ? { place: 'cluster.json', shards: inFolder }
+      : { place: tenant?.source.description ?? '', shards },
   };
 }

@@ -48,7 +48,7 @@ const SERVER_FIELDS: Readonly<Record<string, (own: JsonObject, copied: JsonObjec
 
 export type Commit = (operations: Operation[]) => Promise<unknown>;
 
-/** Writes without conditions of its own, for a handle that is fenced. */
+/** For a handle that is fenced, which throws if it refuses the write. */
 export const commitTo =
   (tenant: Tenant): Commit =>
   (operations) =>

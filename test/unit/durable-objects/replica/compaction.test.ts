@@ -77,10 +77,11 @@ it('keeps expired history while a snapshot reads pages', async () => {
 it('lets an upload exceed the quota by a bounded amount, and a committed restore by any', () => {
   const group = new Group([1]);
   const check =
-    (batch: Batch, size = 31) =>
+    (batch: Batch, size = 71) =>
     () =>
       new StorageQuota(() => size).check({ get: () => undefined }, group.encode(batch), 10);
-  expect(check(putBatch(`${STAGING_PREFIX}0`), 30)).not.toThrow();
+  // The quota, and twice that of each of three shards.
+  expect(check(putBatch(`${STAGING_PREFIX}0`), 70)).not.toThrow();
   expect(check(putBatch(`${STAGING_PREFIX}0`))).toThrow();
   expect(check(putAndCompact())).toThrow();
   expect(check(putAndCompact(FAR))).not.toThrow();
