@@ -8,7 +8,7 @@ import { currentTask, HARNESS, now, simulate, sleep } from './clock.ts';
 import type { Code } from './code.ts';
 import { type Fixture, fixtureOf, INITIAL, SHAPES, type Shape } from './fixtures.ts';
 import { OPERATIONS, type Operation, type OperationName } from './operations.ts';
-import { type Actor, Site } from './site.ts';
+import { type Actor, CLUSTERS, Site } from './site.ts';
 import { type Call, copyDisks, NO_SOCKETS } from './storage.ts';
 import { adminTokens, RESOURCES, Subject } from './subject.ts';
 
@@ -188,6 +188,9 @@ class Play {
 
   /** Returns whether no fault has been found. */
   async #verify(): Promise<boolean> {
+    await this.#rest();
+    // The operator's first request after an upgrade installs the definitions, which starts runs.
+    await this.#world.site.request('GET', CLUSTERS);
     await this.#rest();
     this.#world.site.log('at rest');
     for (const cluster of await this.#writeEverywhere())
