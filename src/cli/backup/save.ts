@@ -7,7 +7,7 @@ import { chunksOf } from '../../apiserver/management/snapshots/format.ts';
 import { CLUSTERS_PATH, type ClusterObject, isBuiltIn, isReady } from '../../apiserver/tenants/cluster-resource.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { say } from '../output.ts';
-import { progressPrinter } from '../snapshot/source.ts';
+import { progressPrinter, warnOfOmissions } from '../snapshot/source.ts';
 import { clusterIn } from './contents.ts';
 import type { BackupEncoder } from './file.ts';
 import { initialSectionState, sectionLines } from './section.ts';
@@ -73,6 +73,7 @@ async function* saveCluster(
   try {
     yield* encoder.section(name, chunksOf(lines(), CHUNK_BYTES));
     encoder.heads.set(name, state.head!);
+    warnOfOmissions(`the backup of cluster ${name}`, state);
   } catch (error) {
     if (isNew) return say(`Skipped cluster ${name}, which has not served yet.`);
     if (uid !== '' && (await isDeleted(operator, name, uid)))
