@@ -21,7 +21,7 @@ export interface Restore extends Interval {
   objects: Objects;
 }
 
-export interface Clone extends Interval {
+interface Clone extends Interval {
   source: History;
 }
 

@@ -37,7 +37,7 @@ export interface Outcome {
   digest: number;
 }
 
-export type Verbosity = 'quiet' | 'story' | 'calls';
+type Verbosity = 'quiet' | 'story' | 'calls';
 
 const CALLS_PER_WRITE = 8;
 /** Far more than any pair needs. */

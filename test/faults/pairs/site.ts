@@ -37,7 +37,7 @@ export interface Reply {
   body: Answer['body'];
 }
 
-export interface RequestOptions {
+interface RequestOptions {
   body?: object | string | undefined;
   token?: string;
   via?: Role;

@@ -9,7 +9,7 @@ const TRANSIT_MS = 3;
 export const NO_SOCKETS: Error = new Error('there are no sockets');
 
 /** What survives the end of a Durable Object. */
-export interface Disk {
+interface Disk {
   /** The hint of its first call. */
   location: string | undefined;
   sql: Sql;
