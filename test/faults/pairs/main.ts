@@ -47,7 +47,6 @@ const positive = (name: string, text = ''): number =>
 const seed = positive('seed', values.seed);
 const [part, parts] = [0, 1].map((index) => positive('part', values.part.split('/')[index])) as [number, number];
 if (values.upgrade && values.released) usage('--upgrade and --released exclude each other');
-// regex-dynamic: a developer's own argument
 const only = new RegExp(values.only);
 const cases = casesOf(values.upgrade ? 'upgrades' : 'pairs', seed)
   .filter((each) => (values.case === undefined ? only.test(nameOf(each)) : nameOf(each) === values.case))

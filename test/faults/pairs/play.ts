@@ -201,7 +201,7 @@ class Play {
   }
 }
 
-export const operationOf = (name: OperationName): Operation => OPERATIONS[name];
+const operationOf = (name: OperationName): Operation => OPERATIONS[name];
 
 export async function play(code: Code, plan: Plan, verbosity: Verbosity = 'quiet'): Promise<Outcome> {
   const { error, warn } = console;
