@@ -8,7 +8,7 @@ import { currentTask, HARNESS, now, simulate, sleep } from './clock.ts';
 import type { Code } from './code.ts';
 import { type Fixture, fixtureOf, INITIAL, SHAPES, type Shape } from './fixtures.ts';
 import { OPERATIONS, type Operation, type OperationName } from './operations.ts';
-import { type Actor, Site } from './site.ts';
+import { type Actor, CLUSTERS, Site } from './site.ts';
 import { type Call, copyDisks, NO_SOCKETS } from './storage.ts';
 import { adminTokens, RESOURCES, Subject } from './subject.ts';
 
@@ -37,7 +37,7 @@ export interface Outcome {
   digest: number;
 }
 
-export type Verbosity = 'quiet' | 'story' | 'calls';
+type Verbosity = 'quiet' | 'story' | 'calls';
 
 const CALLS_PER_WRITE = 8;
 /** Far more than any pair needs. */
@@ -189,6 +189,9 @@ class Play {
   /** Returns whether no fault has been found. */
   async #verify(): Promise<boolean> {
     await this.#rest();
+    // The operator's first request after an upgrade installs the definitions, which starts runs.
+    await this.#world.site.request('GET', CLUSTERS);
+    await this.#rest();
     this.#world.site.log('at rest');
     for (const cluster of await this.#writeEverywhere())
       this.outcome.faults.push({ check: 'convergence', cluster, message: 'it does not serve writes' });
@@ -198,7 +201,7 @@ class Play {
   }
 }
 
-export const operationOf = (name: OperationName): Operation => OPERATIONS[name];
+const operationOf = (name: OperationName): Operation => OPERATIONS[name];
 
 export async function play(code: Code, plan: Plan, verbosity: Verbosity = 'quiet'): Promise<Outcome> {
   const { error, warn } = console;
