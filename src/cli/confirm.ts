@@ -18,7 +18,7 @@ export const withConfirmFlags = (command: Command): Command =>
   withYesFlag(command.option('--dry-run', 'say what would be replaced or deleted; nothing is changed'));
 
 /** Some CI systems give a job a terminal at which nobody types. */
-const isInteractive = (): boolean =>
+export const isInteractive = (): boolean =>
   process.stdin.isTTY === true && process.stderr.isTTY === true && ciVariable(process.env) === undefined;
 
 /**

@@ -37,8 +37,12 @@ export abstract class GuardedRecord<T extends object> {
     return result.revisions;
   }
 
-  async update(change: Partial<T>, alongside: Operation[] = []): Promise<void> {
-    const value = { ...this.value, ...change };
+  update(change: Partial<T>, alongside?: Operation[]): Promise<void> {
+    return this.replace({ ...this.value, ...change }, alongside);
+  }
+
+  /** For a new operation, which must inherit nothing from the last. */
+  async replace(value: T, alongside: Operation[] = []): Promise<void> {
     [this.#revision] = await this.commit([putJson(this.key, value), ...alongside]);
     this.value = value;
   }

@@ -34,6 +34,8 @@ interface Progress {
 
 const stateOf = ({ settings }: Progress): StoredSettings['state'] => settings?.interrupted ?? settings?.state;
 
+const isRestoring = ({ restore }: Progress): boolean => ['Clearing', 'Writing'].includes(restore?.phase ?? '');
+
 /**
  * An operation ends with its own last write, so a crash cannot leave a finished one in the way, and one that an earlier
  * release began or ended is recognized. Earlier releases may have left several. They finish in this order.
@@ -41,10 +43,12 @@ const stateOf = ({ settings }: Progress): StoredSettings['state'] => settings?.i
 const OPERATIONS: Record<OperationKind, { name: string; isUnfinished(progress: Progress): boolean }> = {
   rebuild: {
     name: 'restore from a backup',
-    isUnfinished: (progress) => (progress.rebuild?.phase ?? 'Done') !== 'Done' && stateOf(progress) === 'restoring',
+    // A crash can leave its record behind on a cluster that serves, and a later restore has the same state.
+    isUnfinished: (progress) =>
+      (progress.rebuild?.phase ?? 'Done') !== 'Done' && stateOf(progress) === 'restoring' && !isRestoring(progress),
   },
   provisioning: { name: 'provisioning', isUnfinished: (progress) => stateOf(progress) === 'provisioning' },
-  restore: { name: 'restore', isUnfinished: ({ restore }) => ['Clearing', 'Writing'].includes(restore?.phase ?? '') },
+  restore: { name: 'restore', isUnfinished: isRestoring },
   shards: { name: 'change of shards', isUnfinished: ({ settings }) => settings?.resharding !== undefined },
   // Its later phases only wait for replicas, and replace them in a move.
   encryption: {

@@ -1,5 +1,6 @@
 import { reconcileEncryption } from './encryption/step.ts';
 import { reconcileKubeconfigSecret } from './kubeconfig-secret/step.ts';
+import { forgetRequest } from './lifecycle/clone-request.ts';
 import { protectedTTLStep } from './lifecycle/protected-ttl.ts';
 import type { ReconcileStep } from './operations.ts';
 import { reconcilePlacement } from './placement/step.ts';
@@ -20,4 +21,5 @@ export const steps: Record<string, ReconcileStep> = {
   kubeconfigSecret: reconcileKubeconfigSecret,
   usage: recordUsage,
   ttl: protectedTTLStep,
+  cloneRequest: forgetRequest,
 };

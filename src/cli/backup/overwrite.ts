@@ -82,8 +82,7 @@ async function hasSameDefault(old: BackupFile, next: BackupEncoder): Promise<boo
 async function expiredIn(old: BackupFile, { manifest }: BackupEncoder): Promise<Set<string>> {
   const names = new Set<string>();
   for await (const cluster of clusterObjects(old))
-    if (expiryOf(cluster) <= Date.parse(manifest.createdAt) && cluster.spec.deletionProtection !== true)
-      names.add(cluster.metadata.name);
+    if (expiryOf(cluster) <= Date.parse(manifest.createdAt)) names.add(cluster.metadata.name);
   for (const { name } of manifest.missing) names.delete(name);
   return names;
 }

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { ApiError, type Client, hasStatus } from '../client.ts';
-import { type ConfirmFlags, confirm, withConfirmFlags } from '../confirm.ts';
+import { type ConfirmFlags, confirm, isInteractive, withConfirmFlags } from '../confirm.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
 import { untilGone, type WaitFlags, withWaitFlags } from './wait.ts';
@@ -13,7 +13,9 @@ export function declareDelete(parent: Command): void {
     .action(async (name: string, flags: TargetFlags & WaitFlags & ConfirmFlags & { ignoreNotFound?: true }) => {
       try {
         const system = systemClient(flags);
-        const uid = await confirmDeletion(system, name, flags);
+        // A script that names a cluster means to delete it, so it gets no warning.
+        const isChecked = flags.dryRun || (isInteractive() && !flags.yes);
+        const uid = isChecked ? await confirmDeletion(system, name, flags) : undefined;
         if (flags.dryRun) return void process.stdout.write(`Dry run: cluster ${name} would be deleted.\n`);
         await deleteCluster(system, { name, uid }, flags);
         process.stdout.write(`Cluster ${name} is ${flags.wait ? 'deleted' : 'being deleted'}.\n`);

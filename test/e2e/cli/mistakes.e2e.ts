@@ -134,6 +134,8 @@ test('a deletion', async () => {
   expect(await isOwn()).toBe(true);
   for (const own of ['file', 'dev.snapshot'])
     expect((await ok(`snapshot restore dev ${own} --dry-run`)).stderr).toBe('');
+  await ok('cluster create scripted');
+  expect(await ok('cluster delete scripted')).toMatchObject({ stdout: 'Cluster scripted is deleted.\n', stderr: '' });
   const inCi = await typing('\n', 'cluster delete other', { CI: 'true' });
   expect(inCi).toMatchObject({ code: 0, stdout: expect.not.stringContaining(QUESTION) });
 });

@@ -4,7 +4,7 @@ import { visitPage } from '../../../keyspace/single-page.ts';
 import { type Release, releaseOf } from '../../../machinery/api/releases.ts';
 import { badRequest, conflict } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
-import { PLAIN_META, SETTINGS_KEY, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { PLAIN_META, SETTINGS_KEY, type StoredRecord, UnavailableError } from '../../../protocol/keyspace.ts';
 import { SupersededError } from '../../../protocol/operation.ts';
 import { firstMembers } from '../../../protocol/placement.ts';
 import { allSteps } from '../../../util/steps.ts';
@@ -99,8 +99,12 @@ export async function checkRebuild(
   name: string,
   request: RebuildRequest,
 ): Promise<RebuildStatus> {
+  const begun: RebuildStatus = { phase: 'Writing', lines: 0 };
+  // A real rebuild begins with `system`, whose directory is then empty.
+  if (request.whole && !isBuiltIn(name) && (await missingStorage(deployment.system, [])) !== undefined)
+    return savedSettings(deployment, name, request).then(() => begun);
   const plan = await planRebuild(deployment, name, request);
-  return 'phase' in plan ? plan : { phase: 'Writing', lines: 0 };
+  return 'phase' in plan ? plan : begun;
 }
 
 /** `origin` is where the request arrived. */
@@ -144,7 +148,7 @@ async function begin(
   };
   const progress = latest ?? new Progress(tenant, fresh);
   // Isolates take settings only at a revision above those that they have cached.
-  await progress.update(fresh, progress.advance(deployment.now()));
+  await progress.replace(fresh, progress.advance(deployment.now()));
   await storeSettings(
     deployment,
     progress,
@@ -153,8 +157,7 @@ async function begin(
   );
   if (successor === undefined) await deployment.publish(tenant.ref);
   else await publishSuccessor({ deployment, cluster: successor, tenant, run }, saved!.originalUid!);
-  const sharded = saved ? saved.shards?.flatMap(({ resources }) => resources) : await specifiedShards(deployment, name);
-  if (sharded !== undefined) await allSteps(reshard({ deployment, tenant: progress.tenant }, sharded));
+  await createShards(deployment, progress.tenant, saved);
   await clear(deployment, progress);
   if (head !== undefined) await clearCredentials(progress);
   await progress.update({ phase: 'Writing' });
@@ -188,8 +191,17 @@ async function requireProtectable({ system }: Deployment, name: string, protecti
   requireProtections(name, protections.filter(isOff));
 }
 
-async function specifiedShards({ system }: Deployment, name: string): Promise<string[] | undefined> {
-  return (await readCluster(system.keyspace(), name).catch(unlessSystemIsDown))?.spec.shards;
+/** The saved shards, or those of the spec. If events can get no group now, they stay in `main` until the controller finds one. */
+async function createShards(deployment: Deployment, tenant: Tenant, saved: StoredSettings | undefined): Promise<void> {
+  if (saved !== undefined && saved.shards === undefined) return;
+  const cluster = await readCluster(deployment.system.keyspace(), tenant.ref.name).catch(unlessSystemIsDown);
+  const wanted = saved?.shards?.flatMap(({ resources }) => resources) ?? cluster?.spec.shards;
+  if (wanted === undefined) return;
+  const apply = (resources: string[]): Promise<void> => allSteps(reshard({ deployment, cluster, tenant }, resources));
+  await apply(wanted).catch((error: unknown) => {
+    if (!(error instanceof UnavailableError) || !cluster?.spec.shards?.includes('events')) throw error;
+    return apply(wanted.filter((resource) => resource !== 'events'));
+  });
 }
 
 /** Undefined if it was lost with the storage. */

@@ -1,4 +1,5 @@
 /** What a rebuild changes in Cluster objects. */
+import type { ShardSpec } from '../../../keyspace/shards.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { decodeStored, encodeStored } from '../../../machinery/codec/stored.ts';
 import { tooManyRequests } from '../../../machinery/status/status.ts';
@@ -27,14 +28,28 @@ export async function restoredCluster(deployment: Deployment, entry: Entry): Pro
   return isKnown || (await deployment.find(name)) ? unreconciled(entry, cluster) : undefined;
 }
 
+/** The groups in use have new replicas. A former shard stays abandoned, because its name cannot be used again. */
+function forgetLostReplicas({ metadata: { annotations = {} } }: ClusterObject, shards: readonly ShardSpec[]): void {
+  const isFormer = (entry: string): boolean =>
+    entry.includes('/') && !shards.some(({ name }) => entry.startsWith(`${name}/`));
+  const kept = annotations[LOST_REPLICAS_ANNOTATION]?.split(',').filter(isFormer) ?? [];
+  if (kept.length > 0) annotations[LOST_REPLICAS_ANNOTATION] = kept.join();
+  else delete annotations[LOST_REPLICAS_ANNOTATION];
+}
+
 /** Has the controller look afresh at a cluster that has new replicas. `placement` replaces that of its spec. */
-export async function resetCluster({ system }: Deployment, name: string, placement?: Placement): Promise<void> {
+export async function resetCluster(
+  { system }: Deployment,
+  name: string,
+  shards: readonly ShardSpec[],
+  placement?: Placement,
+): Promise<void> {
   const key = clusterKey(name);
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const [record] = (await system.keyspace().get([key], { type: 'linearizable' })).records;
     if (record === undefined) return;
     const cluster = decodeStored(record) as unknown as ClusterObject;
-    delete cluster.metadata.annotations?.[LOST_REPLICAS_ANNOTATION];
+    forgetLostReplicas(cluster, shards);
     if (placement !== undefined) cluster.spec = { ...cluster.spec, jurisdiction: undefined, ...placement };
     const { value, meta } = unreconciled(record, cluster);
     const { ok } = await system.keyspace().propose({

@@ -127,7 +127,13 @@ export async function finishRebuild(
     await awaitRestore(deployment, cluster).catch((error: unknown) => {
       if (!(error instanceof SupersededError)) throw error;
     });
-  if (cluster !== undefined) await resetCluster(deployment, name, newPlacement(deployment, cluster, progress));
+  if (cluster !== undefined)
+    await resetCluster(
+      deployment,
+      name,
+      (await tenant.config()).tenant.shards,
+      newPlacement(deployment, cluster, progress),
+    );
   // A backup has no timers, so the controller must see every cluster, including those that were not rebuilt.
   const work = name === 'system' ? [enqueue(await workForAllClusters(tenant.keyspace()))] : [];
   await progress.update({ phase: 'Done' }, work);

@@ -2,15 +2,17 @@
  * Creates a deleted cluster's object again, before its rebuild. The object reserves the name and counts against the
  * owner's quota, and deleting it abandons the restore. It has a new uid, because the old replicas keep their tombstones.
  */
+
 import { badRequest, conflict, StatusError } from '../../../machinery/status/status.ts';
 import {
   CLUSTER_RESOURCE,
   CLUSTERS_PATH,
   type ClusterObject,
+  isBuiltIn,
   ORIGINAL_UID_ANNOTATION,
-  OWNER_ANNOTATION,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import { ownerName } from '../lifecycle/clone-request.ts';
 import { callSystem, initialRef, readCluster } from '../lifecycle/objects.ts';
 import { type RecreateRequest, type RecreateResult, unseal } from './protocol.ts';
 import { recreatedObject } from './recreated-object.ts';
@@ -20,8 +22,11 @@ const refusal = (name: string, why: string): Error => conflict(CLUSTER_RESOURCE,
 export const otherCluster = (name: string): Error =>
   refusal(
     name,
-    'the backup holds another cluster of this name: delete the present one first, or copy the objects to a new cluster ' +
-      'with "gunwale backup extract" and "gunwale cluster create --from-snapshot"',
+    isBuiltIn(name)
+      ? 'the backup holds another cluster of this name: rebuild into a new deployment, or replace only its objects with ' +
+          '"gunwale backup extract" and "gunwale snapshot restore"'
+      : 'the backup holds another cluster of this name: delete the present one first, or copy the objects to a new cluster ' +
+          'with "gunwale backup extract" and "gunwale cluster create --from-snapshot"',
   );
 
 export function requireUndeleted({ metadata: { name, deletionTimestamp } }: ClusterObject): void {
@@ -71,11 +76,12 @@ export async function recreateCluster(
   return { created: true, uid: initialRef(created).uid, warnings };
 }
 
-const ownerName = ({ metadata }: ClusterObject): string | undefined => metadata.annotations?.[OWNER_ANNOTATION];
-
 function explainQuota(error: unknown): never {
   const causes = error instanceof StatusError ? error.status.details?.causes : undefined;
   if (!causes?.some(({ reason }) => reason === 'OwnerQuotaExceeded')) throw error;
   const { status } = error as StatusError;
-  throw new StatusError({ ...status, message: `${status.message}: raise the quota, or make room in it` });
+  throw new StatusError({
+    ...status,
+    message: `${status.message}: raise the quota with "gunwale quota set --owner OWNER", at least for the restore, or make room in it`,
+  });
 }

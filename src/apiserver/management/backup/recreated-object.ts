@@ -1,4 +1,5 @@
 /** What a deleted cluster's object keeps when it is created again, and what must differ. */
+
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import {
   CLUSTER_FINALIZER,
@@ -13,6 +14,7 @@ import { formatLimits, type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owne
 import type { Deployment } from '../../tenants/tenant.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from '../kubeconfig-secret/approval.ts';
 import { expiryOf } from '../lifecycle/expiry.ts';
+import { OPERATOR } from '../lifecycle/objects.ts';
 import { limitOf } from '../quotas/amounts.ts';
 import { exceeded } from '../quotas/ceilings.ts';
 import { markedLimits, OPERATOR_LIMITS } from '../quotas/operator-limits.ts';
@@ -76,7 +78,7 @@ function applyRetained({ metadata, spec }: ClusterObject, quota: OwnerQuota): st
   }
   if (quota.spec.clusters === 0) {
     spec.suspended = true;
-    annotations[SUSPENDED_BY_ANNOTATION] = 'gunwale:operator';
+    annotations[SUSPENDED_BY_ANNOTATION] = OPERATOR;
     warnings.push(`it is suspended, because quota ${quota.metadata.name} retains the operator's suspension.`);
   }
   return warnings;

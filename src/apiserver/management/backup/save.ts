@@ -22,7 +22,7 @@ export async function openSection(
   signal?: AbortSignal,
 ): Promise<AsyncGenerator<Buffer, void>> {
   const { ref } = tenant;
-  const reader = await ObjectReader.open(tenant);
+  const reader = await ObjectReader.open(tenant, deployment);
   const secrets = { settings: await tenant.settings(), config: tenant.source.backup };
   const head: SectionHead = { ref, sealed: await seal(secrets, deployment.env.GUNWALE_ROOT_KEY!, ref.uid) };
   // The directory must match the Cluster objects. Credentials are better as new as possible.

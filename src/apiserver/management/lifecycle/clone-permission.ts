@@ -100,6 +100,7 @@ export async function recordCloneRequest(
 ): Promise<void> {
   const [clone, old] = [object, before] as unknown as [ClusterObject, ClusterObject | undefined];
   const { metadata } = clone;
+  if (isServer(ctx.user) && old !== undefined) return;
   const kept = old?.metadata.annotations?.[REQUEST_ANNOTATION];
   if (kept === undefined) delete metadata.annotations![REQUEST_ANNOTATION];
   else metadata.annotations![REQUEST_ANNOTATION] = kept;

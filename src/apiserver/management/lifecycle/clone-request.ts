@@ -2,15 +2,19 @@
  * Who asked for a clone. The controller copies in that user's name, so the request is stored with the Cluster. It is signed,
  * because during a deploy the previous release stores any annotation unchecked.
  */
+
 import { createHmac } from 'node:crypto';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import {
+  CLUSTERS_PATH,
   type ClusterObject,
   OWNER_ANNOTATION,
   SOURCE_ANNOTATION,
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
+import type { ReconcileStep } from '../operations.ts';
+import { callSystem } from './objects.ts';
 
 /** `SIGNATURE JSON`. Only the server sets it. */
 export const REQUEST_ANNOTATION: string = `${TENANCY_GROUP}/clone-request`;
@@ -43,3 +47,11 @@ export async function storedRequest(deployment: Deployment, clone: ClusterObject
 }
 
 export const ownerName = ({ metadata }: ClusterObject): string => metadata.annotations?.[OWNER_ANNOTATION] ?? '';
+
+/** Once the copy is complete, the user's groups and claims need not stay in an object that others can read. */
+export const forgetRequest: ReconcileStep = async ({ deployment, cluster: { metadata } }) => {
+  if (metadata.annotations?.[REQUEST_ANNOTATION] === undefined) return {};
+  const patch = { metadata: { uid: metadata.uid, annotations: { [REQUEST_ANNOTATION]: null } } };
+  await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${metadata.name}`, patch);
+  return {};
+};

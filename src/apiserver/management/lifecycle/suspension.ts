@@ -8,7 +8,7 @@ import { conditionOf, isSettled } from '../../tenants/conditions.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 import { shardsOf } from '../../tenants/settings-source.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
-import { ifGivenUp, type ShardOwner, withoutAbandoned } from '../shards/availability.ts';
+import { type ShardOwner, unlessGivenUp, withoutAbandoned } from '../shards/availability.ts';
 import { closeShard } from '../shards/copy.ts';
 import { commitTo } from '../snapshots/writer.ts';
 import type { Condition } from './status.ts';
@@ -67,7 +67,7 @@ async function endWatches(managed: ManagedCluster): Promise<void> {
   const { shards } = (await tenant.config()).tenant;
   await Promise.all([
     commitTo(tenant)([{ type: 'compact', key: REGISTRY_PREFIX, advanceTo: 1 }]),
-    ...shards.map((spec) => closeShard(tenant, prefixesOf(spec)[0]!).catch(ifGivenUp(managed, spec))),
+    ...shards.map((spec) => unlessGivenUp(managed, spec, () => closeShard(tenant, prefixesOf(spec)[0]!))),
   ]);
 }
 

@@ -4,12 +4,14 @@ import * as v from 'valibot';
 import { conflict, serviceUnavailable } from '../../../machinery/status/status.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
 import { KEY_KINDS, type KeyKind, type RotationResult } from '../../tenants/credentials.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { publishAuthentication } from '../authentication-config-map.ts';
 import { readJson, respondJson } from '../json.ts';
 import { requireNoOperation } from '../lifecycle/unfinished.ts';
 import type { Subresource } from '../operations.ts';
 import { betweenOperations } from '../run.ts';
+import { withoutAbandoned } from '../shards/availability.ts';
 import { type Keys, rotations } from './keys.ts';
 
 const requestSchema = v.strictObject({
@@ -33,7 +35,8 @@ export const rotate: Subresource = {
     const supplied = wanted.keys.filter((kind) => tenant.source.suppliesKey(kind, stored));
     if (supplied.length > 0) throw notGenerated(tenant, supplied);
     await requireNoOperation(call);
-    const result = await betweenOperations(tenant, (fenced) => applyPhase(fenced, wanted, stored?.keys));
+    const writer = await withoutAbandoned(call, shardsOf(tenant.source, stored));
+    const result = await betweenOperations(writer, (fenced) => applyPhase(fenced, wanted, stored?.keys));
     // A cluster that is suspended publishes its CAs when it serves again.
     if (wanted.keys.includes('ca') && stored?.state === undefined)
       await publishAuthentication(tenant).catch(askToRepeat);

@@ -22,7 +22,7 @@ import type { Entry } from '../snapshots/entries.ts';
 import { revisionAt } from '../snapshots/reader.ts';
 import { addObject, type CopySize, eventsFit, fitsQuota, storedBytes } from '../snapshots/storage-limit.ts';
 import { clearPrefix, commitTo, operationsOf, putJson, writeEntries } from '../snapshots/writer.ts';
-import { ifGivenUp, type ShardOwner } from './availability.ts';
+import { type ShardOwner, unlessGivenUp } from './availability.ts';
 import { currentRef, homeOf } from './shard-map.ts';
 
 export const POSITION_KEY = '/gunwale/resharding';
@@ -56,10 +56,6 @@ const movedResources = ({ from, to }: MapChange): string[] =>
 /** A handle that reaches `main` and the resource's shard, so that the failure of a third holds nothing up. */
 const reaching = (tenant: Tenant, spec: ShardSpec | undefined): Tenant => tenant.withShards(spec ? [spec] : []);
 
-/** Passes on the error, unless it is that of a shard that can be given up. */
-const unlessGivenUp = <T>(job: Resharding, spec: ShardSpec | undefined, work: Promise<T>): Promise<T | undefined> =>
-  spec === undefined ? work : work.catch(ifGivenUp(job, spec));
-
 /** Throws if the leases that move to `main` do not fit there. Returns whether the events do. A new shard always has room. */
 export async function* checkRoom(job: Resharding, change: MapChange): Steps<boolean> {
   const { deployment, tenant } = job;
@@ -81,7 +77,9 @@ export async function* checkRoom(job: Resharding, change: MapChange): Steps<bool
     const source = homeOf(change.from, resource);
     const keyspace = reaching(tenant, source).keyspace();
     for (let after: string | undefined = ''; after !== undefined; yield) {
-      after = await unlessGivenUp(job, source, visitPage(keyspace, { prefix: SHARDABLE[resource]!, after }, measure));
+      after = await unlessGivenUp(job, source, () =>
+        visitPage(keyspace, { prefix: SHARDABLE[resource]!, after }, measure),
+      );
       if (resource === 'events' && !eventsFit(size, limits)) break;
     }
   }
@@ -113,7 +111,7 @@ export async function* copyResources(job: Resharding, change: MapChange, eventsH
   for (const resource of movedResources(change)) {
     const [prefix, spec] = [SHARDABLE[resource]!, homeOf(change.from, resource)];
     const [source, target] = [reaching(tenant, spec), reaching(tenant, homeOf(change.to, resource))];
-    const revision = await unlessGivenUp(job, spec, closeShard(source, prefix));
+    const revision = await unlessGivenUp(job, spec, () => closeShard(source, prefix));
     const advance = compactEveryShard(
       revision === undefined ? deployment.now().getTime() * REVISIONS_PER_MS : revision + 1,
     );
@@ -125,7 +123,8 @@ export async function* copyResources(job: Resharding, change: MapChange, eventsH
         commitTo(target)([...operations, advance]),
       );
     for (; ; yield) {
-      const page = visitPage(source.keyspace(), { prefix, after: copied[resource] ?? '' }, write);
+      const page = (): Promise<string | undefined> =>
+        visitPage(source.keyspace(), { prefix, after: copied[resource] ?? '' }, write);
       const after = await unlessGivenUp(job, spec, page);
       if (after === undefined) break;
       copied[resource] = after;

@@ -61,7 +61,9 @@ export async function nextShard(
   const groups = await groupsOf(searcher, ref, resource, known);
   const { spec: next, unreachable } = groups.at(-1)!;
   if (unreachable.length * 2 >= next.replicas.length)
-    throw new UnavailableError(`replicas ${unreachable.join(', ')} of the new shard ${next.name} do not respond`);
+    throw new UnavailableError(
+      `replicas ${unreachable.join(', ')} of the new shard ${next.name} do not respond: if they are damaged, run "gunwale replicas abandon ID --cluster ${ref.name} --shard ${next.name}" for each`,
+    );
   return {
     next,
     orphans: groups.filter(({ state, spec }) => state === 'used' && !known.includes(spec)).map(({ spec }) => spec),

@@ -12,7 +12,7 @@ import type { StoredSettings } from '../../tenants/settings.ts';
 import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { clearPrefix, commitTo } from '../snapshots/writer.ts';
-import { givenUpAmong, ifGivenUp, withoutAbandoned } from './availability.ts';
+import { givenUpAmong, unlessGivenUp, withoutAbandoned } from './availability.ts';
 import { checkRoom, closeShard, copyResources, POSITION_KEY, type Resharding } from './copy.ts';
 import { markRetired, nextShard, sideRef } from './groups.ts';
 import { currentRef, retiring, withMap, without } from './shard-map.ts';
@@ -83,7 +83,7 @@ async function requireCompaction(job: Resharding, shards: readonly ShardSpec[]):
   const compact = (key: string): Promise<unknown> => commitTo(job.tenant)([{ type: 'compact', key }]);
   await Promise.all([
     compact(REGISTRY_PREFIX),
-    ...shards.map((spec) => compact(prefixesOf(spec)[0]!).catch(ifGivenUp(job, spec))),
+    ...shards.map((spec) => unlessGivenUp(job, spec, () => compact(prefixesOf(spec)[0]!))),
   ]);
 }
 
@@ -103,7 +103,7 @@ async function* copy(
   await stop?.();
   yield* copyResources(job, { from, to }, eventsHaveRoom);
   for (const spec of without(from, to))
-    await collectWork(tenant.withShards([spec]).keyspace(), spec.name).catch(ifGivenUp(job, spec));
+    await unlessGivenUp(job, spec, () => collectWork(tenant.withShards([spec]).keyspace(), spec.name));
   await change(job, read, (current) => ({ ...withMap(tenant, current, to), resharding: {} }), [
     FORGET_POSITION,
     beginEpoch(Date.now()),
@@ -136,14 +136,15 @@ async function isTargetLost(job: Resharding, read: StoredSettings, planned: read
 async function* cleanUp(job: Resharding, read: StoredSettings): Steps<void> {
   const { tenant } = job;
   const shards = shardsOf(tenant.source, read);
-  if (read.resharding?.to !== undefined) {
-    const withdrawn = without(read.resharding.to, shards);
-    await change(job, read, (current) => ({ ...retiring(current, withdrawn), resharding: {} }));
-  }
+  const withdrawn = read.resharding?.to;
+  // The same change may be asked for again while its copies are being removed.
+  if (withdrawn !== undefined) await commitTo(tenant)([FORGET_POSITION]);
   for (const spec of shards)
     for (const prefix of prefixesOf(spec)) {
-      await closeShard(tenant.withShards([spec]), prefix).catch(ifGivenUp(job, spec));
+      // A change that is withdrawn needs nothing of the shards, one of which may be what has prevented it.
+      if (withdrawn === undefined) await unlessGivenUp(job, spec, () => closeShard(tenant.withShards([spec]), prefix));
       yield* clearPrefix(tenant.withShards([]), prefix);
     }
-  await change(job, read, (current) => ({ ...current, resharding: undefined }), [FORGET_POSITION]);
+  const unused = without(withdrawn ?? [], shards);
+  await change(job, read, (current) => ({ ...retiring(current, unused), resharding: undefined }), [FORGET_POSITION]);
 }

@@ -1,11 +1,15 @@
 /** Reads and changes the shard map in a cluster's settings. */
+
 import type { ShardSpec } from '../../../keyspace/shards.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import type { Operation } from '../../../protocol/keyspace.ts';
+import { CLUSTERS_PATH } from '../../tenants/cluster-resource.ts';
 import type { StoredSettings } from '../../tenants/settings.ts';
 import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Tenant, TenantRef } from '../../tenants/tenant.ts';
-import { givenUpAmong, type ShardOwner } from './availability.ts';
+import { callSystem } from '../lifecycle/objects.ts';
+import type { ManagedCluster } from '../operations.ts';
+import { givenUpAmong } from './availability.ts';
 
 export const without = (specs: readonly ShardSpec[], others: readonly ShardSpec[]): ShardSpec[] =>
   specs.filter(({ name }) => !others.some((other) => other.name === name));
@@ -35,7 +39,7 @@ export function withMap({ source }: Tenant, stored: StoredSettings, shards: Shar
  * cannot return. The controller creates new ones afterwards. `stop` keeps the cluster from serving.
  */
 export async function dropGivenUpShards(
-  owner: ShardOwner,
+  owner: ManagedCluster,
   stop: (stored: StoredSettings) => StoredSettings,
   alongside: Operation[],
 ): Promise<void> {
@@ -43,6 +47,13 @@ export async function dropGivenUpShards(
   const shards = shardsOf(tenant.source, await tenant.settings());
   const kept = without(shards, await givenUpAmong(owner, shards));
   if (kept.length === shards.length) return;
+  const { deployment, cluster } = owner;
+  // `default` may have its shards from a flag.
+  if (cluster.spec.shards === undefined)
+    await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${cluster.metadata.name}`, {
+      metadata: { uid: cluster.metadata.uid },
+      spec: { shards: shards.flatMap(({ resources }) => resources) },
+    });
   const operations = [beginEpoch(Date.now()), ...alongside];
   await tenant.withShards(kept).updateSettings((stored) => withMap(tenant, stop(stored), kept), operations);
 }

@@ -13,7 +13,8 @@ import { needsResharding, reshard } from './reshard.ts';
 import { currentRef } from './shard-map.ts';
 
 const NOT_ERASED = 'ShardNotErased';
-const ERASE_RETRY_MS = 600_000;
+/** Each try wakes the cluster. Abandoning the replica causes one at once. */
+const ERASE_RETRY_MS = 6 * 3_600_000;
 
 /** The run has begun the change, or the cluster's provisioning. With `stops`, the cluster may be serving. */
 export function applyShards(managed: ClusterRun, { stops = false } = {}): Promise<StepResult> {

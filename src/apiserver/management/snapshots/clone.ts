@@ -13,11 +13,10 @@ import { runsWorkloads, workloadFields } from '../../config/fields/workloads.ts'
 import type { Config } from '../../config/index.ts';
 import { passedProtections } from '../../config/protections.ts';
 import { hasEdgeNames } from '../../resources/workload-triggers/ingresses.ts';
-import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { KEEP_NODES_ANNOTATION } from '../../tenants/cluster-resource.ts';
 import { formatBytes } from '../../tenants/limits.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
-import { type ClusterRun, PermanentError, type StepResult } from '../operations.ts';
+import { type ClusterRun, type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
 import { withInherited } from '../settings/inherit.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { addFinding, messagesOf, noFindings } from '../versions/check.ts';
@@ -86,7 +85,7 @@ const ADVANCE: Operation = compactEveryShard(1);
 /** Release 0.3.0 makes the writes of a copy conditional on this record, so deleting it stops them. */
 const END_OLDER_COPY: Operation = { type: 'delete', key: '/gunwale/clone' };
 
-async function* copy(cluster: ClusterObject, target: Tenant, source: Tenant): Job {
+async function* copy({ deployment, cluster }: ManagedCluster, target: Tenant, source: Tenant): Job {
   const commit: Commit = (operations) => commitTo(target)([...operations, ADVANCE]);
   // With the marker, bootstrap adds nothing that the source does not have.
   const [, { records }] = await Promise.all([
@@ -96,7 +95,7 @@ async function* copy(cluster: ClusterObject, target: Tenant, source: Tenant): Jo
   const [marker] = records;
   // An earlier attempt may have copied a part of another revision.
   yield* clearObjects(target.keyspace(), commit);
-  const reader = await ObjectReader.open(source);
+  const reader = await ObjectReader.open(source, deployment);
   const inherited = await inheritedSettings(source);
   await target.updateSettings((current) => {
     const settings = withInherited(inherited, current.settings, releaseOf(current));
@@ -185,7 +184,7 @@ function bootstrapped(marker: StoredRecord, config: Config): Operation[] {
 
 /** The run has begun the cluster's provisioning. */
 export function cloneInto(managed: ClusterRun, source: Tenant): Promise<StepResult> {
-  return runOperationJob(managed, `copying cluster ${source.ref.name}`, ({ cluster, tenant }, meter) =>
-    copy(cluster, tenant.sharingRound(), meter.over(source).sharingRound()),
+  return runOperationJob(managed, `copying cluster ${source.ref.name}`, (job, meter) =>
+    copy(job, job.tenant.sharingRound(), meter.over(source).sharingRound()),
   );
 }

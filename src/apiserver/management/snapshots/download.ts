@@ -80,7 +80,7 @@ export const snapshot: Subresource = {
     const source =
       name === null
         ? snapshotChunks(
-            await ObjectReader.open(meter.over(tenant), cluster),
+            await ObjectReader.open(meter.over(tenant), deployment),
             deployment.now(),
             signal,
             firstUidOf(cluster),

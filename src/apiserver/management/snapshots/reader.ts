@@ -2,7 +2,7 @@
 
 import type { Buffer } from 'node:buffer';
 import { randomInt } from 'node:crypto';
-import { Placement, prefixesOf, type ShardSpec, shardNames } from '../../../keyspace/shards.ts';
+import { isExpendable, Placement, prefixesOf, type ShardSpec, shardNames } from '../../../keyspace/shards.ts';
 import { visitPage } from '../../../keyspace/single-page.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { expired, serviceUnavailable } from '../../../machinery/status/status.ts';
@@ -17,9 +17,9 @@ import {
 } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { passedProtections } from '../../config/protections.ts';
-import type { ClusterObject } from '../../tenants/cluster-resource.ts';
 import { shardsOf } from '../../tenants/settings-source.ts';
-import type { Tenant } from '../../tenants/tenant.ts';
+import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { readCluster } from '../lifecycle/objects.ts';
 import { ifGivenUp } from '../shards/availability.ts';
 import { isApiObject, lineOf, type PlainRecord } from './entries.ts';
 import { formatFor, joinLines, jsonLine, nextChecksum, type SnapshotHeader } from './format.ts';
@@ -70,9 +70,12 @@ export class ObjectReader {
     this.#ranges = ranges;
   }
 
-  /** Leaves out a shard that can be given up. `cluster` names the abandoned replicas. */
-  static open(tenant: Tenant, cluster?: ClusterObject): Promise<ObjectReader> {
-    return ObjectReader.of(tenant, (spec, error) => ifGivenUp({ tenant, cluster }, spec)(error));
+  /** Leaves out a shard that can be given up. Only then does it ask `system`, which may be down, what was abandoned. */
+  static open(tenant: Tenant, { system }: Deployment): Promise<ObjectReader> {
+    return ObjectReader.of(tenant, async (spec, error) => {
+      const read = isExpendable(spec) ? undefined : readCluster(system.keyspace(), tenant.ref.name);
+      return ifGivenUp({ tenant, cluster: await read?.catch(() => undefined) }, spec)(error);
+    });
   }
 
   static async of(

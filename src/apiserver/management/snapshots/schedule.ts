@@ -160,14 +160,14 @@ async function passiveRevision(managed: ManagedCluster): Promise<number> {
 
 /** Nothing is pruned while files fail, so another that would fail is not stored as a copy, or beyond the limit. */
 async function* knownFault(
-  { deployment, cluster, tenant }: ManagedCluster,
+  { deployment, tenant }: ManagedCluster,
   bucket: SnapshotBucket,
   revision: number,
   limits: Limits,
 ): AsyncGenerator<void, string | undefined> {
   const all = await bucket.list();
   if (sizeOf(all) <= limits.snapshotStorage && all.at(-1)?.revision !== revision) return undefined;
-  return yield* faultIn(snapshotChunks(await ObjectReader.open(tenant, cluster), deployment.now()));
+  return yield* faultIn(snapshotChunks(await ObjectReader.open(tenant, deployment), deployment.now()));
 }
 
 /** Of the file as the bucket returns it. */
@@ -195,7 +195,7 @@ async function* saveAndCheck(
   const name = saved?.name ?? snapshotName(now, revision);
   if (saved === undefined) {
     const chunks = snapshotChunks(
-      await ObjectReader.open(tenant, managed.cluster),
+      await ObjectReader.open(tenant, deployment),
       now,
       undefined,
       firstUidOf(managed.cluster),

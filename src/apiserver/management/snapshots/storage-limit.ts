@@ -8,10 +8,14 @@ import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../../protocol/commands.t
 import { EVENTS_PREFIX, LEASES_PREFIX, type Operation } from '../../../protocol/keyspace.ts';
 import { EVENT_SHARE } from '../../../protocol/replica-settings.ts';
 
+/** What an event's rows and index entries take beyond its own bytes, as measured in a replica's database. */
+const EVENT_OVERHEAD_BYTES = 1024;
+
 export interface CopySize {
   /** Of all but events and leases. Release 0.3.0 counts those here too. */
   bytes: number;
   eventBytes?: number;
+  events?: number;
   leaseBytes?: number;
   /** Of one object. */
   largest?: number;
@@ -30,6 +34,7 @@ export const isEvent = ({ key }: { key: string }): boolean => key.startsWith(EVE
 export function addObject(size: CopySize, key: string, bytes: number): void {
   const part = isEvent({ key }) ? 'eventBytes' : key.startsWith(LEASES_PREFIX) ? 'leaseBytes' : 'bytes';
   size[part] = (size[part] ?? 0) + bytes;
+  if (isEvent({ key })) size.events = (size.events ?? 0) + 1;
   size.largest = Math.max(size.largest ?? 0, bytes);
 }
 
@@ -47,6 +52,7 @@ export const fitsQuota = (size: CopySize, limits: Limits): boolean =>
 /** Beside other objects, events get the share that a replica gives them. */
 export function eventsFit(size: CopySize, limits: Limits): boolean {
   const others = bytesBeside(size, limits, EVENTS_PREFIX);
-  const room = limits.storageQuotaBytes * (others === 0 ? 1 : EVENT_SHARE) - others;
+  const quota = limits.storageQuotaBytes;
+  const room = others === 0 ? quota : quota * EVENT_SHARE - others - (size.events ?? 0) * EVENT_OVERHEAD_BYTES;
   return size.eventBytes === undefined || size.eventBytes - (size.largest ?? 0) <= room;
 }

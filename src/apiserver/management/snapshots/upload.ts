@@ -103,7 +103,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
   if (rejection !== undefined) throw forbidden(CLUSTER_RESOURCE, managed.cluster.metadata.name, rejection);
   await requireNoOperation(managed);
   await admitOperation(managed, 'change');
-  await (current ?? new RestoreRecord(tenant, fresh)).update(fresh);
+  await (current ?? new RestoreRecord(tenant, fresh)).replace(fresh);
   await markRestore(deployment, tenant);
   return fresh;
 }

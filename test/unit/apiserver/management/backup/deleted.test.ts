@@ -365,6 +365,17 @@ it('with deletion protection, takes a restore only if its storage is lost', asyn
   expect(await restore(backup)).toBe('Restored');
 });
 
+it('a dry run of a whole restore passes where system has no storage yet', async () => {
+  using _errors = vi.spyOn(console, 'error').mockReturnValue();
+  await site.create('dev');
+  const backup = await site.save();
+  const sections = await verifyBackup(backup);
+  site.storage.shards.clear();
+  site.restart();
+  const outcome = await restoreDeployment(site.operator, backup, sections, { dryRun: true });
+  expect([[...outcome.keys()].sort(), site.storage.shards.size]).toEqual([['default', 'dev', 'system'], 0]);
+});
+
 it('a dry run of a whole restore changes nothing, and a protected default refuses one', async () => {
   await site.create('dev');
   const backup = await site.save();

@@ -1,4 +1,5 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
+import { LOST_REPLICAS_ANNOTATION } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { withNewKey } from '../../../../../src/apiserver/tenants/encryption/settings.ts';
 import { generateRootKey } from '../../../../../src/apiserver/tenants/root-key.ts';
 import type { BackupFile } from '../../../../../src/cli/backup/file.ts';
@@ -44,6 +45,29 @@ describe('a cluster whose replicas are all lost', () => {
     await site.deployment.foundAgain((await site.deployment.find('dev'))!.ref);
     await restore(site, backup, 'dev');
     expect(await site.status(`/clusters/dev${MAPS}/own-dev`, token)).toBe(200);
+  });
+
+  it.each([
+    ['abandoned', 'events/1,events/2,events/3', ['events-2']],
+    ['not abandoned yet', '', []],
+  ])('is restored although its first events shard is corrupt and %s', async (_, lost, shards) => {
+    using _errors = vi.spyOn(console, 'error').mockReturnValue();
+    const site = await Site.deploy();
+    const token = await site.create('dev', { shards: ['events'] });
+    const backup = await site.save();
+    const { sideGroups } = site.deployment;
+    const { look } = sideGroups;
+    sideGroups.look = async (ref) => (ref.shard === 'events' ? { state: 'unused', unreachable: [1, 2, 3] } : look(ref));
+    await site.must('PATCH', `${CLUSTERS}/dev`, { metadata: { annotations: { [LOST_REPLICAS_ANNOTATION]: lost } } });
+    await site.lose('dev');
+    await restore(site, backup, 'dev');
+    expect(await site.status(`/clusters/dev${MAPS}/own-dev`, token)).toBe(200);
+    const { metadata } = await site.must('GET', `${CLUSTERS}/dev`);
+    const stored = await (await site.deployment.find('dev'))!.settings();
+    expect([stored?.shards?.map(({ name }) => name), metadata.annotations[LOST_REPLICAS_ANNOTATION] ?? '']).toEqual([
+      shards,
+      lost,
+    ]);
   });
 
   it('gets a data key whose id it has had before', async () => {

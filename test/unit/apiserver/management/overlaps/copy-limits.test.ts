@@ -1,4 +1,10 @@
 import { afterEach, expect, test, vi } from 'vitest';
+import {
+  addObject,
+  type CopySize,
+  eventsFit,
+} from '../../../../../src/apiserver/management/snapshots/storage-limit.ts';
+import type { ShardSpec } from '../../../../../src/keyspace/shards.ts';
 import type { Batch } from '../../../../../src/protocol/keyspace.ts';
 import { type Kind, PATHS, Subject } from './support.ts';
 
@@ -23,6 +29,9 @@ const counts = (a: Subject, name = 'a'): Promise<number[]> =>
 test('a cluster whose shards are each within the limit accepts its own snapshot, and is cloned whole', async () => {
   const shards: Kind[] = ['events', 'leases'];
   const a = await filled(shards);
+  // A restore counts nothing of an earlier upload.
+  await a.upload(await a.save());
+  await a.converge();
   const path = await a.upload(await a.save());
   await a.create('b', { from: 'a', shards, limits });
   expect([await a.converge(), await counts(a), await counts(a, 'b')]).toEqual(['', [13, 13, 13], [13, 13, 13]]);
@@ -80,4 +89,12 @@ test('a moved event keeps the rest of its lifetime', async () => {
   await a.m.update('a', { suspended: false });
   expect((await a.call('GET', `${PATHS.events}/x`)).status).toBe(200);
   expect(lifetimes).toEqual([expect.closeTo(600, -1)]);
+});
+
+test('small events count with their rows beside other objects, and without them in their own shard', () => {
+  // These filled a database of 16Mi.
+  const size: CopySize = { bytes: 5_000_000 };
+  for (let index = 0; index < 6_561; index++) addObject(size, `/registry/events/default/${index}`, 900);
+  const fits = (shards: ShardSpec[]) => eventsFit(size, { storageQuotaBytes: 16 << 20, tenant: { shards } });
+  expect([fits([]), fits([{ name: 'events', resources: ['events'], replicas: [1] }])]).toEqual([false, true]);
 });

@@ -3,6 +3,8 @@ import { openSection } from '../../../../../src/apiserver/management/backup/save
 import { LOST_REPLICAS_ANNOTATION } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { UnavailableError } from '../../../../../src/protocol/keyspace.ts';
 import { SUSPENDED_KEY } from '../../../../../src/protocol/suspension.ts';
+import { useTinyPages } from '../../../../support/tiny-pages.ts';
+import { storeUnchecked } from '../lifecycle/guards/support.ts';
 import { CLUSTERS } from '../lifecycle/support.ts';
 import { PATHS, Subject } from './support.ts';
 
@@ -54,6 +56,13 @@ test('a snapshot keeps its events after a single failure, and needs the leases o
   await expect(a.save()).rejects.toThrow();
   await abandon(a, 'leases');
   expect((await a.save()).toString()).toContain('"omitted":["leases"]');
+  const section = await openSection(a.m.deployment, (await a.m.deployment.find('a'))!);
+  expect(Buffer.concat(await Array.fromAsync(section)).toString()).toContain('"omitted":["leases"]');
+  await a.create('b', { from: 'a' });
+  expect(await a.names('events', 'b')).toEqual(['x']);
+  expect((await a.m.call('POST', `${CLUSTERS}/a/rotate`, { phase: 'begin', keys: ['service-account'] })).status).toBe(
+    200,
+  );
 });
 
 test('a corrupt events shard can be removed and replaced, and is erased once it is abandoned', async () => {
@@ -82,7 +91,7 @@ test('a corrupt leases shard is given up only once it is abandoned, and no retry
   await a.m.update('a', { suspended: true });
   a.damage('leases');
   await a.m.update('a', { suspended: false, shards: [] });
-  expect(await a.converge()).toContain('corrupt');
+  expect(await a.converge()).toContain('gunwale replicas abandon ID --cluster a --shard leases');
   const marker = () => a.storage.shards.get(a.uid)!.get([SUSPENDED_KEY], { type: 'linearizable' });
   const { revision } = await marker();
   await a.m.settle(600_000);
@@ -91,6 +100,26 @@ test('a corrupt leases shard is given up only once it is abandoned, and no retry
   expect((await marker()).revision).toBeLessThanOrEqual(revision + 2);
   await abandon(a, 'leases');
   expect([await a.converge(), await shardNames(a), await a.names('leases')]).toEqual(['', undefined, []]);
+});
+
+test('a change that the failure of the leases shard interrupts can be withdrawn, and loses no lease', async () => {
+  const a = await filled(['leases']);
+  await a.add('leases', 'y');
+  await a.m.update('a', { suspended: true });
+  await a.patch({ suspended: false, shards: [] });
+  useTinyPages(a.storage.shards.get(`${a.uid}/leases`)!);
+  const tenant = (await a.m.deployment.find('a'))!;
+  for (let run = 0; run < 10 && (await tenant.settings())?.resharding === undefined; run++) await a.slice();
+  a.damage('leases');
+  await a.converge();
+  expect((await a.call('GET', PATHS.configmaps)).status).toBe(503);
+  await a.patch({ suspended: true, shards: ['leases'] });
+  await a.patch({ suspended: false });
+  await a.converge();
+  expect(await a.names('configmaps')).toEqual(['x']);
+  a.storage.intercept = undefined;
+  await a.m.settle(60_000);
+  expect([await a.converge(), await a.names('leases')]).toEqual(['', ['x', 'y']]);
 });
 
 test.each([
@@ -135,4 +164,26 @@ test.each(['before', 'during'])('a restore replaces an events shard that fails %
     ['x'],
     ['x'],
   ]);
+});
+
+test('a change of shards waits for a corrupt shard only once', async () => {
+  const a = await filled(['events']);
+  await a.m.update('a', { suspended: true });
+  a.damage('events');
+  const probes: unknown[] = [];
+  const { intercept } = a.storage;
+  a.storage.intercept = (uid, method, args) => {
+    if (uid.endsWith('/events') && method === 'work') probes.push(args);
+    return intercept?.(uid, method, args);
+  };
+  await a.m.update('a', { suspended: false, shards: [] });
+  expect([await a.reconciled(), probes.length]).toEqual(['', 1]);
+});
+
+test('a restore also replaces a shard that the spec does not name, as in the cluster default', async () => {
+  const a = await filled(['events']);
+  await storeUnchecked(a.m, 'a', ({ spec }) => delete spec.shards);
+  await a.upload(await a.save());
+  a.damage('events');
+  expect([await a.converge(), await shardNames(a), await a.names('events')]).toEqual(['', ['events-2'], ['x']]);
 });

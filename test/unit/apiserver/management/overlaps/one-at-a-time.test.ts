@@ -121,3 +121,12 @@ test('an operation that a settled cluster has been taken back into is finished o
   expect(await a.converge()).toBe('');
   await expect(a.beginUpload()).resolves.toContain('id=');
 });
+
+test('the record of a rebuild that crashed after its release does not hold up a later restore', async () => {
+  const [a, file] = await withSnapshot();
+  const record = putJson('/gunwale/rebuild', { id: 'earlier', phase: 'Writing', lines: 1 });
+  await a.storage.shards.get(a.uid)!.propose({ conditions: [], operations: [record] });
+  await a.upload(file);
+  await a.slice();
+  expect([await a.converge(), await a.names('leases')]).toEqual(['', ['a']]);
+});

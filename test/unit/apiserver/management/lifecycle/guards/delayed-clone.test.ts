@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { REQUEST_ANNOTATION } from '../../../../../../src/apiserver/management/lifecycle/clone-request.ts';
 import { OPERATOR_LIMITS } from '../../../../../../src/apiserver/management/quotas/operator-limits.ts';
+import { steps } from '../../../../../../src/apiserver/management/steps.ts';
 import { OWNER_ANNOTATION, TENANCY_GROUP } from '../../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { adminToken, CLUSTERS, type Management, manifest } from '../support.ts';
 import { HOUR, RBAC, rejected, storeUnchecked, withOwners } from './support.ts';
@@ -235,4 +236,14 @@ test('a clone with a generated name keeps its request', async () => {
   const { body } = await m.call('POST', CLUSTERS, manifest('', CLONE, { generateName: 'pr-', ...giveTo('ann') }));
   await m.settle(HOUR);
   expect(await m.condition(body.metadata.name, 'Ready')).toMatchObject({ status: 'True' });
+});
+
+test('the groups and claims of the requester leave the Cluster once the copy is complete', async () => {
+  await createSource('ann');
+  m.steps = { cloneRequest: steps.cloneRequest! };
+  await m.create('copy', { ...CLONE, suspended: true }, 'ann');
+  expect((await m.get('copy')).metadata.annotations[REQUEST_ANNOTATION]).toContain('"groups"');
+  await resume('ann');
+  await expectCopied();
+  expect((await m.get('copy')).metadata.annotations[REQUEST_ANNOTATION]).toBeUndefined();
 });
