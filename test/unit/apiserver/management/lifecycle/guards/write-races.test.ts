@@ -46,10 +46,12 @@ async function against(write: () => Promise<Answer>, action: () => Promise<unkno
       method === 'propose' && (argument as Batch).operations.some((op) => 'key' in op && op.key === clusterKey('a'));
     if (!writes || isOwners || requests.length >= STORM) return;
     isOwners = true;
+    const [before] = (await storage.shards.get(uid)!.get([clusterKey('a')], { type: 'linearizable' })).records;
     const request = write();
     requests.push(request);
     const outcome = await Promise.race([request, new Promise<void>((resolve) => (onHold = resolve))]);
-    if (outcome?.status === 200) won++;
+    // A repeated deletion can succeed without writing.
+    if (outcome?.status === 200 && outcome.body.metadata.resourceVersion !== `${before?.modRevision}`) won++;
     isOwners = false;
   };
   try {
