@@ -14,7 +14,7 @@ import { expressionLimitError } from '../config/expression-limits.ts';
 import { SETTING_NAMES } from '../config/index.ts';
 import { readBody } from '../context/body.ts';
 import { betweenOperations, repeatIfSuperseded, startOperation } from '../management/run.ts';
-import type { Resharding } from '../management/shards/reshard.ts';
+import type { Resharding } from '../management/shards/copy.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { answerError } from '../request/error-response.ts';
 import { releaseMemory } from '../request/memory.ts';

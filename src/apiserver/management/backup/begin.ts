@@ -2,7 +2,7 @@
 
 import { visitPage } from '../../../keyspace/single-page.ts';
 import { type Release, releaseOf } from '../../../machinery/api/releases.ts';
-import { badRequest, conflict } from '../../../machinery/status/status.ts';
+import { badRequest } from '../../../machinery/status/status.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
 import { PLAIN_META, SETTINGS_KEY, type StoredRecord, UnavailableError } from '../../../protocol/keyspace.ts';
 import { SupersededError } from '../../../protocol/operation.ts';
@@ -12,7 +12,6 @@ import { isBootstrapped } from '../../bootstrap/index.ts';
 import { type Protection, stateOf } from '../../config/protections.ts';
 import {
   BUILT_IN_CLUSTERS,
-  CLUSTER_RESOURCE,
   type ClusterObject,
   isBuiltIn,
   isDeletionProtected,
@@ -40,10 +39,8 @@ import { Progress, type Rebuild } from './progress.ts';
 import { type RebuildRequest, type RebuildStatus, unseal } from './protocol.ts';
 import { unlessSystemIsDown } from './rebuild.ts';
 import { BOOTSTRAP_TOKENS, CREDENTIAL_PREFIXES } from './records.ts';
-import { otherCluster, requireUndeleted } from './recreate.ts';
+import { otherCluster, refusal, requireUndeleted } from './recreate.ts';
 import { firstUserObject, type MissingStorage, missingStorage } from './target.ts';
-
-const refusal = (name: string, why: string): Error => conflict(CLUSTER_RESOURCE, name, why);
 
 interface Plan {
   tenant: Tenant;

@@ -3,6 +3,7 @@
  * owner's quota, and deleting it abandons the restore. It has a new uid, because the old replicas keep their tombstones.
  */
 
+import { statusHasCause } from '../../../machinery/status/server-causes.ts';
 import { badRequest, conflict, StatusError } from '../../../machinery/status/status.ts';
 import {
   CLUSTER_RESOURCE,
@@ -17,7 +18,7 @@ import { callSystem, initialRef, readCluster } from '../lifecycle/objects.ts';
 import { type RecreateRequest, type RecreateResult, unseal } from './protocol.ts';
 import { recreatedObject } from './recreated-object.ts';
 
-const refusal = (name: string, why: string): Error => conflict(CLUSTER_RESOURCE, name, why);
+export const refusal = (name: string, why: string): Error => conflict(CLUSTER_RESOURCE, name, why);
 
 export const otherCluster = (name: string): Error =>
   refusal(
@@ -77,9 +78,8 @@ export async function recreateCluster(
 }
 
 function explainQuota(error: unknown): never {
-  const causes = error instanceof StatusError ? error.status.details?.causes : undefined;
-  if (!causes?.some(({ reason }) => reason === 'OwnerQuotaExceeded')) throw error;
-  const { status } = error as StatusError;
+  if (!(error instanceof StatusError) || !statusHasCause(error.status, 'OwnerQuotaExceeded')) throw error;
+  const { status } = error;
   throw new StatusError({
     ...status,
     message: `${status.message}: raise the quota with "gunwale quota set --owner OWNER", at least for the restore, or make room in it`,

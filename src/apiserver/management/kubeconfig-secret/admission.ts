@@ -14,14 +14,13 @@ import {
   CLUSTER_UID_LABEL,
   type ClusterObject,
   kubeconfigSecretOf,
-  OWNER_ANNOTATION,
   type SecretRef,
   secretFormatOf,
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { mayIssueCredentials } from '../credentials/permission.ts';
-import { clusterKey } from '../lifecycle/objects.ts';
+import { annotatedOwner, clusterKey } from '../lifecycle/objects.ts';
 import { isServer } from '../lifecycle/owners.ts';
 import { differs } from '../lifecycle/validation.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from './approval.ts';
@@ -30,8 +29,6 @@ import { FORMAT_LABEL } from './contents.ts';
 const FIELD = 'spec.kubeconfigSecret';
 /** What the controller does on the writer's behalf, and `get`, without which the credential would be someone else's. */
 const SECRET_VERBS = ['get', 'create', 'update', 'delete'];
-
-const ownerOf = ({ metadata }: ClusterObject): string | undefined => metadata.annotations?.[OWNER_ANNOTATION];
 
 const clustersOf = ({ object, old }: Attributes): [ClusterObject, ClusterObject | undefined] => [
   object as unknown as ClusterObject,
@@ -81,7 +78,7 @@ export const kubeconfigSecretAdmission = (deployment: Deployment): Plugin => ({
 
 function fieldErrors(cluster: ClusterObject, old: ClusterObject | undefined, secret: SecretRef): StatusCause[] {
   if (cluster.metadata.name === 'system') return [causes.forbidden(FIELD, '"system" cannot hold its own kubeconfig')];
-  if (old !== undefined && ownerOf(cluster) !== ownerOf(old) && !namesNewSecret(cluster, old)) {
+  if (old !== undefined && annotatedOwner(cluster) !== annotatedOwner(old) && !namesNewSecret(cluster, old)) {
     const why = 'the previous owner could read the renewed credentials: remove or change this field with the transfer';
     return [causes.forbidden(FIELD, why)];
   }

@@ -5,16 +5,10 @@
 
 import { createHmac } from 'node:crypto';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
-import {
-  CLUSTERS_PATH,
-  type ClusterObject,
-  OWNER_ANNOTATION,
-  SOURCE_ANNOTATION,
-  TENANCY_GROUP,
-} from '../../tenants/cluster-resource.ts';
+import { CLUSTERS_PATH, type ClusterObject, SOURCE_ANNOTATION, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { ReconcileStep } from '../operations.ts';
-import { callSystem } from './objects.ts';
+import { annotatedOwner, callSystem } from './objects.ts';
 
 /** `SIGNATURE JSON`. Only the server sets it. */
 export const REQUEST_ANNOTATION: string = `${TENANCY_GROUP}/clone-request`;
@@ -46,7 +40,7 @@ export async function storedRequest(deployment: Deployment, clone: ClusterObject
   return text === `${await signature(deployment, clone, json)} ${json}` ? JSON.parse(json) : undefined;
 }
 
-export const ownerName = ({ metadata }: ClusterObject): string => metadata.annotations?.[OWNER_ANNOTATION] ?? '';
+export const ownerName = (cluster: ClusterObject): string => annotatedOwner(cluster) ?? '';
 
 /** Once the copy is complete, the user's groups and claims need not stay in an object that others can read. */
 export const forgetRequest: ReconcileStep = async ({ deployment, cluster: { metadata } }) => {

@@ -20,6 +20,10 @@ const CONFLICT_ATTEMPTS = 8;
 /** The user of the operator's token. */
 export const OPERATOR = 'gunwale:operator';
 
+/** The owner annotation as it is stored, even if it names the operator. */
+export const annotatedOwner = ({ metadata }: ClusterObject): string | undefined =>
+  metadata.annotations?.[OWNER_ANNOTATION];
+
 export const clusterKey = (name: string): string => `${CLUSTERS_PREFIX}${name}`;
 
 export async function readCluster(keyspace: Keyspace, name: string): Promise<ClusterObject | undefined> {

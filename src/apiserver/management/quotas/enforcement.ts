@@ -12,13 +12,13 @@ import {
   CLUSTERS_PREFIX,
   type ClusterObject,
   isBuiltIn,
-  OWNER_ANNOTATION,
   OWNER_LABEL,
   TENANCY_GROUP,
 } from '../../tenants/cluster-resource.ts';
 import { type OwnerQuota, QUOTAS_PREFIX } from '../../tenants/owner-quota.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { isRecreation } from '../backup/recreated.ts';
+import { annotatedOwner, OPERATOR } from '../lifecycle/objects.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';
 import { type Amounts, amountsOf, increase, limitOf, NOTHING, plus } from './amounts.ts';
 import { countCreations, recordCreation } from './creations.ts';
@@ -36,14 +36,12 @@ interface Write {
   now: Date;
 }
 
-const ownerOf = ({ metadata }: ClusterObject): string | undefined => metadata.annotations![OWNER_ANNOTATION];
-
 function growthOf({ object, old, ctx: { user } }: Attributes): Growth {
   const cluster = object as unknown as ClusterObject;
   const id = cluster.metadata.labels![OWNER_LABEL]!;
   return {
     cluster,
-    owner: { id, uid: ownerOf(cluster) === user.name ? user.uid : undefined },
+    owner: { id, uid: annotatedOwner(cluster) === user.name ? user.uid : undefined },
     before: old?.metadata.labels?.[OWNER_LABEL] === id ? amountsOf(old as unknown as ClusterObject) : NOTHING,
     after: { ...amountsOf(cluster), creationsPerDay: old === undefined && !isSuperuser(user) ? 1 : 0 },
   };
@@ -63,7 +61,7 @@ async function quotasOf({ attributes, keyspace, growth: { cluster, owner } }: Wr
   // The default is for tenants: it would stop the operator from creating a cluster without a TTL.
   const { user } = attributes.ctx;
   const isRestored = isRecreation(attributes);
-  const isOperators = ownerOf(cluster) === (isRestored ? 'gunwale:operator' : user.name) && isSuperuser(user);
+  const isOperators = annotatedOwner(cluster) === (isRestored ? OPERATOR : user.name) && isSuperuser(user);
   const ids = isOperators ? [owner.id] : [owner.id, ''];
   const quotas = await Array.fromAsync(ownedBy<OwnerQuota>(keyspace, QUOTAS_PREFIX, ids));
   // A restored cluster has no choice of name, and `{uid}` matches only in the owner's own requests.
@@ -97,7 +95,7 @@ async function fits(write: Write, reserved: Reserved[]): Promise<boolean> {
   const reasons = check(growth, committed, quotas);
   if (reasons.length === 0) return check(growth, expected, quotas).length === 0;
   const causes = reasons.map((message) => ({ reason: 'OwnerQuotaExceeded', message }));
-  throw refusal(attributes, `owner ${JSON.stringify(ownerOf(growth.cluster))} ${reasons.join('; ')}`, causes);
+  throw refusal(attributes, `owner ${JSON.stringify(annotatedOwner(growth.cluster))} ${reasons.join('; ')}`, causes);
 }
 
 async function reserve(write: Write): Promise<Charge> {

@@ -17,8 +17,6 @@ import { checkRoom, closeShard, copyResources, POSITION_KEY, type Resharding } f
 import { markRetired, nextShard, sideRef } from './groups.ts';
 import { currentRef, retiring, withMap, without } from './shard-map.ts';
 
-export type { Resharding };
-
 const FORGET_POSITION: Operation = { type: 'delete', key: POSITION_KEY };
 
 export const needsResharding = (
