@@ -67,7 +67,13 @@ export class Task {
 export const HARNESS: Task = new Task('harness');
 
 function enqueue(event: Event): Event {
-  events.splice(events.findLastIndex((other) => other.time > event.time) + 1, 0, event);
+  let [low, high] = [0, events.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (events[middle]!.time > event.time) low = middle + 1;
+    else high = middle;
+  }
+  events.splice(low, 0, event);
   return event;
 }
 
