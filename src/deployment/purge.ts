@@ -1,7 +1,7 @@
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { purgeShard } from '../keyspace/purge.ts';
 import type { Bindings } from '../protocol/bindings.ts';
-import { loopsObject } from '../protocol/loops-object.ts';
+import { type LoopsInstance, loopsObject } from '../protocol/loops-object.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { telemetryClient } from '../protocol/telemetry.ts';
 import { usageNamespace } from '../protocol/usage.ts';
@@ -11,8 +11,8 @@ const TIMEOUT_MS = 5_000;
 /** Besides the first. */
 const MAX_REPLACED = 64;
 
-async function purgeLoops(env: Bindings, { uid }: TenantRef, generation: number): Promise<void> {
-  const response = await loopsObject(env, uid, generation)?.fetch('http://loops/purge', { method: 'POST' });
+async function purgeLoops(env: Bindings, { uid }: TenantRef, instance: LoopsInstance): Promise<void> {
+  const response = await loopsObject(env, uid, instance)?.fetch('http://loops/purge', { method: 'POST' });
   if (response?.ok === false) throw new Error(`the ControlLoops object responded with ${response.status}`);
 }
 
@@ -26,7 +26,7 @@ const bestEffort = (erasure: Promise<void>): Promise<void> =>
 
 /**
  * Erases a tenant's objects. The replicas go first, so that nothing notifies the control loops afterwards. An object that
- * was replaced may be gone for good, so it cannot fail the purge.
+ * was replaced, or is named after a location, may be gone for good, so it cannot fail the purge.
  */
 export async function purge(env: Bindings, ref: TenantRef, lost?: readonly number[]): Promise<void> {
   const generation = await purgeShard(env, ref, lost);
@@ -34,8 +34,10 @@ export async function purge(env: Bindings, ref: TenantRef, lost?: readonly numbe
     { length: Math.min(generation, MAX_REPLACED + 1) },
     (_, index) => index && generation - index,
   );
-  const attempts = replaced
-    .flatMap((each) => [purgeLoops(env, ref, each), purgeTelemetry(env, ref, each)])
-    .map(bestEffort);
+  const attempts = [
+    ...replaced.flatMap((each) => [purgeLoops(env, ref, each), purgeTelemetry(env, ref, each)]),
+    // These hold the standby's alarm, and the state of runs that the first object could not take.
+    ...[...new Set(ref.placement.locations)].map((location) => purgeLoops(env, ref, location)),
+  ].map(bestEffort);
   await Promise.all([purgeLoops(env, ref, generation).then(() => purgeTelemetry(env, ref, generation)), ...attempts]);
 }

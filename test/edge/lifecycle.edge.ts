@@ -44,7 +44,7 @@ const untilGone = (name: string): Promise<void> =>
   expect.poll(() => statusOf(system, `${CLUSTERS_PATH}/${name}`), EVENTUALLY).toBe(404);
 
 test('a cluster takes a pod at once, reports its size, and its deletion ends watches and purges every object', async () => {
-  const cluster = await createCluster(rig, 'a');
+  const cluster = await createCluster(rig, 'a', { settings: { simulatedNodes: 1 } });
   await cluster.json(`${NAMESPACE}/pods`, {
     body: { metadata: { name: 'p' }, spec: { containers: [{ name: 'c', image: 'i' }] } },
   });
@@ -53,18 +53,23 @@ test('a cluster takes a pod at once, reports its size, and its deletion ends wat
     await cluster.json(`${NAMESPACE}/configmaps`, { body: { metadata: { name }, data: { a: name.repeat(900_000) } } });
   await awaitCluster(rig, 'a', (object) => object.status!.sizeBytes! > status!.sizeBytes! + 1_000_000);
 
+  // The controllers get a standby as soon as they have an alarm, which a slow run also gives them.
+  const template = { spec: { restartPolicy: 'Never', containers: [{ name: 'c', image: 'i' }] } };
+  await cluster.json('/apis/batch/v1/namespaces/default/cronjobs', {
+    body: { metadata: { name: 'later' }, spec: { schedule: '0 0 29 2 *', jobTemplate: { spec: { template } } } },
+  });
+  const objects = () => rig.objects().flatMap(({ name }) => (name.includes(cluster.uid) ? [name] : []));
+  await expect.poll(objects, EVENTUALLY).toContain(`${cluster.uid}@weur`);
+
   const watch = await cluster.fetch(`${NAMESPACE}/pods?watch=1`);
   await rig.resetCounts();
   await deleteCluster(rig, 'a');
   await watch.text();
   for (const isolate of [0, 1, 2]) expect(await statusOf(cluster, `${NAMESPACE}/pods`, { isolate })).toBe(404);
   const purged = (await rig.trace({ operation: /purge/ })).map(({ to }) => to);
-  const objects = rig
-    .objects()
-    .map(({ name }) => name)
-    .filter((name) => name.includes(cluster.uid));
-  expect(objects).toHaveLength(5);
-  expect(new Set(purged)).toEqual(new Set(objects));
+  const suffixes = ['', '/main/1', '/main/2', '/main/3', '/telemetry', '@wnam', '@enam', '@weur'];
+  expect(purged).toEqual(expect.arrayContaining(suffixes.map((suffix) => cluster.uid + suffix)));
+  expect(new Set(purged)).toEqual(new Set(objects()));
 });
 
 test('the size of default follows when its control loops have work', async () => {
