@@ -29,8 +29,9 @@ export async function suspendAtStart(names: readonly string[], env: Bindings): P
     const response = await serve(new Request(url, { method: 'PATCH', headers, body }), env);
     if (!response.ok) return response;
     // The controller is held too, because it may be what hangs. It sets the condition later.
-    const tenant = await publishedTenant(deployment, await response.json<ClusterObject>());
-    if (tenant !== undefined) await storeSuspension({ tenant }, true);
+    const cluster = await response.json<ClusterObject>();
+    const tenant = await publishedTenant(deployment, cluster);
+    if (tenant !== undefined) await storeSuspension({ tenant, cluster }, true);
   }
   hold?.resolve();
   hold = undefined;
