@@ -1,7 +1,8 @@
 /** Whether an endpoint leads to its pod. Slices can be outdated or written by hand, and nodes reuse addresses. */
-import { at, condition, int, objects, text } from '../../machinery/api/fields.ts';
+import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Revision } from '../../protocol/keyspace.ts';
+import { isDeleting, isSandboxGone } from '../resources/controlled.ts';
 import type { Endpoint } from './services.ts';
 
 export interface PodSummary {
@@ -12,13 +13,6 @@ export interface PodSummary {
   addresses: string[];
   /** For a pod on the host network, the ports that it declares. The others belong to its node and to other pods. */
   hostPorts: number[] | undefined;
-}
-
-/** A pod's status keeps its addresses after its sandbox is gone. */
-function holdsAddresses(pod: KubeObject): boolean {
-  const phase = at(pod, 'status', 'phase');
-  if (pod.metadata.deletionTimestamp !== undefined || phase === 'Succeeded' || phase === 'Failed') return false;
-  return condition(objects(at(pod, 'status', 'conditions')), 'PodReadyToStartContainers')?.status !== 'False';
 }
 
 function declaredPorts(pod: KubeObject): number[] {
@@ -33,7 +27,8 @@ export const summarizePod = (pod: KubeObject, revision: Revision): PodSummary =>
   revision,
   uid: pod.metadata.uid,
   node: text(at(pod, 'spec', 'nodeName')),
-  addresses: holdsAddresses(pod) ? objects(at(pod, 'status', 'podIPs')).map(({ ip }) => text(ip)) : [],
+  addresses:
+    isDeleting(pod) || isSandboxGone(pod) ? [] : objects(at(pod, 'status', 'podIPs')).map(({ ip }) => text(ip)),
   hostPorts: at(pod, 'spec', 'hostNetwork') === true ? declaredPorts(pod) : undefined,
 });
 

@@ -7,7 +7,7 @@ import { builtinRow, lookUp } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { OutboundRequest } from '../outbound/types.ts';
 import { canonicalPath, decodedPath } from '../request/url.ts';
-import { nodeNameOf } from '../resources/controlled.ts';
+import { isSandboxGone, nodeNameOf } from '../resources/controlled.ts';
 import { type Location, passOn } from './backend.ts';
 import { admitConnect } from './connect.ts';
 import { kubeletOf, noContainerRuns } from './kubelet.ts';
@@ -52,6 +52,7 @@ async function podLocation(ctx: RequestContext, target: Target): Promise<Found> 
   if (isSimulatedAddress(address, ctx.config?.simulatedNodes) || (await isOnSimulatedNode(ctx, pod)))
     throw noContainerRuns(`pod ${target.name}`);
   if (!isGlobalUnicast(address)) throw badRequest('address not allowed');
+  if (isSandboxGone(pod)) throw serviceUnavailable(`error trying to reach service: pod ${target.name} is not running`);
   const port = target.port === '' && first !== undefined ? String(int(first.containerPort)) : target.port;
   const node = nodeNameOf(pod);
   return foundAt(target, address, port, node === '' ? undefined : { node });
@@ -73,9 +74,8 @@ async function portName(ctx: RequestContext, { name, port }: Target): Promise<st
 async function podAt(ctx: RequestContext, { address, target }: Backend): Promise<KubeObject | undefined> {
   if (text(target.namespace) !== ctx.info.namespace) return undefined;
   const pod = await lookUp(ctx, pods, ctx.info.namespace, text(target.name));
-  return pod !== undefined && objectsAt(objectAt(pod, 'status'), 'podIPs').some(({ ip }) => ip === address)
-    ? pod
-    : undefined;
+  if (pod === undefined || isSandboxGone(pod)) return undefined;
+  return objectsAt(objectAt(pod, 'status'), 'podIPs').some(({ ip }) => ip === address) ? pod : undefined;
 }
 
 async function serviceLocation(ctx: RequestContext, target: Target, id: string): Promise<Found> {

@@ -32,6 +32,11 @@ export const phaseOf = (object: KubeObject): string => text(at(object, 'status',
 export const nodeNameOf = (pod: KubeObject): string => text(at(pod, 'spec', 'nodeName'));
 export const isTerminal = (pod: KubeObject): boolean => ['Succeeded', 'Failed'].includes(phaseOf(pod));
 
+/** The status keeps the pod's addresses after that, although the node may give them to another pod. */
+export const isSandboxGone = (pod: KubeObject): boolean =>
+  isTerminal(pod) ||
+  condition(objects(at(pod, 'status', 'conditions')), 'PodReadyToStartContainers')?.status === 'False';
+
 /** The signer of the ClusterTrustBundle that holds the API server's CA. */
 export const SERVING_SIGNER = 'kubernetes.io/kube-apiserver-serving';
 

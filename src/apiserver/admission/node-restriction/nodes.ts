@@ -64,6 +64,8 @@ export function restrictNode(attributes: Attributes, node: string): void {
       throw refuse(`node ${own} is not allowed to create pods with a non-nil configSource`);
     }
     if (bad.length > 0) throw refuse(`node ${own} is not allowed to set the following labels: ${bad.join(', ')}`);
+    // Deleting the owner would delete the Node, which could then register again without its taints.
+    if (object.metadata.ownerReferences?.length) throw refuse(`node ${own} is not allowed to set ownerReferences`);
     return;
   }
   const before = mapOf(old.spec);

@@ -53,3 +53,12 @@ test('no agent can have the name of a generated node', async () => {
   expect(await m.call('POST', `${CLUSTERS}/a/nodes`, { node: 'simulated-0' })).toMatchObject(reserved);
   expect((await join('simulated-gpu')).status).toBe(201);
 });
+
+test('a node cannot register with an owner, whose deletion would take the Node and its taints along', async () => {
+  const { name, token } = await newNode();
+  const ownerReferences = [{ apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', name, uid: 'uid' }];
+  expect(await m.call('POST', NODES, { metadata: { name, ownerReferences } }, token)).toMatchObject({
+    status: 403,
+    body: { message: expect.stringContaining('not allowed to set ownerReferences') },
+  });
+});
