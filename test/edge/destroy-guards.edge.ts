@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { OWNER_ANNOTATION, OWNER_LABEL } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { fingerprintOf, generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
 import { projectFile } from '../../src/local/project.ts';
@@ -22,6 +23,7 @@ let cloudflare: MockCloudflare;
 let deletions: Deletions;
 let zone: Zone;
 let env: NodeJS.ProcessEnv;
+let items: object[];
 
 const has = (path: string): boolean => existsSync(join(folder, path));
 const write = (path: string, text: string): void => writeFileSync(join(folder, path), text);
@@ -39,10 +41,10 @@ beforeEach(async () => {
   cloudflare.handlers.set('GET workers/gunwale', () => ({ subdomain: { enabled: true, url: ADDRESS } }));
   deletions = serveDeletion(cloudflare);
   zone = await openZone(join(folder, 'zone'), () => cloudflare.rig!);
+  items = [{ metadata: { name: 'team\u001b[2J\nforged' }, spec: {} }];
   zone.rule = ({ url }, response) => {
     if (cloudflare.bindings === undefined) return response.writeHead(404).end();
     if (url!.endsWith('/info')) return response.end(JSON.stringify({ keyId }));
-    const items = [{ metadata: { name: 'team\u001b[2J\nforged' }, spec: {} }];
     if (url!.includes('/clusters?')) return response.end(JSON.stringify({ metadata: {}, items }));
     return response.writeHead(500).end('no quorum');
   };
@@ -99,6 +101,15 @@ test.each<[string, string[], RegExp, NodeJS.ProcessEnv?]>([
   ['a backup without a key', ['--yes', '--data=ci', '--name=gunwale', '--backup=file'], /No backup is possible/],
   ['a backup that fails', ['--yes', '--backup=file'], /no quorum\nThe backup failed, so nothing was deleted/],
 ])('%s stops it', (_, args, message, more) => expectRefusal(args, message, more));
+
+test("deletion protection on one of the operator's clusters needs --force", async () => {
+  const spec = { deletionProtection: true };
+  const owned = { name: 'theirs', labels: { [OWNER_LABEL]: 'digest' }, annotations: { [OWNER_ANNOTATION]: 'alice' } };
+  items = [{ name: 'prod' }, owned].map((metadata) => ({ metadata, spec }));
+  await expectRefusal(['--yes'], /have deletion protection: prod\. .* or pass --force/);
+  const { stdout } = await expectDeletion(['--yes', '--force']);
+  expect(stdout).toMatch(/prod \(\w+, protected\)\n +theirs \(\w+, protected\)/);
+});
 
 test('a Worker that is not Gunwale is refused', async () => {
   cloudflare.bindings = [{ name: 'GUNWALE_URL', type: 'plain_text', text: ADDRESS }];

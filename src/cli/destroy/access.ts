@@ -1,5 +1,7 @@
 /** Checks that the data folder and the root key belong to the Worker, and reaches its clusters. */
 
+import { ownerOf } from '../../apiserver/management/lifecycle/objects.ts';
+import { isDeletionProtected } from '../../apiserver/tenants/cluster-resource.ts';
 import { phaseOf } from '../../apiserver/tenants/conditions.ts';
 import { fingerprintOf, operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
@@ -100,17 +102,31 @@ export async function reach(worker: Worker, ring: string | undefined, urls: stri
   return { reason: reasons.join(', and ') || 'its address is unknown (pass --server)' };
 }
 
-/** A line for each cluster. */
-export async function describeClusters(worker: Worker, access: Access | NoAccess): Promise<string[]> {
+interface ClusterListing {
+  /** One for each cluster. */
+  lines: string[];
+  /** The operator's clusters that have deletion protection. An owner's does not hold against the operator. */
+  protectedNames?: string[];
+}
+
+export async function describeClusters(worker: Worker, access: Access | NoAccess): Promise<ClusterListing> {
   if ('reason' in access) {
     const single = bindingOf(worker, 'GUNWALE_CONFIG') && !bindingOf(worker, 'GUNWALE_ROOT_KEY');
-    return [single ? 'default (configured by GUNWALE_CONFIG)' : 'all; they cannot be listed'];
+    return { lines: [single ? 'default (configured by GUNWALE_CONFIG)' : 'all; they cannot be listed'] };
   }
   const { operator } = access;
   try {
     const clusters = await listClusters(operator.at(clusterUrl(operator.target.server, 'system')));
-    return clusters.map((cluster) => `${cluster.metadata.name} (${phaseOf(cluster)})`);
+    return {
+      lines: clusters.map(
+        (cluster) =>
+          `${cluster.metadata.name} (${phaseOf(cluster)}${isDeletionProtected(cluster) ? ', protected' : ''})`,
+      ),
+      protectedNames: clusters
+        .filter((cluster) => isDeletionProtected(cluster) && ownerOf(cluster) === undefined)
+        .map(({ metadata }) => metadata.name),
+    };
   } catch (error) {
-    return [`all; they cannot be listed: ${(error as Error).message}`];
+    return { lines: [`all; they cannot be listed: ${(error as Error).message}`] };
   }
 }

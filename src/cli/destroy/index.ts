@@ -73,7 +73,8 @@ async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
   const addresses = addressesOf(worker, record.url);
   const access = await reach(worker, ring, flags.server ? [flags.server] : addresses);
   const left = [...leftRows(worker), ...keptRows(flags.data, ring !== undefined)];
-  const deleted = deletedRows(worker, addresses, await describeClusters(worker, access));
+  const { lines, protectedNames = [] } = await describeClusters(worker, access);
+  const deleted = deletedRows(worker, addresses, lines);
   print(formatRows('To be deleted:', [...deleted, ['Kubeconfigs', staleKubeconfigs(flags.data, record)]]));
   print(formatRows('To be left:', left));
   print(formatRows('These depend on the Worker and would break:', [['Workers', worker.dependants ?? []]]));
@@ -85,6 +86,10 @@ async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
   if (worker.dependants?.length && !flags.force)
     throw new UsageError(
       'Other Workers depend on this one: remove their bindings, or pass --force. Nothing was changed.',
+    );
+  if (protectedNames.length > 0 && !flags.force)
+    throw new UsageError(
+      `These clusters have deletion protection: ${oneLine(protectedNames.join(', '))}. Run "gunwale cluster update NAME --no-deletion-protection" for each, or pass --force. Nothing was changed.`,
     );
   // Otherwise a script that runs in the wrong folder would delete whichever deployment has the default name.
   if (flags.yes && !(flags.name ?? record.name) && !hasKey && 'reason' in access)
