@@ -13,6 +13,7 @@ import {
   normalized,
   type StoredSettings,
   tenantSettingsError,
+  underlyingState,
 } from '../apiserver/tenants/settings.ts';
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import { shardsOf } from '../apiserver/tenants/settings-source.ts';
@@ -221,7 +222,7 @@ export class TenantHandle implements Tenant {
       if (state === 'deleted' && stored.state !== state) throw noSuchCluster(this.ref.name);
       const versionChange = rebuild === 'begin' ? undefined : await this.#versionChange(existing?.stored, stored);
       if (versionChange !== undefined) {
-        if ((existing?.stored.interrupted ?? state) === 'restoring' && rebuild === undefined)
+        if (underlyingState(existing?.stored) === 'restoring' && rebuild === undefined)
           throw conflict(CLUSTER_RESOURCE, this.ref.name, 'its version cannot change until the restore is complete');
         transition ??= new (await versions()).Transition(this, warnings, rebuild ? undefined : existing?.stored.fence);
         if (!(yield* this.#clear(transition, versionChange, { existing, stored, dryRun, fenceFor }))) continue;

@@ -1,6 +1,7 @@
 import { atRevision } from '../../protocol/at-revision.ts';
 import type { Operation, Revision } from '../../protocol/keyspace.ts';
 import type { Tenant } from '../tenants/tenant.ts';
+import { parseJson } from './operation-state.ts';
 import { putJson } from './snapshots/writer.ts';
 
 export interface Stored<T> {
@@ -10,7 +11,7 @@ export interface Stored<T> {
 
 export async function readJson<T>(tenant: Tenant, key: string): Promise<Stored<T> | undefined> {
   const [record] = (await tenant.keyspace().get([key], { type: 'linearizable' })).records;
-  return record && { value: JSON.parse(new TextDecoder().decode(record.value)) as T, revision: record.modRevision };
+  return record && { value: parseJson<T>(record)!, revision: record.modRevision };
 }
 
 /** The progress of a long operation. Each change is conditional on the last, because a client's requests make them too. */

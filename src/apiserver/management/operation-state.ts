@@ -5,7 +5,7 @@ import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { LAYOUT_KEY, type Layout } from '../../protocol/layout.ts';
 import { OPERATION_KEY } from '../../protocol/operation.ts';
 import { CLUSTER_RESOURCE } from '../tenants/cluster-resource.ts';
-import { ifAbsent, type StoredSettings } from '../tenants/settings.ts';
+import { ifAbsent, type StoredSettings, underlyingState } from '../tenants/settings.ts';
 import type { Tenant } from '../tenants/tenant.ts';
 
 /** The records in which operations keep their progress. */
@@ -32,8 +32,6 @@ interface Progress {
   layout: Layout | undefined;
 }
 
-const stateOf = ({ settings }: Progress): StoredSettings['state'] => settings?.interrupted ?? settings?.state;
-
 const isRestoring = ({ restore }: Progress): boolean => ['Clearing', 'Writing'].includes(restore?.phase ?? '');
 
 /**
@@ -45,9 +43,11 @@ const OPERATIONS: Record<OperationKind, { name: string; isUnfinished(progress: P
     name: 'restore from a backup',
     // A crash can leave its record behind on a cluster that serves, and a later restore has the same state.
     isUnfinished: (progress) =>
-      (progress.rebuild?.phase ?? 'Done') !== 'Done' && stateOf(progress) === 'restoring' && !isRestoring(progress),
+      (progress.rebuild?.phase ?? 'Done') !== 'Done' &&
+      underlyingState(progress.settings) === 'restoring' &&
+      !isRestoring(progress),
   },
-  provisioning: { name: 'provisioning', isUnfinished: (progress) => stateOf(progress) === 'provisioning' },
+  provisioning: { name: 'provisioning', isUnfinished: ({ settings }) => underlyingState(settings) === 'provisioning' },
   restore: { name: 'restore', isUnfinished: isRestoring },
   shards: { name: 'change of shards', isUnfinished: ({ settings }) => settings?.resharding !== undefined },
   // Its later phases only wait for replicas, and replace them in a move.

@@ -47,6 +47,10 @@ export interface VersionFence {
   checked?: { from: ApiSettings; revision: number };
 }
 
+/** The state that a suspension has interrupted, or else the current one. */
+export const underlyingState = (stored: StoredSettings | undefined): StoredSettings['state'] =>
+  stored?.interrupted ?? stored?.state;
+
 export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** While set, clients and control loops are refused. `deleted` is final. */
   state?: 'provisioning' | 'restoring' | 'suspended' | 'deleted';

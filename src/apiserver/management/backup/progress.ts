@@ -7,6 +7,7 @@ import { compactEveryShard } from '../../../protocol/keyspace.ts';
 import type { Placement } from '../../../protocol/placement.ts';
 import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
+import { underlyingState } from '../../tenants/settings.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { GuardedRecord, readJson } from '../guarded-record.ts';
 import { REBUILD_KEY } from '../operation-state.ts';
@@ -32,7 +33,7 @@ export class Progress extends GuardedRecord<Rebuild> {
   async hasServed(): Promise<boolean> {
     if (this.value.phase !== 'Writing') return this.value.phase === 'Done';
     const stored = await this.tenant.settings();
-    return (stored?.interrupted ?? stored?.state) !== 'restoring';
+    return underlyingState(stored) !== 'restoring';
   }
 
   get status(): RebuildStatus {

@@ -3,12 +3,12 @@
  * because during a deploy the previous release stores any annotation unchecked.
  */
 
-import { createHmac } from 'node:crypto';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { CLUSTERS_PATH, type ClusterObject, SOURCE_ANNOTATION, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { ReconcileStep } from '../operations.ts';
 import { annotatedOwner, callSystem } from './objects.ts';
+import { signatureOf } from './signature.ts';
 
 /** `SIGNATURE JSON`. Only the server sets it. */
 export const REQUEST_ANNOTATION: string = `${TENANCY_GROUP}/clone-request`;
@@ -19,12 +19,8 @@ export interface CloneRequest {
   groupsUntil: number;
 }
 
-async function signature({ system }: Deployment, { metadata }: ClusterObject, json: string): Promise<string> {
-  const { name, annotations } = metadata;
-  return createHmac('sha256', (await system.settings())!.adminToken)
-    .update(JSON.stringify([REQUEST_ANNOTATION, name, annotations?.[SOURCE_ANNOTATION], json]))
-    .digest('hex');
-}
+const signature = (deployment: Deployment, { metadata }: ClusterObject, json: string): Promise<string> =>
+  signatureOf(deployment, [REQUEST_ANNOTATION, metadata.name, metadata.annotations?.[SOURCE_ANNOTATION], json]);
 
 /** `clone` has its name and annotations. */
 export async function storeRequest(deployment: Deployment, clone: ClusterObject, request: CloneRequest): Promise<void> {

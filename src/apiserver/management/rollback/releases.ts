@@ -8,7 +8,7 @@ import { type ClusterObject, secretFormatOf } from '../../tenants/cluster-resour
 import { conditionOf, progressOf } from '../../tenants/conditions.ts';
 import type { OwnerQuota } from '../../tenants/owner-quota.ts';
 import type { RollbackIssue } from '../../tenants/rollback.ts';
-import { protectionsOf, type StoredSettings } from '../../tenants/settings.ts';
+import { protectionsOf, type StoredSettings, underlyingState } from '../../tenants/settings.ts';
 
 export interface StoredCluster {
   name: string;
@@ -47,7 +47,7 @@ const error = (reason: string, message: string, remedy: string): Finding => ({
 const warning = (...text: Parameters<typeof error>): Finding => ({ ...error(...text), severity: 'warning' });
 
 function operationOf({ object, settings }: StoredCluster): string | undefined {
-  const state = settings?.interrupted ?? settings?.state;
+  const state = underlyingState(settings);
   if (object?.metadata.deletionTimestamp !== undefined) return 'it is being deleted';
   if (state === 'provisioning' || state === 'restoring') return `it is ${state}`;
   if (settings?.resharding ?? settings?.retiredShards) return 'its shards are changing';
