@@ -58,8 +58,10 @@ export async function serveOperation(ctx: RequestContext, deployment: Deployment
     throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is being deleted');
   if (request.method !== 'GET' || info.subresource === 'snapshot')
     await requireUnfrozen(ctx, cluster, `clusters/${info.subresource}`);
-  const tenant = isReady(cluster) ? await publishedTenant(deployment, cluster) : undefined;
-  if (tenant === undefined) throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is not ready yet');
+  if (!isReady(cluster)) throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster is not ready yet');
+  const tenant = await publishedTenant(deployment, cluster);
+  // A cluster is published before it is ready, so it was deleted after its object was read.
+  if (tenant === undefined) throw conflict(CLUSTER_RESOURCE, info.name, 'the cluster has been deleted');
   return handler({
     deployment,
     cluster,
