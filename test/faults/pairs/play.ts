@@ -54,6 +54,8 @@ class Play {
   /** Set while a run is stalled. */
   #continueStale: (() => void) | undefined;
   #staleEnd: Promise<unknown> | undefined;
+  /** The checks read in several steps, so no write may start meanwhile. An isolate's background read could start one. */
+  #isInspecting = false;
   readonly #overrun = Promise.withResolvers<never>();
 
   constructor(code: Code, fixture: Fixture, plan: Plan, verbosity: Verbosity) {
@@ -136,7 +138,8 @@ class Play {
     const describe = (): string => `call ${outcome.calls}, ${operation} to ${object.replace(/-[^/]{20,}/, '')}`;
     if (this.#showsCalls) site.log(`    ${actor.name}: ${describe()}`);
     if (outcome.calls > LIMITS.calls) this.#overrun.reject(new Error(`no rest after ${LIMITS.calls} storage calls`));
-    if (outcome.calls % CALLS_PER_WRITE === 0) for (const subject of this.#live()) void subject.write(this.#random);
+    if (outcome.calls % CALLS_PER_WRITE === 0 && !this.#isInspecting)
+      for (const subject of this.#live()) void subject.write(this.#random);
     if (outcome.calls === upgrade?.atCall) this.#upgrade(upgrade.code);
     if (outcome.calls === second?.atCall && this.#clients.length === 1) {
       site.log(`${actor.name} waits for ${second.pauseMs} ms before ${describe()}`);
@@ -195,8 +198,11 @@ class Play {
     this.#world.site.log('at rest');
     for (const cluster of await this.#writeEverywhere())
       this.outcome.faults.push({ check: 'convergence', cluster, message: 'it does not serve writes' });
+    this.#isInspecting = true;
+    for (const subject of this.#live()) await subject.idle();
     await sleep(1);
     this.outcome.faults.push(...(await inspect(this.#world)));
+    this.#isInspecting = false;
     return this.outcome.faults.length === 0;
   }
 }
