@@ -44,7 +44,7 @@ import { clearObjects, commitTo, deletesOf, PART_MEMORY, putJson, writeEntries }
 
 const TIMED_OUT: Partial<Record<RestoreStatus['phase'], string>> = {
   Uploading: 'the upload timed out',
-  Verified: 'the upload timed out while the cluster was suspended or in another operation',
+  Verified: 'the upload timed out while the cluster was suspended, unavailable or in another operation',
 };
 
 export const finishRestore: ReconcileStep = async (managed) => {

@@ -21,6 +21,7 @@ const create = (name: string, spec: object) => (world: World) =>
 
 async function upload(world: World): Promise<void> {
   const { id } = await world.request('POST', '/a/restore');
+  world.uploadId = id;
   const { deployment } = world.management;
   const middle = world.file.indexOf('\n', world.file.length / 2) + 1;
   for (const [part, body] of [world.file.slice(0, middle), world.file.slice(middle)].entries()) {
@@ -32,6 +33,12 @@ async function upload(world: World): Promise<void> {
     const response = await deployment.fetch(new Request(url, { method: 'PUT', headers, body }));
     if (!response.ok) throw new Error(await response.text());
   }
+}
+
+/** A complete upload ends if the controller is down for too long, so that no restore begins after its client has given up. */
+async function uploadAgainIfTimedOut(world: World): Promise<void> {
+  const { phase, message } = await world.request('GET', `/a/restore?id=${world.uploadId}`);
+  if (phase === 'Aborted' && message.startsWith('the upload timed out')) await upload(world);
 }
 
 async function addRootKey({ management: { deployment } }: World): Promise<void> {
@@ -47,7 +54,7 @@ async function rewrap(world: World): Promise<void> {
 export const OPERATIONS: Record<string, Operation> = {
   create: { requests: [create('fresh', {})] },
   clone: { requests: [create('clone', { from: 'a' })] },
-  restore: { requests: [upload] },
+  restore: { requests: [upload, uploadAgainIfTimedOut] },
   'data key rotation': {
     requests: [patch({ encryption: { keyVersion: 2 } })],
     async check(world) {

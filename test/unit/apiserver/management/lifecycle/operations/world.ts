@@ -24,6 +24,7 @@ export class World {
   readonly bucket = new Map<string, Buffer>();
   /** A snapshot with the Secrets `SAVED`. */
   file = '';
+  uploadId = '';
   /** Whether clusters other than `fresh` are at their quota. */
   full = false;
   /** Runs before each storage call. */
