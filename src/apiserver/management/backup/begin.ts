@@ -67,7 +67,7 @@ async function planRebuild(
   if (successor !== undefined && successor.metadata.annotations?.[ORIGINAL_UID_ANNOTATION] !== saved?.originalUid)
     throw otherCluster(name);
   const found = await Progress.read(tenant).catch(unlessSystemIsDown);
-  const missing = await missingStorage(tenant, tenant.source.shards);
+  const missing = await missingStorage(deployment, tenant);
   // A rebuild of the deployment that has begun must be able to finish.
   if (missing?.isPurged && whole) return { phase: 'Kept', lines: 0, deleted: true };
   if (missing?.isPurged)
@@ -98,7 +98,7 @@ export async function checkRebuild(
 ): Promise<RebuildStatus> {
   const begun: RebuildStatus = { phase: 'Writing', lines: 0 };
   // A real rebuild begins with `system`, whose directory is then empty.
-  if (request.whole && !isBuiltIn(name) && (await missingStorage(deployment.system, [])) !== undefined)
+  if (request.whole && !isBuiltIn(name) && (await missingStorage(deployment, deployment.system)) !== undefined)
     return savedSettings(deployment, name, request).then(() => begun);
   const plan = await planRebuild(deployment, name, request);
   return 'phase' in plan ? plan : begun;
@@ -260,7 +260,7 @@ async function requireEmpty(tenant: Tenant, whole: boolean): Promise<void> {
 
 async function requireEmptyDefault(deployment: Deployment): Promise<void> {
   const tenant = (await deployment.find('default'))!;
-  if (!(await missingStorage(tenant, tenant.source.shards))?.includesMain) await requireEmpty(tenant, true);
+  if (!(await missingStorage(deployment, tenant))?.includesMain) await requireEmpty(tenant, true);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Finds out whether a rebuild would destroy anything. */
 
-import { prefixesOf, type ShardSpec } from '../../../keyspace/shards.ts';
+import { prefixesOf } from '../../../keyspace/shards.ts';
 import { ShardDeletedError } from '../../../keyspace/tombstone.ts';
 import {
   isTotalLoss,
@@ -12,8 +12,9 @@ import {
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import { identityOf, keyOfEntry } from '../../bootstrap/records.ts';
 import { BUILT_IN_CLUSTERS, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
-import type { Tenant } from '../../tenants/tenant.ts';
-import { clusterKey, eachRecord } from '../lifecycle/objects.ts';
+import type { Deployment, Tenant } from '../../tenants/tenant.ts';
+import { clusterKey, eachRecord, readCluster } from '../lifecycle/objects.ts';
+import { ifGivenUp } from '../shards/availability.ts';
 
 /** Where the management API's definitions and their APIService are. */
 const API_GROUPS = ['apiextensions.k8s.io', 'apiregistration.k8s.io'];
@@ -29,14 +30,15 @@ export interface MissingStorage {
   isPurged?: boolean;
 }
 
-/** Undefined if every shard serves. Throws if a replica of one that does not may still have its data. */
-export async function missingStorage(
-  tenant: Tenant,
-  shards: readonly ShardSpec[],
-): Promise<MissingStorage | undefined> {
+/**
+ * Undefined if every shard serves, or can be given up beside a `main` that does. Throws if a replica of another may still
+ * have its data.
+ */
+export async function missingStorage({ system }: Deployment, tenant: Tenant): Promise<MissingStorage | undefined> {
   let missing: MissingStorage | undefined;
-  for (const key of [SETTINGS_KEY, ...shards.map((shard) => prefixesOf(shard)[0]!)]) {
-    const includesMain = key === SETTINGS_KEY;
+  for (const shard of [undefined, ...tenant.source.shards]) {
+    const includesMain = shard === undefined;
+    const key = includesMain ? SETTINGS_KEY : prefixesOf(shard)[0]!;
     try {
       const { policyRevision } = await tenant.keyspace().get([key], { type: 'linearizable' });
       // Nothing has been stored yet: a rebuild may have ended just after it founded the group.
@@ -46,8 +48,10 @@ export async function missingStorage(
         return { includesMain, members: undefined, isPurged: true };
       const loss = error instanceof StorageLostError ? error.loss : undefined;
       const isTotal = loss !== undefined && isTotalLoss(loss);
-      if (!isTotal && !(error instanceof ShardAbsentError)) throw error;
-      missing ??= { includesMain, members: loss && includesMain ? [...loss.missing] : undefined };
+      if (isTotal || error instanceof ShardAbsentError)
+        missing ??= { includesMain, members: loss && includesMain ? [...loss.missing] : undefined };
+      else if (includesMain || missing !== undefined) throw error;
+      else await ifGivenUp({ tenant, cluster: await readCluster(system.keyspace(), tenant.ref.name) }, shard)(error);
     }
   }
   return missing;
@@ -69,7 +73,8 @@ export async function firstUserObject(tenant: Tenant): Promise<string | undefine
     own.has(key) ||
     resources.includes(key.split('/')[2]!) ||
     (API_GROUPS.includes(key.split('/')[2]!) && key.endsWith(`.${TENANCY_GROUP}`));
-  for await (const { key } of eachRecord(tenant.keyspace(), { prefix: REGISTRY_PREFIX, keysOnly: true }))
+  // The other shards hold only incidental objects.
+  for await (const { key } of eachRecord(tenant.withShards([]).keyspace(), { prefix: REGISTRY_PREFIX, keysOnly: true }))
     if (!isOwn(key)) return key;
   return undefined;
 }

@@ -7,6 +7,7 @@ import { rootKeysByFingerprint } from '../../../../../src/cli/backup/keys.ts';
 import { type Outcome, restoreCluster, restoreSection } from '../../../../../src/cli/backup/restore.ts';
 import { verifySection } from '../../../../../src/cli/backup/verify.ts';
 import { serviceUnavailable } from '../../../../../src/machinery/status/status.ts';
+import { UnavailableError } from '../../../../../src/protocol/keyspace.ts';
 import { CLUSTERS } from '../lifecycle/support.ts';
 import { CORE, Site } from './support.ts';
 
@@ -17,6 +18,16 @@ async function restore(site: Site, backup: BackupFile, name: string): Promise<Ou
   await site.settle();
   return outcome;
 }
+
+it.each(['events', 'leases'])('names the remedy for a cluster that has lost only its %s shard', async (shard) => {
+  const site = await Site.deploy();
+  await site.create('dev', { shards: [shard] });
+  const backup = await site.save();
+  site.deployment.storage.intercept = (uid) => {
+    if (uid.endsWith(`/${shard}`)) throw new UnavailableError('its database is corrupt');
+  };
+  await expect(restore(site, backup, 'dev')).rejects.toThrow(/it has data, .* use "gunwale snapshot restore"/);
+});
 
 describe('a cluster whose replicas are all lost', () => {
   it('is restored in place, and a running isolate forgets what came after the backup', async () => {
