@@ -3,6 +3,7 @@
 import type { Buffer } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
 import { releaseOf } from '../../../machinery/api/releases.ts';
+import { withCause } from '../../../machinery/status/server-causes.ts';
 import { badRequest, conflict, forbidden } from '../../../machinery/status/status.ts';
 import { NoSpaceError, PLAIN_META } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
@@ -78,7 +79,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
   const current = await RestoreRecord.read(tenant);
   if (current !== undefined && (current.value.phase === 'Verified' || isCommitted(current.value))) {
     await resumeRestore(managed, current);
-    throw conflictOf(managed, 'another restore is in progress');
+    throw withCause('OperationInProgress', conflictOf(managed, 'another restore is in progress'));
   }
   const { simulatedNodes, kubernetesVersion } = await tenant.config();
   const isClone = managed.url.searchParams.get('clone') === 'true';

@@ -130,3 +130,10 @@ test('the record of a rebuild that crashed after its release does not hold up a 
   await a.slice();
   expect([await a.converge(), await a.names('leases')]).toEqual(['', ['a']]);
 });
+
+test('a restore that meets another is told to wait', async () => {
+  const subject = await Subject.start({});
+  await subject.upload(await subject.save());
+  const { status, body } = await subject.m.call('POST', `${CLUSTERS}/a/restore`);
+  expect([status, body.details.causes[0].reason]).toEqual([409, 'OperationInProgress']);
+});
