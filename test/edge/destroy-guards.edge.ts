@@ -106,7 +106,8 @@ test("deletion protection on one of the operator's clusters needs --force", asyn
   const spec = { deletionProtection: true };
   const owned = { name: 'theirs', labels: { [OWNER_LABEL]: 'digest' }, annotations: { [OWNER_ANNOTATION]: 'alice' } };
   items = [{ name: 'prod' }, owned].map((metadata) => ({ metadata, spec }));
-  await expectRefusal(['--yes'], /have deletion protection: prod\. .* or pass --force/);
+  for (const flag of ['--yes', '--dry-run'])
+    await expectRefusal([flag], /have deletion protection: prod\. .* or pass --force/);
   const { stdout } = await expectDeletion(['--yes', '--force']);
   expect(stdout).toMatch(/prod \(\w+, protected\)\n +theirs \(\w+, protected\)/);
 });

@@ -81,15 +81,15 @@ async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
   if ('reason' in access) print(`The clusters cannot be listed or backed up, because ${oneLine(access.reason)}.\n`);
   if (flags.backup && 'reason' in access)
     throw new UsageError('No backup is possible, so nothing was deleted. To go on without one, omit --backup.');
+  if (protectedNames.length > 0 && !flags.force)
+    throw new UsageError(
+      `These clusters have deletion protection: ${oneLine(protectedNames.join(', '))}. Run "gunwale cluster update NAME --no-deletion-protection" for each, or pass --force, which also ignores other Workers that depend on this one. Nothing was changed.`,
+    );
   if (flags.dryRun) return void print('Dry run: nothing was deleted or saved.\n');
 
   if (worker.dependants?.length && !flags.force)
     throw new UsageError(
       'Other Workers depend on this one: remove their bindings, or pass --force. Nothing was changed.',
-    );
-  if (protectedNames.length > 0 && !flags.force)
-    throw new UsageError(
-      `These clusters have deletion protection: ${oneLine(protectedNames.join(', '))}. Run "gunwale cluster update NAME --no-deletion-protection" for each, or pass --force. Nothing was changed.`,
     );
   // Otherwise a script that runs in the wrong folder would delete whichever deployment has the default name.
   if (flags.yes && !(flags.name ?? record.name) && !hasKey && 'reason' in access)
