@@ -4,7 +4,7 @@ import type { Buffer } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { withCause } from '../../../machinery/status/server-causes.ts';
-import { badRequest, conflict, forbidden } from '../../../machinery/status/status.ts';
+import { badRequest, conflict, forbidden, type StatusError } from '../../../machinery/status/status.ts';
 import { NoSpaceError, PLAIN_META } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { type Protection, stateOf } from '../../config/protections.ts';
@@ -64,7 +64,7 @@ const statusOf = ({ id, phase, parts, partsWritten, message }: RestoreStatus): R
 
 const expiry = ({ deployment }: ManagedCluster): number => deployment.now().getTime() + UPLOAD_IDLE_MS;
 
-const conflictOf = ({ cluster }: ManagedCluster, why: string): Error =>
+const conflictOf = ({ cluster }: ManagedCluster, why: string): StatusError =>
   conflict(CLUSTER_RESOURCE, cluster.metadata.name, why);
 
 const overLimit = ({ tenant }: Config, limit: string): Error =>

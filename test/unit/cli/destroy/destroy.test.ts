@@ -78,7 +78,7 @@ test('without a key or an address, the reason is named', async () => {
   const configured = worker({ bindings: [secret('GUNWALE_CONFIG')] });
   const access = await reach(configured, generateRootKey(), []);
   expect(access).toEqual({ reason: expect.stringContaining('--enable-clusters') });
-  expect(await describeClusters(configured, access)).toEqual(['default (configured by GUNWALE_CONFIG)']);
+  expect(await describeClusters(configured, access)).toEqual({ lines: ['default (configured by GUNWALE_CONFIG)'] });
   expect(await reach(worker(), undefined, [DEV])).toEqual({ reason: expect.stringContaining('no root key') });
   expect(await reach(worker(), generateRootKey(), [])).toEqual({ reason: expect.stringContaining('--server') });
 });
