@@ -1,6 +1,7 @@
 /** Simulated time and randomness for code that also awaits WebCrypto and imports. One event runs at a time. */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate as drain } from 'node:timers/promises';
+import { lowerBound } from '../../../src/util/lower-bound.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 
 interface Event {
@@ -67,13 +68,8 @@ export class Task {
 export const HARNESS: Task = new Task('harness');
 
 function enqueue(event: Event): Event {
-  let [low, high] = [0, events.length];
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (events[middle]!.time > event.time) low = middle + 1;
-    else high = middle;
-  }
-  events.splice(low, 0, event);
+  const index = lowerBound(events, (other) => other.time > event.time);
+  events.splice(index, 0, event);
   return event;
 }
 
