@@ -1,6 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
 import type { RestoreStatus } from '../../apiserver/management/snapshots/restore-record.ts';
+import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { isSettled, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { UsageError } from '../../local/usage.ts';
 import { DEFAULT_TIMEOUT_SECONDS, whenIdle } from '../busy.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
@@ -49,13 +51,25 @@ export async function restoreSnapshot(
     const unchanged = aborted !== undefined || !state.complete || !isTransient(error);
     throw new UsageError(`${(error as Error).message}\n${unchanged ? 'Nothing was restored.' : undecided}`);
   }
-  const { phase, message } = await awaitEnd(() => call('GET')).catch((error: Error) => {
+  const { phase, message, lostShards } = await awaitEnd(() => call('GET')).catch((error: Error) => {
     throw new UsageError(`${error.message}\n${undecided}`);
   });
   if (phase === 'Aborted') throw new UsageError(`Nothing was restored: ${message}.`);
   if (message !== undefined) say(`Warning: ${message}.`);
+  if (lostShards !== undefined) await awaitNewShards(system, name, lostShards);
   say(
     `Restored ${state.objects} objects of ${state.header!.cluster}, saved at ${state.header!.createdAt}, to ${name}.`,
+  );
+}
+
+async function awaitNewShards(system: Pick<Client, 'json'>, name: string, lost: string[]): Promise<void> {
+  const requireReplaced = async (): Promise<void> => {
+    const cluster = await system.json<ClusterObject>('GET', clusterPath(name));
+    if (isSettled(cluster) && !cluster.status?.shards?.some((shard) => lost.includes(shard.name))) return;
+    throw new Error(progressOf(cluster));
+  };
+  await retry(RETRY_MS, requireReplaced).catch(({ message }: Error) =>
+    say(`Warning: shard ${lost.join(', ')} is not replaced yet (${message}): see "gunwale cluster get ${name}".`),
   );
 }
 

@@ -174,3 +174,16 @@ test('a dry run of a recovery says what would be lost, and only reads', async ()
   expect(json.mock.calls).toEqual([['GET', '/gunwale/shards/main/recovery']]);
   expect(printed.join('')).toMatch(/may be lost.*Dry run: nothing was changed/s);
 });
+
+test('a restore returns only when a lost shard is replaced', async () => {
+  const printed = captureStderr();
+  const conditions = ['Ready', 'Reconciled'].map((type) => ({ type, status: 'True', observedGeneration: 1 }));
+  const names = ['events', 'events', 'events-2'];
+  const json = async <T>(_method: string, path: string): Promise<T> => {
+    if (path.includes('/restore')) return { id: 'a', phase: 'Done', lostShards: ['events'] } as T;
+    const status = { observedGeneration: 1, conditions, shards: [{ name: names.shift() }] };
+    return { metadata: { generation: 1 }, spec: {}, status } as T;
+  };
+  await restoreSnapshot({ json }, 'dev', SOURCE);
+  expect([names, printed]).toEqual([[], [expect.stringContaining('Restored 5 objects')]]);
+});

@@ -33,14 +33,16 @@ import { differs } from '../lifecycle/validation.ts';
 import type { ClusterRun } from '../operations.ts';
 import { repeatIfSuperseded, startOperation } from '../run.ts';
 import { requireProtections } from '../settings/guards.ts';
+import type { Resharding } from '../shards/copy.ts';
 import { reshard } from '../shards/reshard.ts';
+import { dropGivenUpShards } from '../shards/shard-map.ts';
 import { clearObjects, commitTo, deletesOf } from '../snapshots/writer.ts';
 import { Progress, type Rebuild } from './progress.ts';
 import { type RebuildRequest, type RebuildStatus, unseal } from './protocol.ts';
 import { unlessSystemIsDown } from './rebuild.ts';
 import { BOOTSTRAP_TOKENS, CREDENTIAL_PREFIXES } from './records.ts';
 import { otherCluster, refusal, requireUndeleted } from './recreate.ts';
-import { firstUserObject, type MissingStorage, missingStorage } from './target.ts';
+import { firstUserObject, type MissingStorage, missingStorage, requireUsableShards } from './target.ts';
 
 interface Plan {
   tenant: Tenant;
@@ -87,6 +89,7 @@ async function planRebuild(
   if (whole && name === 'system' && !isUnfinished) await requireEmptyDefault(deployment);
   if (protections !== undefined && !isBuiltIn(name)) await requireProtectable(deployment, name, protections);
   if (!missing?.includesMain && !isUnfinished) await requireUnprotected(deployment, name, whole);
+  if (missing === undefined) await requireUsableShards(await shardOwner(deployment, tenant));
   return { tenant, successor, saved, missing, earlier, seen: found?.value, isUnfinished };
 }
 
@@ -146,6 +149,8 @@ async function begin(
   const progress = latest ?? new Progress(tenant, fresh);
   // Isolates take settings only at a revision above those that they have cached.
   await progress.replace(fresh, progress.advance(deployment.now()));
+  if (missing === undefined)
+    await dropGivenUpShards(await shardOwner(deployment, tenant), (stored) => withState(stored, 'restoring'), []);
   await storeSettings(
     deployment,
     progress,
@@ -159,6 +164,11 @@ async function begin(
   if (head !== undefined) await clearCredentials(progress);
   await progress.update({ phase: 'Writing' });
   return progress.status;
+}
+
+async function shardOwner(deployment: Deployment, tenant: Tenant): Promise<Resharding> {
+  const cluster = await readCluster(deployment.system.keyspace(), tenant.ref.name).catch(unlessSystemIsDown);
+  return { deployment, tenant, cluster };
 }
 
 async function publishSuccessor(managed: ClusterRun, originalUid: string): Promise<void> {
@@ -191,10 +201,11 @@ async function requireProtectable({ system }: Deployment, name: string, protecti
 /** The saved shards, or those of the spec. If events can get no group now, they stay in `main` until the controller finds one. */
 async function createShards(deployment: Deployment, tenant: Tenant, saved: StoredSettings | undefined): Promise<void> {
   if (saved !== undefined && saved.shards === undefined) return;
-  const cluster = await readCluster(deployment.system.keyspace(), tenant.ref.name).catch(unlessSystemIsDown);
+  const owner = await shardOwner(deployment, tenant);
+  const { cluster } = owner;
   const wanted = saved?.shards?.flatMap(({ resources }) => resources) ?? cluster?.spec.shards;
   if (wanted === undefined) return;
-  const apply = (resources: string[]): Promise<void> => allSteps(reshard({ deployment, cluster, tenant }, resources));
+  const apply = (resources: string[]): Promise<void> => allSteps(reshard(owner, resources));
   await apply(wanted).catch((error: unknown) => {
     if (!(error instanceof UnavailableError) || !cluster?.spec.shards?.includes('events')) throw error;
     return apply(wanted.filter((resource) => resource !== 'events'));

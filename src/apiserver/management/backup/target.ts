@@ -8,13 +8,16 @@ import {
   SETTINGS_KEY,
   ShardAbsentError,
   StorageLostError,
+  UnavailableError,
 } from '../../../protocol/keyspace.ts';
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
 import { identityOf, keyOfEntry } from '../../bootstrap/records.ts';
 import { BUILT_IN_CLUSTERS, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
+import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 import { clusterKey, eachRecord, readCluster } from '../lifecycle/objects.ts';
-import { ifGivenUp } from '../shards/availability.ts';
+import { ifGivenUp, type ShardOwner, unlessGivenUp } from '../shards/availability.ts';
+import { refusal } from './recreate.ts';
 
 /** Where the management API's definitions and their APIService are. */
 const API_GROUPS = ['apiextensions.k8s.io', 'apiregistration.k8s.io'];
@@ -55,6 +58,17 @@ export async function missingStorage({ system }: Deployment, tenant: Tenant): Pr
     }
   }
   return missing;
+}
+
+/** A rebuild stops the cluster, so it must not begin beside a shard that can be neither cleared nor replaced. */
+export async function requireUsableShards(owner: ShardOwner): Promise<void> {
+  const { tenant } = owner;
+  for (const shard of shardsOf(tenant.source, await tenant.settings())) {
+    const probe = (): Promise<unknown> => tenant.keyspace().get([prefixesOf(shard)[0]!], { type: 'linearizable' });
+    await unlessGivenUp(owner, shard, probe).catch((error: unknown) => {
+      throw error instanceof UnavailableError ? refusal(tenant.ref.name, error.message) : error;
+    });
+  }
 }
 
 /** The key of an object that a new cluster does not have, if there is one. */

@@ -9,7 +9,7 @@ import { shardsOf } from '../../tenants/settings-source.ts';
 import type { Tenant, TenantRef } from '../../tenants/tenant.ts';
 import { callSystem } from '../lifecycle/objects.ts';
 import type { ManagedCluster } from '../operations.ts';
-import { givenUpAmong } from './availability.ts';
+import { givenUpAmong, type ShardOwner } from './availability.ts';
 
 export const without = (specs: readonly ShardSpec[], others: readonly ShardSpec[]): ShardSpec[] =>
   specs.filter(({ name }) => !others.some((other) => other.name === name));
@@ -39,7 +39,7 @@ export function withMap({ source }: Tenant, stored: StoredSettings, shards: Shar
  * cannot return. The controller creates new ones afterwards. `stop` keeps the cluster from serving.
  */
 export async function dropGivenUpShards(
-  owner: ManagedCluster,
+  owner: ShardOwner & Pick<ManagedCluster, 'deployment'>,
   stop: (stored: StoredSettings) => StoredSettings,
   alongside: Operation[],
 ): Promise<void> {
@@ -49,7 +49,7 @@ export async function dropGivenUpShards(
   if (kept.length === shards.length) return;
   const { deployment, cluster } = owner;
   // `default` may have its shards from a flag.
-  if (cluster.spec.shards === undefined)
+  if (cluster !== undefined && cluster.spec.shards === undefined)
     await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/${cluster.metadata.name}`, {
       metadata: { uid: cluster.metadata.uid },
       spec: { shards: shards.flatMap(({ resources }) => resources) },

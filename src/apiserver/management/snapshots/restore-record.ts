@@ -23,6 +23,8 @@ export interface RestoreStatus {
   partsWritten: number;
   /** A warning, or why it was aborted. */
   message?: string | undefined;
+  /** The controller replaces these after `Done`, which stops the cluster once more. */
+  lostShards?: string[] | undefined;
 }
 
 export interface Restore extends RestoreStatus, CopySize {

@@ -99,7 +99,8 @@ async function decide(managed: ManagedCluster, record: RestoreRecord): Promise<v
   const rejection = await restoreRejection(managed, record.value);
   if (rejection !== undefined) return abort(rejection);
   if (releaseOf(record.value) !== config.kubernetesVersion) return abort(VERSION_CHANGED);
-  const shards = without(config.tenant.shards, await givenUpAmong(managed, config.tenant.shards));
+  const lost = await givenUpAmong(managed, config.tenant.shards);
+  const shards = without(config.tenant.shards, lost);
   const limits = { ...config, tenant: { shards } };
   if (!fitsQuota(record.value, limits))
     return abort(`the snapshot does not fit the cluster's storage limit of ${config.storageQuotaBytes} bytes`);
@@ -111,6 +112,7 @@ async function decide(managed: ManagedCluster, record: RestoreRecord): Promise<v
   }
   const dropsEvents = record.value.dropsEvents || !eventsFit(record.value, limits);
   const committed: Restore = { ...record.value, phase: 'Clearing', dropsEvents };
+  if (lost.length > 0) committed.lostShards = lost.map(({ name }) => name);
   if (dropsEvents) addNotice(committed, "the snapshot's events do not fit the storage limit, and are left out");
   await record.update(committed);
 }

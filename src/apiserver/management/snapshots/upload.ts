@@ -4,7 +4,7 @@ import type { Buffer } from 'node:buffer';
 import { gzipSync } from 'node:zlib';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { withCause } from '../../../machinery/status/server-causes.ts';
-import { badRequest, conflict, forbidden, type StatusError } from '../../../machinery/status/status.ts';
+import { badRequest, conflict, forbidden, StatusError } from '../../../machinery/status/status.ts';
 import { NoSpaceError, PLAIN_META } from '../../../protocol/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { type Protection, stateOf } from '../../config/protections.ts';
@@ -54,18 +54,22 @@ import { addObject, eventsFit, fitsQuota, isEvent } from './storage-limit.ts';
 /** An upload is abandoned after this long without a part. */
 export const UPLOAD_IDLE_MS = 300_000;
 
-const statusOf = ({ id, phase, parts, partsWritten, message }: RestoreStatus): RestoreStatus => ({
+const statusOf = ({ id, phase, parts, partsWritten, message, lostShards }: RestoreStatus): RestoreStatus => ({
   id,
   phase,
   parts,
   partsWritten,
   message,
+  lostShards,
 });
 
 const expiry = ({ deployment }: ManagedCluster): number => deployment.now().getTime() + UPLOAD_IDLE_MS;
 
 const conflictOf = ({ cluster }: ManagedCluster, why: string): StatusError =>
   conflict(CLUSTER_RESOURCE, cluster.metadata.name, why);
+
+const otherRestore = (managed: ManagedCluster): StatusError =>
+  withCause('OperationInProgress', conflictOf(managed, 'another restore is in progress'));
 
 const overLimit = ({ tenant }: Config, limit: string): Error =>
   forbidden(CLUSTER_RESOURCE, tenant.name, `the snapshot does not fit the cluster's ${limit}`);
@@ -79,7 +83,7 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
   const current = await RestoreRecord.read(tenant);
   if (current !== undefined && (current.value.phase === 'Verified' || isCommitted(current.value))) {
     await resumeRestore(managed, current);
-    throw withCause('OperationInProgress', conflictOf(managed, 'another restore is in progress'));
+    throw otherRestore(managed);
   }
   const { simulatedNodes, kubernetesVersion } = await tenant.config();
   const isClone = managed.url.searchParams.get('clone') === 'true';
@@ -104,7 +108,9 @@ async function begin(managed: SubresourceRequest): Promise<RestoreStatus> {
   if (rejection !== undefined) throw forbidden(CLUSTER_RESOURCE, managed.cluster.metadata.name, rejection);
   await requireNoOperation(managed);
   await admitOperation(managed, 'change');
-  await (current ?? new RestoreRecord(tenant, fresh)).replace(fresh);
+  await (current ?? new RestoreRecord(tenant, fresh)).replace(fresh).catch((error: unknown) => {
+    throw error instanceof StatusError && error.status.code === 409 ? otherRestore(managed) : error;
+  });
   await markRestore(deployment, tenant);
   return fresh;
 }

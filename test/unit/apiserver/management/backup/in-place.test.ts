@@ -29,6 +29,42 @@ it.each(['events', 'leases'])('names the remedy for a cluster that has lost only
   await expect(restore(site, backup, 'dev')).rejects.toThrow(/it has data, .* use "gunwale snapshot restore"/);
 });
 
+describe('a cluster without data whose shard is corrupt', () => {
+  async function corrupt(shard: string): Promise<{ site: Site; backup: BackupFile; token: string }> {
+    const site = await Site.deploy();
+    const token = await site.create('dev', { shards: [shard] });
+    const backup = await site.save();
+    await site.must('DELETE', `/clusters/dev${MAPS}/own-dev`, undefined, token);
+    site.deployment.storage.intercept = (uid) => {
+      if (uid.endsWith(`/${shard}`)) throw new UnavailableError('its database is corrupt');
+    };
+    const { sideGroups } = site.deployment;
+    const { look } = sideGroups;
+    sideGroups.look = async (ref) => (ref.shard === shard ? { state: 'unused', unreachable: [1, 2, 3] } : look(ref));
+    return { site, backup, token };
+  }
+
+  it('is restored without its events shard', async () => {
+    using _errors = vi.spyOn(console, 'error').mockReturnValue();
+    const { site, backup, token } = await corrupt('events');
+    await restore(site, backup, 'dev');
+    expect(await site.status(`/clusters/dev${MAPS}/own-dev`, token)).toBe(200);
+    expect(await site.status(`/clusters/dev${CORE}/events`, token)).toBe(200);
+  });
+
+  it('keeps serving until its leases shard is abandoned, and is then restored', async () => {
+    using _errors = vi.spyOn(console, 'error').mockReturnValue();
+    const { site, backup, token } = await corrupt('leases');
+    await expect(restore(site, backup, 'dev')).rejects.toThrow(/gunwale replicas abandon ID .*--shard leases/);
+    expect(await site.status(`/clusters/dev${MAPS}`, token)).toBe(200);
+    const annotations = { [LOST_REPLICAS_ANNOTATION]: 'leases/1,leases/2,leases/3' };
+    await site.must('PATCH', `${CLUSTERS}/dev`, { metadata: { annotations } });
+    await restore(site, backup, 'dev');
+    expect(await site.status(`/clusters/dev${MAPS}/own-dev`, token)).toBe(200);
+    expect(await site.status('/clusters/dev/apis/coordination.k8s.io/v1/leases', token)).toBe(200);
+  });
+});
+
 describe('a cluster whose replicas are all lost', () => {
   it('is restored in place, and a running isolate forgets what came after the backup', async () => {
     const site = await Site.deploy();

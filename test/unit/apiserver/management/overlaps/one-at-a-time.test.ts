@@ -137,3 +137,12 @@ test('a restore that meets another is told to wait', async () => {
   const { status, body } = await subject.m.call('POST', `${CLUSTERS}/a/restore`);
   expect([status, body.details.causes[0].reason]).toEqual([409, 'OperationInProgress']);
 });
+
+test('of two restores that start at once, the one that loses is told to wait', async () => {
+  const subject = await Subject.start({});
+  const responses = await Promise.all([1, 2].map(() => subject.m.call('POST', `${CLUSTERS}/a/restore`)));
+  expect(responses.map(({ body }) => body.phase ?? body.details.causes[0].reason).sort()).toEqual([
+    'OperationInProgress',
+    'Uploading',
+  ]);
+});
