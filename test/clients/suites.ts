@@ -1,13 +1,12 @@
 import { join } from 'node:path';
 import { nodeRequirements } from '../node/requirements.ts';
-import { CHECKOUT, type Command } from '../runner/execute.ts';
+import type { Command } from '../runner/execute.ts';
 import { networkNamespace, program, python, type Requirement } from '../runner/requirements.ts';
 import { type Result, requireTests, result } from '../runner/result.ts';
 import { node, type Suite, vitest, withCluster } from '../runner/suite.ts';
+import { installPythonClient, PYTHON } from './programs.ts';
 
 const here = import.meta.dirname;
-const VENV = join(CHECKOUT, 'node_modules/.cache/python-client');
-const PYTHON = join(VENV, 'bin/python');
 const ENVTEST_SUITES = ['client', 'cache', 'envtest'].map((name) => `sigs.k8s.io/controller-runtime/pkg/${name}`);
 
 /** Reads the output of `go test -v`, subtests included. */
@@ -53,10 +52,7 @@ export const clientSuites: readonly Suite[] = [
   {
     name: 'python',
     requires: [python],
-    prepare: [
-      ['python3', '-m', 'venv', VENV],
-      [PYTHON, '-m', 'pip', 'install', '--quiet', '--requirement', join(here, 'python/requirements.txt')],
-    ],
+    prepare: installPythonClient,
     command: withCluster([], [PYTHON, join(here, 'python/main.py')]),
     isolate: true,
   },

@@ -216,6 +216,10 @@ describe('a response', () => {
     expect([head.status, head.headers['content-length'], head.text]).toEqual([200, String(8 * MB), '']);
     const packed = await visitor.visit(`${webUrl}gzip`, { headers: { 'accept-encoding': 'gzip' } });
     expect(gunzipSync(packed.bytes).toString()).toBe('packed');
+    const plain = await visitor.visit(`${webUrl}gzip`);
+    expect([plain.headers['content-encoding'], plain.text]).toEqual([undefined, 'packed']);
+    expect((await echo(webUrl, { headers: { 'accept-encoding': 'zstd' } })).headers['accept-encoding']).toBe('zstd');
+    expect((await echo(webUrl)).headers['accept-encoding']).toBeUndefined();
     expect(large.headers['content-security-policy']).toBeUndefined();
   });
 

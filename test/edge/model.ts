@@ -1,11 +1,12 @@
 /** Limits and messages shared by the rig's Node.js side (`platform/`) and its wrapper inside workerd (`runtime/`). */
+import { IDLE_LIMIT_MS, MAX_HEADER_BYTES, MAX_URL_BYTES } from '../../src/protocol/edge.ts';
 import type { Location } from '../../src/protocol/placement.ts';
 
 export const LIMITS = {
   // https://developers.cloudflare.com/workers/platform/limits/
   variableBytes: 5 * 1024,
-  urlBytes: 16 * 1024,
-  headerBytes: 128 * 1024,
+  urlBytes: MAX_URL_BYTES,
+  headerBytes: MAX_HEADER_BYTES,
   // https://developers.cloudflare.com/durable-objects/platform/limits/
   rowBytes: 2_000_000,
   messageBytes: 32 * 1024 * 1024,
@@ -47,6 +48,8 @@ export const DEFAULT_LIMITS: InvocationLimits = {
   connections: 6,
 };
 
+export const SPENDING_CAP = "Exceeded the account's spending cap for Durable Objects.";
+
 /** Starts the console line by which an isolate reports an exceeded limit. */
 export const EXCEEDED = 'edge rig: ';
 /** On a 101 response whose socket leads to an object: a {@link PassedSocket} as JSON. */
@@ -75,6 +78,12 @@ export interface Rules {
   wakeMs: number;
   /** The edge ends a response or WebSocket that is silent for this long. 0: never. */
   idleTimeoutMs: number;
+  /** The edge holds a response's headers until its body has this many bytes, or ends. */
+  heldBytes: number;
+  /** Whether `cf.clientAcceptEncoding` has the client's header, which the edge replaces in any case. */
+  reportsAcceptEncoding: boolean;
+  /** https://developers.cloudflare.com/durable-objects/platform/spend-management/ */
+  atSpendingLimit: boolean;
   /** https://developers.cloudflare.com/network/websockets/ */
   webSockets: boolean;
   /** What the edge holds of a WebSocket to an object before it pauses the sender. */
@@ -100,7 +109,10 @@ export const DEFAULT_RULES: Rules = {
   objectCallsConnect: false,
   zoneWorkers: {},
   wakeMs: 0,
-  idleTimeoutMs: 0,
+  idleTimeoutMs: IDLE_LIMIT_MS,
+  heldBytes: 1,
+  reportsAcceptEncoding: true,
+  atSpendingLimit: false,
   webSockets: true,
   socketWindowBytes: 4 << 20,
   rtt: 0,

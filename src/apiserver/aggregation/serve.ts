@@ -7,6 +7,7 @@ import { isUpgrade, passUpgradeOn } from '../proxy/backend.ts';
 import { answeredHeaders, forwardedHeaders } from '../proxy/headers.ts';
 import { revocableOutbound } from '../proxy/revocable.ts';
 import { plainText } from '../request/error-response.ts';
+import { padded } from '../request/padding.ts';
 import { hasDotSegments } from '../request/url.ts';
 import { identityHeaders, type Peer, peerOf } from './peer.ts';
 
@@ -66,7 +67,8 @@ async function exchange(ctx: RequestContext, peer: Peer): Promise<Response> {
       await answer.body?.cancel();
       return new Response(REDIRECTED, { status: 502 });
     }
-    return new Response(answer.body, { status, statusText, headers: answeredHeaders(headers, request, user) });
+    const passed = new Response(answer.body, { status, statusText, headers: answeredHeaders(headers, request, user) });
+    return ctx.info.verb === 'watch' ? padded(ctx, passed) : passed;
   } catch (error) {
     if (!(error instanceof OutboundError)) throw error;
     return plainText(`error trying to reach service: ${error.reason}`, 503);

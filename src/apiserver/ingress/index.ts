@@ -14,6 +14,7 @@ import type { Tunnels } from '../nodes/tunnel.ts';
 import type { OutboundRequest } from '../outbound/types.ts';
 import { policyFor } from '../policy/bundle.ts';
 import { isWebSocket } from '../proxy/backend.ts';
+import { dropUnacceptedEncoding } from '../proxy/headers.ts';
 import { cleanPath } from '../proxy/proxies.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { endsOnce } from '../request/ends-once.ts';
@@ -88,6 +89,7 @@ export class IngressProxy {
     });
     // A body that is passed on unread stays compressed.
     const passed = new Response(response.body, response);
+    dropUnacceptedEncoding(passed.headers, request);
     keepRedirect(passed.headers, url, found.site.host);
     dropLinkCookie(passed.headers);
     return passed;

@@ -1,6 +1,7 @@
 /** What a visitor sees in place of the application. Anyone may read it, so it names no address or cluster. */
 import { statusHasCause } from '../../machinery/status/server-causes.ts';
 import { StatusError } from '../../machinery/status/status.ts';
+import { UNKNOWN_HOST_PAGE } from '../../protocol/edge.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { answerError, plainText } from '../request/error-response.ts';
 
@@ -13,7 +14,7 @@ export class Page extends Error {
   }
 }
 
-export const unknownHost = (): Page => new Page(404, 'No Ingress is served at this address.');
+export const unknownHost = (): Page => new Page(404, UNKNOWN_HOST_PAGE);
 
 export const overloaded = (): Page =>
   new Page(429, 'This application is getting too many requests. Try again shortly.');

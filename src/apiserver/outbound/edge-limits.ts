@@ -1,5 +1,5 @@
-const MAX_URL_BYTES = 16 << 10;
-const MAX_HEADER_BYTES = 128 << 10;
+import { MAX_HEADER_BYTES, MAX_URL_BYTES } from '../../protocol/edge.ts';
+
 const REJECTIONS: ReadonlySet<number> = new Set([400, 413, 414, 431]);
 
 function excessOf(url: string, headers: HeadersInit | undefined): string | undefined {

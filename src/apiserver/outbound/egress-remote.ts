@@ -34,7 +34,9 @@ export const remoteService = (network: Network): EgressService => ({
     const target = decodeTarget(headers.get(TARGET_HEADER)!);
     if ('close' in target) return network.fetch(url, { ...init, ...UNCACHED });
     const call = { id: crypto.randomUUID(), omit: CACHE_HEADERS.filter((name) => !headers.has(name)) };
-    headers.set(TARGET_HEADER, encodeTarget({ ...target, call }));
+    // An edge in front of the service would replace the header itself.
+    const repeated = { ...target.repeated, 'accept-encoding': [headers.get('accept-encoding') ?? 'identity'] };
+    headers.set(TARGET_HEADER, encodeTarget({ ...target, call, repeated }));
     const sent = { ...init, ...UNCACHED, headers };
     const response = await network.fetch(url, sent);
     if (response.headers.get(CALL_HEADER) === call.id) {

@@ -1,11 +1,13 @@
 import { ANONYMOUS, type UserInfo } from '../../machinery/api/identity.ts';
 import { BRIDGED_HEADER } from '../outbound/egress-protocol.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { acceptEncodingOf, acceptsCoding } from '../request/compression.ts';
 import { asSent } from '../request/repeated.ts';
 import { applySandbox, isForwardedFromLoopback } from '../request/sandbox.ts';
 
-/** Headers of one hop, and cookies. Authentication has removed the identity headers. */
+/** Headers of one hop, cookies, and what the edge replaces. Authentication has removed the identity headers. */
 const WITHHELD: ReadonlySet<string> = new Set([
+  'accept-encoding',
   'connection',
   'content-length',
   'cookie',
@@ -45,7 +47,8 @@ export function forwardedHeaders(request: ClientRequest, user?: UserInfo): Recor
     [...headers].filter(([name]) => !isWithheld(name)).map(([name, value]) => [name, asSent(value)]),
   );
   const cookie = isThroughKubectlProxy(request, user) ? cookiesWithoutGateway(request).join(';').trim() : '';
-  return cookie === '' ? out : { ...out, cookie };
+  const encodings = acceptEncodingOf(request);
+  return { ...out, ...(cookie !== '' && { cookie }), ...(encodings !== null && { 'accept-encoding': encodings }) };
 }
 
 const DROPPED = ['connection', 'keep-alive', 'trailer', 'transfer-encoding', 'upgrade', BRIDGED_HEADER];
@@ -54,6 +57,15 @@ const CORS = ['credentials', 'headers', 'methods', 'origin'].map((part) => `acce
 
 /** What the runtime decodes when a body is read. */
 export const COMPRESSED = /^(gzip|br)$/i;
+
+/** Makes the runtime decode a response that a backend has compressed against the client's wishes. */
+export function dropUnacceptedEncoding(headers: Headers, request: ClientRequest): void {
+  const coding = headers.get('content-encoding') ?? '';
+  // A range of compressed bytes cannot be decoded.
+  if (!COMPRESSED.test(coding) || headers.has('content-range') || acceptsCoding(request, coding)) return;
+  for (const name of ENCODING) headers.delete(name);
+  if (headers.get('etag')?.startsWith('"')) headers.set('etag', `W/${headers.get('etag')}`);
+}
 
 /** Such a page has the origin of `kubectl proxy`, where the console takes no credential, and may need its storage and cookies. */
 const isThroughKubectlProxy = (request: ClientRequest, user: UserInfo | undefined): boolean =>
@@ -64,6 +76,7 @@ export function answeredHeaders(headers: Headers, request: ClientRequest, user?:
   const out = new Headers(headers);
   const isDecoded = request.decodesAnswer === true && COMPRESSED.test(headers.get('content-encoding') ?? '');
   for (const name of [...DROPPED, ...CORS, ...(isDecoded ? ENCODING : [])]) out.delete(name);
+  dropUnacceptedEncoding(out, request);
   if (!isThroughKubectlProxy(request, user)) applySandbox(out);
   return out;
 }

@@ -16,6 +16,7 @@ import type { RequestContext } from '../context/context.ts';
 import { BASE64_LOG_PROTOCOL } from '../outbound/egress-protocol.ts';
 import { OutboundError, type OutboundRequest } from '../outbound/index.ts';
 import { textStart } from '../outbound/response-text.ts';
+import { padded } from '../request/padding.ts';
 import { nodeNameOf } from '../resources/controlled.ts';
 import { isWebSocket } from './backend.ts';
 import { openBridge, switchingProtocols } from './bridge.ts';
@@ -68,6 +69,11 @@ function kubeletQuery(options: JsonObject): string {
 
 /** GET of a pod's log: what the kubelet of its node streams; 204 while it has no node. */
 export async function serveLog(ctx: RequestContext, resource: Resource): Promise<Response> {
+  const response = await logOf(ctx, resource);
+  return readQuery(ctx.url.searchParams, FIELDS).follow === true ? padded(ctx, response) : response;
+}
+
+async function logOf(ctx: RequestContext, resource: Resource): Promise<Response> {
   const { name, namespace } = ctx.info;
   const options = readQuery(ctx.url.searchParams, FIELDS);
   const faults = faultsOf(options);

@@ -63,6 +63,10 @@ export class WatchEncoder {
     return this.#synced ? this.#revision : 0;
   }
 
+  get hasBookmarks(): boolean {
+    return this.#options.allowWatchBookmarks;
+  }
+
   get hasAdvanced(): boolean {
     return this.revision > this.#start;
   }

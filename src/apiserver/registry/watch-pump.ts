@@ -1,15 +1,23 @@
 /** Moves events from a keyspace stream to the client, with backpressure, bookmarks and a time limit. */
 
+import { PADDING_MS } from '../../protocol/edge.ts';
 import type { WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
 import type { SharedAnswer } from '../context/fan-out.ts';
 import { gzipInit } from '../request/compression.ts';
-import type { Encoded } from './encoded-events.ts';
+import { FILLER, type Padding } from '../request/padding.ts';
+import { Encoded } from './encoded-events.ts';
 import type { WatchEncoder } from './watch-encoder.ts';
 import { WatchOutput } from './watch-output.ts';
-import { GzipTransport, HttpTransport, type WatchTransport, WebSocketTransport } from './watch-transports.ts';
+import {
+  GzipTransport,
+  HttpTransport,
+  StoredGzipTransport,
+  type WatchTransport,
+  WebSocketTransport,
+} from './watch-transports.ts';
 
 /** Milliseconds between bookmarks of a watch that asked for them, as upstream's watch cache sends them. */
 const BOOKMARK_MS = 60_000;
@@ -29,12 +37,23 @@ export interface PumpOptions {
   ended: () => void;
 }
 
+export interface StreamOptions {
+  /** Where the front takes once what many watches get. */
+  shared?: SharedAnswer | undefined;
+  compress?: boolean;
+  /** Not for a stream that is shared or compressed. With `bookmark`, it begins with a bookmark and has no other padding. */
+  padding?: Padding | 'bookmark' | undefined;
+}
+
 export class WatchPump {
   readonly #options: PumpOptions;
   #transport: WatchTransport | undefined;
   #output: WatchOutput | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #done = false;
+  #padding: Padding | undefined;
+  /** For the first byte, or to complete a line of spaces. */
+  #owesBookmark = false;
   #last: number | undefined;
   /** Cancels the watches that decide when this one ends. */
   #conditions: AbortController | undefined;
@@ -45,15 +64,18 @@ export class WatchPump {
     this.#options = options;
   }
 
-  /** `shared`: where the front takes once what many watches get. */
-  toStream(contentType: string, shared?: SharedAnswer, compress = false): Response {
+  toStream(contentType: string, { shared, compress = false, padding }: StreamOptions = {}): Response {
     const { readable, writable } = new IdentityTransformStream();
-    const transport = new (compress ? GzipTransport : HttpTransport)(writable, shared);
+    const Transport = compress ? GzipTransport : padding === 'gzip' ? StoredGzipTransport : HttpTransport;
+    const transport = new Transport(writable, shared);
+    this.#padding = padding === 'bookmark' ? undefined : padding;
+    this.#owesBookmark = padding === 'bookmark';
+    if (padding === 'bookmark') this.#options.stream.progress();
     if (shared !== undefined) this.#options.stream.offer?.((events) => this.#share(transport, events));
     this.#run(transport);
     const headers = { 'Content-Type': contentType };
     const all = [...Object.entries(headers), ...(shared ? [[...shared.header]] : [])];
-    return new Response(readable, compress ? gzipInit(all) : { headers: all });
+    return new Response(readable, compress || padding === 'gzip' ? gzipInit(all) : { headers: all });
   }
 
   toWebSocket(text: boolean, protocol: string | undefined): Response {
@@ -88,6 +110,7 @@ export class WatchPump {
   #run(transport: WatchTransport): void {
     const { signal, timeoutMs } = this.#options;
     this.#transport = transport;
+    this.#pad();
     this.#schedule(timeoutMs);
     this.#unregister = shutdown.onEndWatches(this.#end);
     // Not by way of the stream: what another request has woken goes on no more once this one is cut off.
@@ -129,12 +152,16 @@ export class WatchPump {
 
   #forward(events: WatchEvent[] | undefined): Promise<void> | undefined {
     if (events === undefined) this.#stop();
-    else if (!this.#done) this.#send(this.#options.encoder.encode(events));
+    else if (!this.#done) {
+      this.#send(this.#options.encoder.encode(events));
+      if (this.#owesBookmark && this.#padding === undefined) this.#send(this.#options.encoder.bookmark());
+    }
     return this.#output?.written;
   }
 
   #send(parts: readonly Encoded[]): void {
     if (parts.length === 0) return;
+    this.#owesBookmark = false;
     this.#count(parts);
     if (this.#output?.append(parts)) return;
     const output = new WatchOutput(this.#transport!, parts);
@@ -147,6 +174,12 @@ export class WatchPump {
     );
   }
 
+  #pad(): void {
+    if (this.#padding === undefined || this.#output !== undefined) return;
+    this.#send([new Encoded(FILLER[this.#padding], 0)]);
+    this.#owesBookmark = this.#padding === 'space';
+  }
+
   /** Nothing may be encoded that is not taken now: a bookmark would tell of it. */
   #share(transport: HttpTransport, events: WatchEvent[]): boolean {
     if (this.#done || this.#last !== undefined || this.#output !== undefined || !transport.canShare) return false;
@@ -157,12 +190,13 @@ export class WatchPump {
   }
 
   #count(parts: readonly Encoded[]): void {
-    for (const { events } of parts) this.#options.countEvents?.(events);
+    for (const { events } of parts) if (events > 0) this.#options.countEvents?.(events);
   }
 
-  /** One timer serves bookmarks, the lease and the time limit. */
+  /** One timer serves bookmarks, padding, the lease and the time limit. */
   #schedule(remainingMs: number): void {
-    this.#timer = setTimeout(() => this.#tick(remainingMs - BOOKMARK_MS), Math.min(remainingMs, BOOKMARK_MS));
+    const tickMs = this.#padding === undefined || this.#options.encoder.hasBookmarks ? BOOKMARK_MS : PADDING_MS;
+    this.#timer = setTimeout(() => this.#tick(remainingMs - tickMs), Math.min(remainingMs, tickMs));
   }
 
   #tick(remainingMs: number): void {
@@ -171,8 +205,10 @@ export class WatchPump {
     const isDue = timeoutMs >= BOOKMARK_MS || (timeoutMs > LAST_BOOKMARK_MS && encoder.hasAdvanced);
     if (isDue && this.#output === undefined) this.#send(encoder.bookmark());
     watchQuota.renew(lease, lease.bytes);
-    if (remainingMs > 0) this.#schedule(remainingMs);
-    else this.#stop();
+    if (remainingMs > 0) {
+      this.#pad();
+      this.#schedule(remainingMs);
+    } else this.#stop();
   }
 
   /** Whether the last revision has been reached; asks again in a while how far the stream is where it has not. */
@@ -192,7 +228,8 @@ export class WatchPump {
   #stop(): void {
     if (this.#done) return;
     this.#done = true;
-    const { stream, lease, ended } = this.#options;
+    const { stream, lease, ended, encoder, signal } = this.#options;
+    if (this.#owesBookmark && !signal.aborted) this.#send(encoder.bookmark());
     clearTimeout(this.#timer);
     watchQuota.renew(lease, 0);
     stream.close();

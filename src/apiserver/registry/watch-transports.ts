@@ -2,7 +2,7 @@
 
 import { isolateMemory } from '../../util/memory-budget.ts';
 import type { SharedAnswer } from '../context/fan-out.ts';
-import { gzipMember } from '../request/gzip-source.ts';
+import { gzipMember, StoredGzip } from '../request/gzip-source.ts';
 
 /** The runtime copies each write, so this is what a client that stops reading holds of its own. */
 export const SLICE_BYTES = 64 << 10;
@@ -69,6 +69,20 @@ export class GzipTransport extends HttpTransport {
 
   override write(bytes: Uint8Array): Promise<void> {
     return super.write(gzipMember(bytes));
+  }
+}
+
+/** Any write puts bytes on the wire, even an empty one. */
+export class StoredGzipTransport extends HttpTransport {
+  readonly #gzip = new StoredGzip();
+
+  override write(bytes: Uint8Array): Promise<void> {
+    return super.write(this.#gzip.encode(bytes));
+  }
+
+  override close(): void {
+    super.write(this.#gzip.end()).catch(() => undefined);
+    super.close();
   }
 }
 

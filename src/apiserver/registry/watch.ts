@@ -12,14 +12,15 @@ import { remainingMs } from '../policy/issued-credentials.ts';
 import { acceptsGzip } from '../request/compression.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
-import { endpoints, negotiateWatch } from '../request/negotiate.ts';
+import { type Endpoint, endpoints, type Negotiated, negotiateJsonWatch, negotiateWatch } from '../request/negotiate.ts';
+import { needsPadding, paddingFor } from '../request/padding.ts';
 import { collectionPrefix, selectorOf, singleName } from '../resources/keys.ts';
 import { apiChange, isOptional } from './api-change.ts';
 import { openAwaited, openTelling } from './awaited-watch.ts';
 import { withCustomFields } from './custom-fields.ts';
 import { definitionChange } from './definition-watch.ts';
 import { WatchEncoder } from './watch-encoder.ts';
-import { WatchPump } from './watch-pump.ts';
+import { type StreamOptions, WatchPump } from './watch-pump.ts';
 
 /**
  * Heap of an idle watch with a socket of its own, rounded up so that a full quota stays under 96 MB with the 8 KiB that the
@@ -48,14 +49,16 @@ function watchStart({ resourceVersion, sendInitialEvents }: ListOptions): WatchR
  * timeout comes or history is gone, as chunked HTTP or as WebSocket messages when the client asks to upgrade.
  */
 export async function serveWatch(ctx: RequestContext, resource: Resource): Promise<Response> {
-  const form = negotiateWatch(
-    ctx.request.headers.get('accept'),
-    resource.custom ? endpoints.custom : endpoints.collection,
-  );
+  const preferred = negotiateWatch(ctx.request.headers.get('accept'), endpointOf(resource));
   const protocols = offeredProtocols(ctx.request.headers);
   if (protocols.length > 1) throw badRequest('a watch chooses no subprotocol: offer one at most');
   const options = parseListOptions(ctx.url.searchParams, resource, true, isEnabled(ctx.config, 'WatchList'));
   const request = watchRequest(ctx, resource, options);
+  const isWebSocket = ctx.request.headers.get('upgrade')?.toLowerCase() === 'websocket';
+  const compress = isCompressed(ctx, options);
+  // A compressed watch begins with a list and its bookmark, and gets further bookmarks.
+  const { form, padding } =
+    isWebSocket || compress ? { form: preferred } : paddedForm(ctx, resource, preferred, options);
   const encoder = new WatchEncoder(ctx, resource, form, options, request.start.type === 'initial');
   const { stream, lease } = await openWithinQuota(withCustomFields(ctx, resource), request, idleBytes(ctx, resource));
   const pump = new WatchPump({
@@ -72,9 +75,25 @@ export async function serveWatch(ctx: RequestContext, resource: Resource): Promi
   const { config } = ctx;
   if (config && bare && isOptional(resource)) pump.endAt((signal) => apiChange(bare, config, signal));
   if (issued && bare) pump.endOn((signal) => revocationOf(issued, bare, signal));
-  return ctx.request.headers.get('upgrade')?.toLowerCase() === 'websocket'
+  return isWebSocket
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
-    : pump.toStream(form.contentType, ctx.fanOut?.answerTo(ctx.request), isCompressed(ctx, options));
+    : pump.toStream(form.contentType, { shared: ctx.fanOut?.answerTo(ctx.request), compress, padding });
+}
+
+const endpointOf = ({ custom }: Resource): Endpoint => (custom ? endpoints.custom : endpoints.collection);
+
+/** Uncompressed protobuf has no room for padding. It gets bookmarks instead, or else JSON if the client accepts that too. */
+function paddedForm(
+  ctx: RequestContext,
+  resource: Resource,
+  form: Negotiated,
+  { allowWatchBookmarks }: ListOptions,
+): { form: Negotiated } & Pick<StreamOptions, 'padding'> {
+  const padding = paddingFor(ctx, form.mediaType);
+  if (padding !== undefined || !needsPadding(ctx)) return { form, padding };
+  if (allowWatchBookmarks) return { form, padding: 'bookmark' };
+  const json = negotiateJsonWatch(ctx.request.headers.get('accept'), endpointOf(resource));
+  return json !== undefined && json.as?.kind === form.as?.kind ? { form: json, padding: 'space' } : { form };
 }
 
 /** Only a watch that streams a list. */

@@ -6,11 +6,20 @@ export const GZIP_THRESHOLD: number = 128 << 10;
 
 type Negotiating = Pick<ClientRequest, 'headers' | 'cf'>;
 
-/** Cloudflare and `wrangler dev` replace the header with their own, and pass the client's in `cf`. */
-function codingsOf({ headers, cf }: Negotiating): string[] {
-  const accepted = String(cf?.clientAcceptEncoding ?? headers.get('accept-encoding') ?? '');
-  return accepted.split(',').map((coding) => coding.trim());
+/** The local TLS proxy names no data center. */
+export const hasPassedEdge = ({ cf }: Pick<ClientRequest, 'cf'>): boolean => Boolean(cf?.colo);
+
+/**
+ * The client's `Accept-Encoding`, or null if it sent none. Cloudflare and `wrangler dev` replace the header with their own,
+ * and pass the client's in `cf`. Without that, the header may still be theirs.
+ */
+export function acceptEncodingOf(request: Negotiating): string | null {
+  const original = request.cf?.clientAcceptEncoding as string | undefined;
+  return original === undefined && !hasPassedEdge(request) ? request.headers.get('accept-encoding') : original || null;
 }
+
+const codingsOf = (request: Negotiating): string[] =>
+  (acceptEncodingOf(request) ?? '').split(',').map((coding) => coding.trim());
 
 function qualityOf(codings: readonly string[], ...names: string[]): number {
   const qualities = codings
@@ -22,10 +31,19 @@ function qualityOf(codings: readonly string[], ...names: string[]): number {
 /** For objects and discovery: only the bare token counts. */
 export const acceptsGzip = (request: Negotiating): boolean => codingsOf(request).includes('gzip');
 
-/** For OpenAPI: in any case, with any quality above zero. */
-export function allowsGzip(request: Negotiating): boolean {
+function allows(request: Negotiating, name: string): boolean {
   const codings = codingsOf(request).map((coding) => coding.toLowerCase());
-  return qualityOf(codings, 'gzip') > 0;
+  return qualityOf(codings, name) > 0;
+}
+
+/** For OpenAPI: in any case, with any quality above zero. */
+export const allowsGzip = (request: Negotiating): boolean => allows(request, 'gzip');
+
+/** For a backend's response. As in RFC 9110, `*` stands for the codings that the header does not name. */
+export function acceptsCoding(request: Negotiating, coding: string): boolean {
+  const name = coding.toLowerCase();
+  const isNamed = codingsOf(request).some((each) => each.split(';')[0]!.trim().toLowerCase() === name);
+  return allows(request, isNamed ? name : '*');
 }
 
 /** For metrics: `identity` wins a tie. */

@@ -44,6 +44,42 @@ export class GzipSource implements BodySource {
   }
 }
 
+const MAX_STORED_BYTES = 0xffff;
+const BLOCK_HEADER_BYTES = 5;
+
+/**
+ * Frames an open-ended body as one gzip member, without compressing it. OkHttp reads no second member, and a compressor
+ * would take memory for each open response.
+ */
+export class StoredGzip {
+  #hasBegun = false;
+  #checksum = 0;
+  #length = 0;
+
+  /** Never empty. It ends with an empty block, at which Go's reader returns the data. */
+  encode(bytes: Uint8Array): Uint8Array {
+    const blocks = Math.ceil(bytes.length / MAX_STORED_BYTES) + 1;
+    const header = this.#hasBegun ? [] : HEADER;
+    const framed = new Uint8Array(header.length + blocks * BLOCK_HEADER_BYTES + bytes.length);
+    framed.set(header);
+    for (let block = 0, at = header.length; block < blocks; block++) {
+      const data = bytes.subarray(block * MAX_STORED_BYTES, (block + 1) * MAX_STORED_BYTES);
+      // RFC 1951: type 0, then the length and its complement.
+      framed.set(littleEndian(data.length | (~data.length << 16)), at + 1);
+      framed.set(data, at + BLOCK_HEADER_BYTES);
+      at += BLOCK_HEADER_BYTES + data.length;
+    }
+    this.#hasBegun = true;
+    this.#length += bytes.length;
+    if (bytes.length > 0) this.#checksum = crc32(bytes, this.#checksum);
+    return framed;
+  }
+
+  end(): Uint8Array {
+    return Uint8Array.of(...(this.#hasBegun ? [] : HEADER), ...trailer(this.#checksum, this.#length));
+  }
+}
+
 const members = new WeakMap<Uint8Array, Uint8Array>();
 
 /**

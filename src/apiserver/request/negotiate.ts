@@ -153,10 +153,10 @@ function accepts(clause: Clause, type: MediaType, endpoint: Endpoint): Negotiate
   };
 }
 
-function choose(header: string, endpoint: Endpoint): Negotiated | undefined {
+function choose(header: string, endpoint: Endpoint, types: readonly MediaType[] = mediaTypes): Negotiated | undefined {
   if (header === '') return { mediaType: JSON_TYPE, contentType: JSON_TYPE, pretty: false };
   for (const clause of parseAccept(header)) {
-    for (const type of mediaTypes) {
+    for (const type of types) {
       const [main, sub] = type.split('/');
       const matches =
         (clause.type === main && (clause.subtype === sub || clause.subtype === '*')) ||
@@ -229,6 +229,12 @@ export function negotiateWatch(accept: string | null, endpoint: Endpoint): Negot
   if (chosen.mediaType === YAML_TYPE) throw noAcceptedRepresentation(streamTypes);
   if (chosen.mediaType === JSON_TYPE) return chosen.pretty ? { ...chosen, pretty: false } : chosen;
   return { ...chosen, pretty: false, contentType: `${chosen.mediaType};stream=watch` };
+}
+
+/** Undefined if the client does not accept JSON. */
+export function negotiateJsonWatch(accept: string | null, endpoint: Endpoint): Negotiated | undefined {
+  const chosen = choose(accept ?? '', endpoint, [JSON_TYPE]);
+  return chosen && { ...chosen, pretty: false };
 }
 
 /**

@@ -1,4 +1,4 @@
-/** Stands for Cloudflare's edge: ends TLS, checks request sizes, sets `request.cf` and picks a Worker isolate. */
+/** Stands for Cloudflare's edge: ends TLS, checks sizes, sets `request.cf`, picks a Worker isolate, and holds or ends quiet responses. */
 import { once } from 'node:events';
 import { type ClientRequest, request as httpRequest, type IncomingMessage, type OutgoingHttpHeaders } from 'node:http';
 import {
@@ -95,13 +95,17 @@ export class EdgeProxy {
       const { upstream } = await this.#forward(request, response, framingOf(request));
       request.pipe(upstream);
       const [reply] = (await once(upstream, 'response')) as [IncomingMessage];
-      response.writeHead(reply.statusCode!, responseHeaders(reply));
-      // Sends the headers now. `flushHeaders` would encode their bytes as UTF-8 again.
-      if (request.httpVersionMajor === 1) response.write('', 'latin1');
       reply.on('error', (error) => response.destroy(error));
       reply.on('end', () => request.unpipe().resume());
-      reply.pipe(response);
-      this.#endWhenIdle(response, reply);
+      this.#endWhenIdle(response, reply, request);
+      hold(reply, this.#options.rules.heldBytes, (held) => {
+        if (response.destroyed || response.stream?.destroyed) return;
+        response.writeHead(reply.statusCode!, responseHeaders(reply));
+        // Sends the headers now. `flushHeaders` would encode their bytes as UTF-8 again.
+        if (request.httpVersionMajor === 1) response.write('', 'latin1');
+        for (const chunk of held) response.write(chunk);
+        reply.pipe(response);
+      });
     } catch (error) {
       response.writeHead(statusOf(error), { 'content-type': 'text/plain' }).end(`edge rig: ${error}\n`);
       request.unpipe().resume();
@@ -158,7 +162,7 @@ export class EdgeProxy {
   #endWhenIdle(client: Writable, ...sources: Readable[]): void {
     const { idleTimeoutMs } = this.#options.rules;
     if (idleTimeoutMs === 0) return;
-    const timer = setTimeout(() => client.destroy(), idleTimeoutMs);
+    const timer = setTimeout(() => client.destroy(new Error('silent for too long')), idleTimeoutMs).unref();
     for (const source of sources) source.on('data', () => timer.refresh());
     client.once('close', () => clearTimeout(timer));
   }
@@ -175,7 +179,7 @@ export class EdgeProxy {
     const id = this.#requests++;
     const closed = this.#track(id, client);
     const worker = this.#workerFor(request, id);
-    const cf = JSON.stringify({ ...cfOf(request, worker), edgeRequest: id });
+    const cf = JSON.stringify({ ...cfOf(request, worker, this.#options.rules), edgeRequest: id });
     const upstream = httpRequest({
       host: '127.0.0.1',
       port: await this.#options.portOf(worker.name),
@@ -208,6 +212,21 @@ export class EdgeProxy {
     if (worker === undefined) throw new Rejection(400, `${ISOLATE_HEADER} must be from 0 to ${workers.length - 1}`);
     return worker;
   }
+}
+
+/** Calls `release` with the start of the body, once that has so many bytes or is complete. */
+function hold(body: Readable, bytes: number, release: (held: Buffer[]) => void): void {
+  const held: Buffer[] = [];
+  const finish = (): void => {
+    body.off('data', take).off('end', finish);
+    release(held);
+  };
+  const take = (chunk: Buffer): void => {
+    held.push(chunk);
+    if (held.reduce((sum, { length }) => sum + length, 0) >= bytes) finish();
+  };
+  if (bytes === 0) release(held);
+  else body.on('data', take).on('end', finish);
 }
 
 function statusOf(error: unknown): number {

@@ -3,7 +3,7 @@ import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Http2ServerRequest } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
 import { cfBlob } from '../../../src/local/tls-proxy/request-head.ts';
-import { LIMITS, type Party } from '../model.ts';
+import { LIMITS, type Party, type Rules } from '../model.ts';
 import { GEOGRAPHY } from './regions.ts';
 
 /** Number of the Worker isolate that is to serve a request. */
@@ -37,6 +37,8 @@ export function forwardedHeaders(rawHeaders: string[]): OutgoingHttpHeaders {
     const name = rawHeaders[i]!.toLowerCase();
     if (!HOP_BY_HOP.test(name) && !RESERVED.test(name)) headers.append(name, rawHeaders[i + 1]!);
   }
+  // https://developers.cloudflare.com/speed/optimization/content/compression/
+  headers.set('accept-encoding', 'br, gzip');
   return Object.fromEntries(headers);
 }
 
@@ -44,11 +46,12 @@ export function responseHeaders({ headers }: IncomingMessage): OutgoingHttpHeade
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !HOP_BY_HOP.test(name)));
 }
 
-export function cfOf(request: Http2ServerRequest, worker: Party): object {
+export function cfOf(request: Http2ServerRequest, worker: Party, rules: Rules): object {
   const certificate = (request.socket as TLSSocket).getPeerX509Certificate()?.raw;
   return {
     ...GEOGRAPHY[worker.region],
     httpProtocol: request.httpVersionMajor === 2 ? 'HTTP/2' : 'HTTP/1.1',
+    clientAcceptEncoding: rules.reportsAcceptEncoding ? request.headers['accept-encoding'] : undefined,
     ...JSON.parse(cfBlob(certificate ? [certificate] : [])),
     ...JSON.parse(String(request.headers[CF_HEADER] ?? '{}')),
   };

@@ -1,5 +1,5 @@
 /** Latency and faults between two parties. */
-import { faultsBetween, latencyMs, type Party } from '../model.ts';
+import { faultsBetween, latencyMs, type Party, SPENDING_CAP } from '../model.ts';
 import { tick } from './clock.ts';
 import { isolate } from './isolate.ts';
 
@@ -18,6 +18,8 @@ export async function travel(from: Party, to: Party): Promise<void> {
 }
 
 export function injectedError(caller: Party, callee: Party, isCall = false): Error | undefined {
+  // Messages on an open socket are not blocked.
+  if (isCall && isolate.rules.atSpendingLimit) return new Error(SPENDING_CAP);
   const fault = faultsBetween(isolate.rules, caller, callee).find(
     ({ kind, attempts }) => kind !== 'slow' && (attempts === undefined || (isCall && attempts > 0)),
   );

@@ -2,7 +2,7 @@
  * Row size, database size and row counts of a Durable Object's SQLite.
  * https://developers.cloudflare.com/durable-objects/platform/limits/
  */
-import { LIMITS } from '../model.ts';
+import { LIMITS, SPENDING_CAP } from '../model.ts';
 import { tickWhenSettled } from './clock.ts';
 import { charge, isolate, totalSize } from './isolate.ts';
 
@@ -14,6 +14,7 @@ export function limitStorage(storage: DurableObjectStorage, name: string): void 
   for (const api of [storage, storage.kv, storage.sql]) failIfDamaged(api, name);
   const setAlarm = storage.setAlarm.bind(storage);
   storage.setAlarm = (time, options) => {
+    if (isolate.rules.atSpendingLimit) return Promise.reject(new Error(SPENDING_CAP));
     charge('rowsWritten', name);
     const fault = isolate.rules.alarms.find(({ to }) => new RegExp(to).test(name));
     if (fault === undefined) return setAlarm(time, options);
@@ -27,6 +28,7 @@ function failIfDamaged(api: object, name: string): void {
   for (const method of ['get', 'list', 'put', 'exec'].filter((one) => one in api)) {
     const original = methods[method]!.bind(api);
     methods[method] = (...args) => {
+      if (isolate.rules.atSpendingLimit) throw new Error(SPENDING_CAP);
       if (isolate.rules.damaged.includes(name)) throw new Error('database disk image is malformed: SQLITE_CORRUPT');
       return original(...args);
     };

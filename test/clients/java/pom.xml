@@ -1,0 +1,13 @@
+<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>dev.gunwale</groupId>
+  <artifactId>client-tests</artifactId>
+  <version>0</version>
+  <dependencies>
+    <dependency>
+      <groupId>io.kubernetes</groupId>
+      <artifactId>client-java</artifactId>
+      <version>26.0.0</version>
+    </dependency>
+  </dependencies>
+</project>
