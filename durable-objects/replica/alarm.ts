@@ -1,10 +1,9 @@
+import { LOST_ALARM_MS } from '../../src/protocol/edge.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { elapsedSince } from '../../src/util/elapsed.ts';
 
 /** An immediate alarm that has not fired after this long is set once more, in case it was lost. */
 const OVERDUE_MS = 1_000;
-/** Alarms can be a minute late, and setting one again postpones it. */
-const LOST_MS = 65_000;
 
 /** The object's one alarm, shared by scheduled housekeeping and by calls that need a new chain of invocations. */
 export class Alarm {
@@ -25,7 +24,7 @@ export class Alarm {
   immediately(): void {
     if (this.#timer !== undefined || this.#disabled) return;
     if (this.#pending === 'immediate') {
-      if (elapsedSince(this.#at) >= LOST_MS) this.#setImmediate();
+      if (elapsedSince(this.#at) >= LOST_ALARM_MS) this.#setImmediate();
       this.#onOverdue?.();
       return;
     }

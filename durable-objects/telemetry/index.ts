@@ -1,4 +1,5 @@
 import { CREATION_PATH, type CreationRequest } from '../../src/protocol/creation.ts';
+import { LOST_ALARM_MS } from '../../src/protocol/edge.ts';
 import { generationOfName, isStandIn, tenantOfName } from '../../src/protocol/loops-object.ts';
 import { logLimited } from '../../src/protocol/platform-errors.ts';
 import { AUDIT_ERRORS, type MetricsReport } from '../../src/protocol/telemetry.ts';
@@ -120,12 +121,12 @@ export class TelemetryObject {
     if (traffic !== undefined) await this.#link?.record({ uid: this.#uid, traffic });
   }
 
-  /** An earlier alarm stays, because setting one is billed as a row. A running alarm schedules the next itself. */
+  /** An earlier alarm stays unless it is lost, because setting one is billed as a row. A running alarm schedules the next itself. */
   async #schedule(auditDelay: number | undefined, readingAt = this.#metrics.usage()?.dueAt): Promise<void> {
     const now = Date.now();
     const at = Math.min(now + (auditDelay ?? Infinity), (this.#link && readingAt) ?? Infinity);
     if (at === Infinity || this.#inAlarm) return;
     const [next, current] = [Math.max(at, now) + 1, await this.#storage.getAlarm()];
-    if (current === null || current > next) await this.#storage.setAlarm(next);
+    if (current === null || current > next || current < now - LOST_ALARM_MS) await this.#storage.setAlarm(next);
   }
 }

@@ -11,6 +11,7 @@ import {
 } from '../protocol/keyspace.ts';
 import { type Answer, decodeAnswer, type Status } from '../protocol/messages.ts';
 import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
+import { noteSpendingLimit } from '../protocol/spending-limit.ts';
 import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../protocol/storage-fault.ts';
 import { elapsedSince } from '../util/elapsed.ts';
 import { ResponseTooLargeError } from './bounded-get.ts';
@@ -119,6 +120,8 @@ export class Calls {
       // A leader with older code cannot check preconditions.
       if (answer?.status === 'malformed' && call.operation === 'proposeif') throw new PreconditionError(0);
       if (answer !== undefined) throwFinal(answer);
+      // It holds for every replica.
+      if (noteSpendingLimit(progress.fault)) throw progress.fault;
       if (now() >= deadline && progress.failures + 1 >= MIN_ATTEMPTS) break;
       const before = progress.target;
       if (!progress.repeat) await this.#next(progress, answer);

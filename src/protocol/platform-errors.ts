@@ -1,6 +1,7 @@
 /** Errors of calls to Durable Objects: the flags that the runtime sets on them, and a rate-limited log. */
 import { LRUCache } from 'lru-cache';
 import { redacted } from '../util/redact.ts';
+import { noteSpendingLimit } from './spending-limit.ts';
 
 const LOG_INTERVAL_MS = 10_000;
 const MAX_SOURCES = 256;
@@ -34,6 +35,7 @@ const sources = new LRUCache<string, { loggedAt: number; suppressed: number }>({
  * call and must hold no request data. Of the error only its name, message and flags are logged.
  */
 export function logPlatformError(source: string, error: unknown): void {
+  noteSpendingLimit(error);
   const key = `${source} failed${kindOf(error)}`;
   const now = Date.now();
   const last = sources.get(key);

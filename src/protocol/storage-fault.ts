@@ -1,12 +1,14 @@
 /** Failures of a replica's database. A response carries the code in place of a revision, which earlier releases ignore. */
 import { UnavailableError } from './keyspace.ts';
 import type { Answer } from './messages.ts';
+import { SPENDING_LIMIT, SPENDING_LIMIT_ERROR } from './spending-limit.ts';
 
 /** A code is the position here plus one. The runtime names SQLite's result only in the message. */
 const FAULTS: readonly [result: RegExp, description: string][] = [
   [/SQLITE_FULL|database or disk is full/, 'its disk is full'],
   [/SQLITE_CORRUPT|SQLITE_NOTADB|disk image is malformed/, 'its database has a corrupt page: replace the replica'],
   [/SQLITE_IOERR|disk I\/O error/, 'its disk reports an I/O error'],
+  [SPENDING_LIMIT_ERROR, SPENDING_LIMIT],
 ];
 
 export const CORRUPT = 2;

@@ -24,6 +24,7 @@ import {
 } from '../../protocol/keyspace.ts';
 import { ReplacedError } from '../../protocol/loops-generation.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
+import { isAtSpendingLimit, noteSpendingLimit, SPENDING_LIMIT } from '../../protocol/spending-limit.ts';
 import { StorageFaultError } from '../../protocol/storage-fault.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
@@ -38,9 +39,18 @@ function storageLost({ message }: StorageLostError): StatusError {
   return withCause('StorageLost', error);
 }
 
+/** A write whose outcome is unknown keeps its 504. Without Retry-After, clients report it at once. */
+function spendingLimit(failure: unknown): StatusError {
+  const error = (failure instanceof OutcomeUnknownError ? timeout : serviceUnavailable)(SPENDING_LIMIT);
+  error.headers.Warning = `299 - "${SPENDING_LIMIT}"`;
+  return withCause('SpendingLimit', error);
+}
+
 /** What a client is told of an error that is not a StatusError; undefined for faults of the server's own. */
 function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof StatusError) return error;
+  const isUnreachable = error instanceof UnavailableError || error instanceof OutcomeUnknownError;
+  if (noteSpendingLimit(error) || (isUnreachable && isAtSpendingLimit())) return spendingLimit(error);
   if (error instanceof FutureRevisionError) return resourceVersionTooLarge(error.requested, error.current);
   if (error instanceof CompactedError) return expired('The resourceVersion for the provided list is too old.');
   if (error instanceof StorageFaultError) return plainError(error.message);

@@ -4,6 +4,7 @@ import type { StatusError } from './status.ts';
 export type ServerCause =
   | 'ClusterSuspended'
   | 'OperationInProgress'
+  | 'SpendingLimit'
   | 'StorageLost'
   | 'RootKeyMissing'
   | 'RootKeyMismatch'

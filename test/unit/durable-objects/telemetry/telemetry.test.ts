@@ -8,6 +8,7 @@ import { MAX_METRICS_BYTES } from '../../../../src/protocol/series-limit.ts';
 import { MAX_SERIES, type MetricsReport } from '../../../../src/protocol/telemetry.ts';
 import { renderFamilies } from '../../../support/metrics.ts';
 import { infoOf } from '../../apiserver/authn/support.ts';
+import { MemoryTelemetry } from '../../apiserver/management/usage/support.ts';
 
 function documentsOver(rows = new Map<string, unknown>()): Documents {
   return new Documents({
@@ -24,6 +25,20 @@ it('splits a large document into rows and leaves none behind', () => {
   expect([rows.size, documents.get<string>('a')?.length]).toEqual([6, 3_000_000]);
   documents.put('a', 'small');
   expect([rows.size, documents.get('a')]).toEqual([1, 'small']);
+});
+
+it.each([
+  [30_000, false],
+  [86_400_000, true],
+])('an audit event meets an alarm that is %i ms overdue, which it replaces: %s', async (overdueMs, replaces) => {
+  const telemetry = new MemoryTelemetry();
+  const overdue = Date.now() - overdueMs;
+  telemetry.alarms.set('cluster', overdue);
+  await telemetry.env.TELEMETRY.getByName('cluster').fetch('https://object/v1/audit', {
+    method: 'POST',
+    body: '["{}"]',
+  });
+  expect(telemetry.alarms.get('cluster')! > overdue).toBe(replaces);
 });
 
 describe('metrics of several isolates', () => {
