@@ -11,6 +11,7 @@ import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import { type Status, statusOf } from '../local/version-report.ts';
 import { type ServerCause, statusHasCause } from '../machinery/status/server-causes.ts';
+import { edgeRejection } from './edge-rejection.ts';
 import type { ExecPlugin } from './exec-plugin.ts';
 
 const REQUEST_MS = 30_000;
@@ -52,7 +53,7 @@ export function trustOptions({ authority, insecure, serverName }: Target): Agent
 export interface TransferOptions {
   /** Anything but bytes and streams is sent as JSON. */
   body?: object | Uint8Array | Readable | undefined;
-  headers?: Record<string, string>;
+  headers?: Record<string, string | string[]>;
   signal?: AbortSignal;
 }
 
@@ -66,8 +67,9 @@ export interface Transfer {
 export class RequestError extends UsageError {
   readonly status: number | undefined;
 
-  constructor(status: number | undefined, reason: string) {
+  constructor(status: number | undefined, reason: string, cause?: unknown) {
     super(`${status ?? 'The cluster cannot be reached'}: ${oneLine(reason)}`);
+    if (cause !== undefined) this.cause = cause;
     this.status = status;
   }
 }
@@ -82,8 +84,13 @@ export class ApiError extends RequestError {
   }
 }
 
+/** A setting or limit of the Cloudflare account has stopped the request, so repeating it cannot help. The message has the remedy. */
+export class BlockedError extends RequestError {}
+
+/** Never true of a {@link BlockedError}, whose status does not mean what the cluster's would. */
 export function hasStatus(error: unknown, ...statuses: number[]): boolean {
-  return error instanceof RequestError && error.status !== undefined && statuses.includes(error.status);
+  if (!(error instanceof RequestError) || error instanceof BlockedError) return false;
+  return error.status !== undefined && statuses.includes(error.status);
 }
 
 export function hasCause(error: unknown, ...causes: ServerCause[]): boolean {
@@ -162,7 +169,7 @@ export class Client {
     const decoded =
       response.headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response;
     if (response.statusCode! < 300) return { headers: response.headers, body: decoded };
-    throw errorOf(response.statusCode, await text(decoded).catch(this.#failed));
+    throw errorOf(response, await text(decoded).catch(this.#failed));
   }
 
   #send(
@@ -186,7 +193,7 @@ export class Client {
     });
   }
 
-  #options({ identity, authorization }: Partial<Credentials>, headers: Record<string, string>): RequestOptions {
+  #options({ identity, authorization }: Partial<Credentials>, headers: TransferOptions['headers']): RequestOptions {
     return {
       agent: this.#agent,
       ...trustOptions(this.target),
@@ -205,7 +212,7 @@ export class Client {
   readonly #failed = (error: NodeJS.ErrnoException): never => {
     if (error instanceof UsageError) throw error;
     const reason = error.name === 'AbortError' ? `no response within ${this.#timeoutMs / 1000} s` : error.message;
-    throw new RequestError(undefined, reason || String(error.code));
+    throw new RequestError(undefined, reason || String(error.code), error);
   };
 }
 
@@ -220,7 +227,11 @@ const excerpt = (content: string): string =>
     .trim()
     .slice(0, 300);
 
-function errorOf(status: number | undefined, content: string): RequestError {
+function errorOf({ statusCode: status, headers }: IncomingMessage, content: string): RequestError {
   const body = statusOf(content);
+  const remedy = statusHasCause(body, 'SpendingLimit')
+    ? body?.message
+    : !body?.message && edgeRejection(headers, content);
+  if (remedy) return new BlockedError(status, remedy);
   return body ? new ApiError(status, body.message, body.details) : new RequestError(status, excerpt(content));
 }

@@ -3,6 +3,7 @@ import * as v from 'valibot';
 import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import type { WranglerConfig } from '../local/wrangler.ts';
+import { selectedAccountId } from './deploy/folder-login.ts';
 import { query } from './deploy/wrangler.ts';
 import { send } from './http.ts';
 
@@ -45,17 +46,25 @@ export class LookupError extends UsageError {
   }
 }
 
+const zonesSchema = v.array(v.object({ status: v.optional(v.string()) }));
+
+export type Zone = v.InferOutput<typeof zonesSchema>[number];
+
 export interface Account {
   id: string;
+  /** Undefined if the login may not read it. */
+  name: string | undefined;
+  /** Those with exactly this name that the login can see. Throws LookupError. */
+  zones(name: string): Promise<Zone[]>;
   /** `path` is below `/accounts/ID/`. Throws LookupError. */
   get<T>(path: string, schema: v.GenericSchema<unknown, T>): Promise<T>;
   change(method: 'PATCH' | 'DELETE', path: string, body?: object): Promise<unknown>;
 }
 
-/** The account of the configuration, or else the login's only one. Throws UsageError. */
+/** The account of the configuration, or else the login's only one, or the one that was chosen in this folder. Throws UsageError. */
 export async function openAccount(config: WranglerConfig): Promise<Account> {
   let headers = await loginHeaders(config);
-  const id = config.account_id ?? (await onlyAccountId(config));
+  const id = config.account_id ?? (await loginAccountId(config));
   const base = `${baseUrl(config)}/accounts/${encodeURIComponent(id)}/`;
   let renewal: Promise<Headers> | undefined;
   async function authorized<T>(request: ApiRequest, schema: v.GenericSchema<unknown, T>): Promise<T> {
@@ -71,8 +80,14 @@ export async function openAccount(config: WranglerConfig): Promise<Account> {
       return call(request, headers, schema);
     }
   }
+  const details = call({ method: 'GET', url: base.slice(0, -1) }, headers, v.object({ name: v.string() }));
   return {
     id,
+    name: (await details.catch(() => undefined))?.name,
+    zones: (name) => {
+      const url = `${baseUrl(config)}/zones?${new URLSearchParams({ name, 'account.id': id })}`;
+      return authorized({ method: 'GET', url }, zonesSchema);
+    },
     get: (path, schema) => authorized({ method: 'GET', url: base + path }, schema),
     change: (method, path, body) => authorized({ method, url: base + path, body }, v.unknown()),
   };
@@ -90,9 +105,10 @@ async function loginHeaders(config: WranglerConfig): Promise<Headers> {
     : { ...custom.output, 'x-auth-key': credentials.key, 'x-auth-email': credentials.email };
 }
 
-async function onlyAccountId(config: WranglerConfig): Promise<string> {
+async function loginAccountId(config: WranglerConfig): Promise<string> {
   const { accounts } = await query<{ accounts: { id: string }[] }>(config, ['whoami']);
-  if (accounts.length === 1) return accounts[0]!.id;
+  const account = accounts.length === 1 ? accounts[0] : accounts.find(({ id }) => id === selectedAccountId());
+  if (account !== undefined) return account.id;
   throw new UsageError(
     `Your login has ${accounts.length} Cloudflare accounts: choose one with --account-id (${accounts.map(({ id }) => id).join(', ')}).`,
   );

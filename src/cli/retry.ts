@@ -1,9 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { BlockedError } from './client.ts';
 
 const FIRST_PAUSE_MS = 100;
 const MAX_PAUSE_MS = 2000;
 
-/** Repeats `attempt` until it succeeds. Throws its last error at the timeout, or one that `retryable` rejects. */
+/** Repeats `attempt` until it succeeds. Throws its last error at the timeout, a BlockedError, or one that `retryable` rejects. */
 export async function retry<T>(
   timeoutMs: number,
   attempt: () => Promise<T>,
@@ -14,7 +15,7 @@ export async function retry<T>(
     try {
       return await attempt();
     } catch (error) {
-      if (Date.now() >= deadline || !retryable(error)) throw error;
+      if (Date.now() >= deadline || error instanceof BlockedError || !retryable(error)) throw error;
     }
     await sleep(pause);
   }

@@ -1,10 +1,11 @@
 /** Routes a request for a host below the ingress domain. No API route is served there. */
 import { clusterIdIn, DEFAULT_CLUSTER_ID, tenantOfLabel } from '../apiserver/config/ingress-names.ts';
 import { confineToHost } from '../apiserver/ingress/headers.ts';
-import { errorPage, unknownHost } from '../apiserver/ingress/page.ts';
+import { errorPage, Page, unknownHost } from '../apiserver/ingress/page.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
+import { PROBE_LABEL, probePage } from '../protocol/edge.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -26,6 +27,9 @@ export async function serveIngress(
 ): Promise<Response> {
   try {
     if (isClearText(original)) return Response.redirect(original.url.replace('http:', 'https:'), 308);
+    const status = label.startsWith(PROBE_LABEL) ? label.slice(PROBE_LABEL.length) : '';
+    const page = probePage(status);
+    if (page !== undefined) throw new Page(Number(status), page);
     const runtime = await runtimeFor(deployment, label);
     const { doubts } = runtime;
     try {

@@ -7,6 +7,7 @@ import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { CLUSTER_PATH, VERSION_PATH } from '../apiserver/tenants/management.ts';
 import { ROLLBACK_PATH } from '../apiserver/tenants/rollback.ts';
 import { CODE_VERSION_PATH } from '../protocol/code-version.ts';
+import { EDGE_PROBE_PATH } from '../protocol/edge.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 
@@ -30,6 +31,7 @@ export interface OperatorRoute {
 const recovery: Load = async () => (await import('./recovery.ts')).serveRecovery;
 const snapshot: Load = async () => (await import('./replica-snapshot.ts')).serveReplicaSnapshot;
 const backup: Load = async () => (await import('./backup.ts')).serveBackup;
+const edgeProbe: Load = async () => (await import('./edge-probe.ts')).serveEdgeProbe;
 const rollback: Load = async () => (await import('./rollback.ts')).serveRollback;
 
 /** Patterns are for emergencies: they reach any cluster without a quorum in it or in `system`. */
@@ -38,6 +40,7 @@ const ROUTES: [path: string | RegExp, methods: string[], handler: OperatorRoute[
   [VERSION_PATH, ['GET', 'PUT'], 'version'],
   [CODE_VERSION_PATH, ['GET'], 'codeVersion'],
   [ROLLBACK_PATH, ['GET'], rollback],
+  [EDGE_PROBE_PATH, ['GET'], edgeProbe],
   [/^\/gunwale\/shards\/([a-z0-9-]+)\/recovery$/, ['GET', 'POST'], recovery],
   [/^\/gunwale\/replicas\/(\d{1,9})\/snapshot$/, ['GET'], snapshot],
   [/^\/gunwale\/backup\/(info|names|section)$/, ['GET'], backup],

@@ -32,7 +32,7 @@ export function wranglerScript(): string {
 type Section = Partial<WranglerConfig>;
 
 interface WranglerApi {
-  experimental_readRawConfig(args: { config: string }): {
+  experimental_readRawConfig(args: { config?: string }): {
     rawConfig: WranglerConfig & { env?: Record<string, Section> };
   };
   unstable_readConfig(args: { config: string; env: string }, options: { hideWarnings: true }): Record<string, unknown>;
@@ -82,6 +82,18 @@ export function environmentConfig(
     ? { main: top.main, ...inheritedBy(environment!, top, file), ...section, name: top.name }
     : top;
   return { config: portable(merged), section: section ?? {} };
+}
+
+/** The account in the wrangler configuration of the current folder or one above it, which may be another project's. */
+export function folderAccountId(environment: string | undefined): string | undefined {
+  try {
+    const { env, account_id } = wrangler().experimental_readRawConfig({}).rawConfig;
+    return ((environment && env?.[environment]?.account_id) || account_id) ?? undefined;
+  } catch (error) {
+    throw new UsageError(
+      `This folder's wrangler configuration may name the account, but cannot be read (${(error as Error).message}): correct it, or pass --account-id.`,
+    );
+  }
 }
 
 /** wrangler knows which fields an environment inherits. Bindings are not among them. */

@@ -46,7 +46,7 @@ async function expectFailure({ ended }: Running, name: string, detail: RegExp): 
 
 describe('with a root key', () => {
   beforeAll(async () => {
-    rig = await startRig({ isolates: 2, rtt: RULES.rtt });
+    rig = await startRig({ isolates: 2, rtt: RULES.rtt, ingressDomain: 'ingress.localhost' });
     zone = await openZone(join(rig.data, 'zone'), () => rig);
   });
 
@@ -69,7 +69,7 @@ describe('with a root key', () => {
     expect(results.filter(({ status }) => status !== 'ok').map(({ name, status }) => [name, status])).toEqual([
       ['client certificates', 'skipped'],
     ]);
-    expect(stdout + stderr).not.toMatch(/gunwale-(operator|user|admin)-|redacted/);
+    expect(stdout + stderr).not.toMatch(/gunwale-(operator|user|admin)-|redacted|localhost|127\.0\.0\.1/);
     expect(code).toBe(0);
   }, 280_000);
 
@@ -159,7 +159,7 @@ describe('with a root key', () => {
     running.child.kill('SIGKILL');
     await running.ended;
     const [left] = await temporaryClusters();
-    expect(left).toMatchObject({ spec: { ttl: '1980s' }, status: { expiresAt: expect.any(String) } });
+    expect(left).toMatchObject({ spec: { ttl: '2190s' }, status: { expiresAt: expect.any(String) } });
     await deleteCluster(rig, left!.metadata.name);
   });
 

@@ -1,8 +1,9 @@
 /** The suites that run on the edge rig. */
 
+import { installQuietClients } from '../clients/programs.ts';
 import { LATER_RELEASES } from '../reference/release.ts';
 import type { Command } from '../runner/execute.ts';
-import { networkNamespace, program, type Requirement } from '../runner/requirements.ts';
+import { networkNamespace, program, python, type Requirement } from '../runner/requirements.ts';
 import { mostlyWaiting, node, type Suite, vitest } from '../runner/suite.ts';
 import { applyManifests, downloadManifests } from '../upstream/suites.ts';
 import { helmSource, ROLLOUT } from './acceptance/helm.ts';
@@ -17,12 +18,14 @@ const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge
 const SLOW = [
   'alarms',
   'cost',
+  'deploy-account',
   'deploy-guards',
   'deploy-settings',
   'deploy-upgrade',
   'destroy',
   'destroy-guards',
   'doctor',
+  'doctor-edge',
   'doctor-full',
   'first-command',
   'indexes',
@@ -67,6 +70,7 @@ const FEATURES = [
   'settings',
   'shards',
   'snapshots',
+  'spending-limit',
   'suspension',
   'telemetry',
   'usage',
@@ -74,6 +78,7 @@ const FEATURES = [
 const ISOLATION = 'test/edge/isolation.edge.ts';
 const ISOLATED = '--isolate-clusters';
 const AGENT = 'test/edge/agent.edge.ts';
+const QUIET_CLIENTS = 'test/edge/quiet-clients.edge.ts';
 
 export function edgeTests(filters: readonly string[] = []): Suite {
   return { name: 'edge', command: vitest('edge', ...filters), isolate: true };
@@ -90,7 +95,11 @@ export const edgeRollout = (): Suite => clients('edge-rollout', [...SHORT_RTT, '
 
 export function edgeShort(): Suite[] {
   return [
-    mostlyWaiting(edgeTests([SMOKE, DEPLOY, DELETION, AGENT, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`))),
+    mostlyWaiting(
+      edgeTests(
+        [SMOKE, DEPLOY, DELETION, AGENT, QUIET_CLIENTS, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`),
+      ),
+    ),
     {
       name: 'egress',
       command: vitest('egress'),
@@ -110,6 +119,12 @@ export function edgeFull(): Suite[] {
     { ...edgeTests([DELETION]), name: 'edge-deletion' },
     isolated('edge-isolated', [ISOLATION]),
     { ...edgeTests([AGENT]), name: 'edge-agent' },
+    {
+      ...edgeTests([QUIET_CLIENTS]),
+      name: 'edge-quiet-clients',
+      prepare: installQuietClients,
+      requires: [python, ...['go', 'java', 'mvn'].map(program)],
+    },
     outages('outages'),
     outages('outages-isolated', ISOLATED, '--only=all wnam'),
     outages('outages-sensitivity', '--released'),
@@ -126,8 +141,10 @@ export function edgeFull(): Suite[] {
       AGENT,
       'credentials.edge',
       'ingress.edge',
+      'quiet-streams.edge',
       'revocation.edge',
       'shards.edge',
+      'spending-limit.edge',
       'suspension.edge',
       'usage.edge',
     ]),

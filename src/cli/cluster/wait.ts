@@ -7,7 +7,7 @@ import { conditionOf, failureOf, isSettled, progressOf } from '../../apiserver/t
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { withTimeoutFlag } from '../busy.ts';
-import { type Client, hasStatus, RequestError } from '../client.ts';
+import { BlockedError, type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
 
 export interface WaitFlags {
@@ -85,7 +85,8 @@ async function until(
           progress.observe(state);
         }
       } catch (error) {
-        if (!(error instanceof RequestError) || hasStatus(error, 400, 401, 403, 404)) throw error;
+        if (!(error instanceof RequestError) || error instanceof BlockedError || hasStatus(error, 400, 401, 403, 404))
+          throw error;
         if (!progress.signal.aborted) progress.report(error.message);
       }
     }

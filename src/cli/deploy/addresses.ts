@@ -1,6 +1,7 @@
 /** Decides where the Worker is reachable: workers.dev, preview URLs, custom domains and routes. */
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
+import { REGISTER_SUBDOMAIN } from './advice.ts';
 import { type Dashboard, type Route, routesIn } from './dashboard.ts';
 import type { DeployFlags } from './flags.ts';
 import type { DeploymentRecord } from './state.ts';
@@ -42,7 +43,7 @@ export function planAddresses(inputs: AddressInputs, chosen: Chosen, before: Cho
   // In a terminal, wrangler offers to register a subdomain.
   if (workersDev && dashboard?.hasSubdomain === false && !inputs.interactive)
     throw new UsageError(
-      `This account has no workers.dev subdomain: register one under Workers & Pages in the Cloudflare dashboard, or ${hasOther ? 'omit --workers-dev' : GIVE_ADDRESS}.`,
+      `This account has no workers.dev subdomain: ${REGISTER_SUBDOMAIN}. You can also ${hasOther ? 'omit --workers-dev' : GIVE_ADDRESS}, but Cloudflare may refuse Durable Objects without one.`,
     );
   // A dry run cannot see the address of an earlier deploy.
   if (!workersDev && !hasOther && (dashboard !== undefined || flags.domain === false))

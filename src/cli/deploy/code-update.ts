@@ -3,7 +3,7 @@ import type { WranglerConfig } from '../../local/wrangler.ts';
 import { CODE_VERSION_PATH, type CodeVersionReport } from '../../protocol/code-version.ts';
 import { ApiError, type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
-import { untilLive, type WaitFlags } from './provision.ts';
+import { isRejection, untilLive, type WaitFlags } from './provision.ts';
 
 /** A replica that was just reset may miss a few requests. */
 const RESTART_MS = 5_000;
@@ -78,7 +78,7 @@ async function readReport(client: Client): Promise<CodeVersionReport | undefined
     // Earlier releases lack the route. They may reject the caller before they notice.
     if (error instanceof ApiError && hasStatus(error, 401, 403, 404))
       throw new Outdated('the Worker still runs an earlier version');
-    if (hasStatus(error, 401, 403)) return undefined;
+    if (isRejection(error)) return undefined;
     throw error;
   }
 }

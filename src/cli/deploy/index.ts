@@ -31,7 +31,7 @@ import type { DeployFlags } from './flags.ts';
 import { sharedParentWarning } from './ingress.ts';
 import { lookUpWorker } from './look-up.ts';
 import { locationWarning } from './placement.ts';
-import { type Inputs, type Plan, planDeploy } from './plan.ts';
+import { type Inputs, metadataOf, type Plan, planDeploy } from './plan.ts';
 import { awaitReady, provision } from './provision.ts';
 import { deploySettings, recordedFlags, warningsOf } from './settings.ts';
 import { readRecord, readRootKey, rootKeyFile, saveRootKey, writeRecord } from './state.ts';
@@ -40,6 +40,7 @@ import { chooseWorker, openTarget, type WorkerChoice, type WorkerTarget } from '
 import { verifyUpload } from './verify.ts';
 import { checkVersion, type DeployedVersion, deployedVersion } from './version.ts';
 import { bundleOnly, upload } from './wrangler.ts';
+import { ingressProblem, requireZones } from './zones.ts';
 
 interface Uploaded {
   url: string;
@@ -70,6 +71,7 @@ export async function deploy(flags: DeployFlags): Promise<void> {
   const plan = await planDeploy(inputs);
   // Before any request to the deployment, whose address may lead to another Worker.
   const checked = target ? await withCheckedDomains(target.account, inputs, plan.config) : plan.config;
+  if (target) await requireZones(target.account, inputs, checked);
   const version = await deployedCluster(inputs, plan, choice);
   const settings = settingsFor(version.existing);
   warn(inputs, plan, settings);
@@ -91,9 +93,15 @@ export async function deploy(flags: DeployFlags): Promise<void> {
     say(`Waiting for ${uploaded.url} …`);
     if (plan.cluster === undefined) await finishCodeUpgrade(flags, uploaded, plan.rootKey);
     else await finishCluster(flags, uploaded, plan.cluster.rootKey, settings, undone);
+    await checkIngress(metadataOf(inputs).ingressDomain);
   } finally {
     lock.close();
   }
+}
+
+async function checkIngress(domain: string | undefined): Promise<void> {
+  const problem = domain === undefined ? undefined : await ingressProblem(domain);
+  if (problem !== undefined) say(`Warning: no Ingress can be reached yet: ${problem}.`);
 }
 
 /** Asks the deployment only if a flag depends on its version or may undo its settings. */

@@ -2,8 +2,9 @@
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
 import { type Account, LookupError } from '../cloudflare-api.ts';
+import { advice, PERMISSIONS, permissionAdvice } from './advice.ts';
 import { type Dashboard, pick, type Route, type WorkerSettings, type WorkerState } from './dashboard.ts';
-import { advice, type Binding } from './wrangler.ts';
+import type { Binding } from './wrangler.ts';
 
 /** Cloudflare's code for a missing Worker or workers.dev subdomain. */
 const NOT_FOUND = 10007;
@@ -38,6 +39,7 @@ export async function deployedBindings(account: Account, name: string): Promise<
   const failed = (error: unknown): never => {
     if (!(error instanceof LookupError)) throw error;
     const { code, message } = error;
+    if (error.isDenied) throw new UsageError(permissionAdvice(PERMISSIONS.upload));
     throw new UsageError(advice(code, message) ?? `The Worker ${name} cannot be looked up (${message}): try again.`);
   };
   const versions = await account

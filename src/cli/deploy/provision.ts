@@ -6,7 +6,7 @@ import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
 import { whenIdle } from '../busy.ts';
-import { ApiError, type Client, hasCause, hasStatus, RequestError } from '../client.ts';
+import { ApiError, BlockedError, type Client, hasCause, hasStatus, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';
 import { confirm } from '../confirm.ts';
 import { say } from '../output.ts';
@@ -52,12 +52,16 @@ export function provision(
   return untilLive(operator, flags, () => whenIdle(flags.timeoutMs, attempt));
 }
 
+/** By the cluster, or by something in front of it. */
+export const isRejection = (error: unknown): boolean =>
+  error instanceof RequestError && (error.status === 401 || error.status === 403);
+
 /** Without credentials a rejection counts too, since anonymous access may be off. So does a suspension. */
 export function awaitReady(client: Client, flags: DeployFlags): Promise<unknown> {
   return untilLive(client, flags, () =>
     client.text('GET', '/readyz').catch((error: unknown) => {
       if (hasCause(error, 'ClusterSuspended')) return;
-      if (client.target.authorization || !hasStatus(error, 401, 403)) throw error;
+      if (client.target.authorization || !isRejection(error)) throw error;
     }),
   );
 }
@@ -82,6 +86,10 @@ export async function untilLive<T>(
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     const { server } = client.target;
+    if (error instanceof BlockedError)
+      throw new UsageError(
+        `The code was uploaded, but ${server} responds with ${error.message}. Then run the command again.`,
+      );
     if (error instanceof ApiError && error.status === 401)
       throw new UsageError(
         `The code was uploaded, but ${server} has a different root key: ${keyAdvice(flags.data)} If the Worker's secret was changed by mistake, restore it with "wrangler secret put GUNWALE_ROOT_KEY".`,

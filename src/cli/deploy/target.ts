@@ -1,8 +1,10 @@
 /** Decides which Worker and account a command acts on. Nothing later reads the environment for either. */
+import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
-import { environmentConfig, loadDotEnv, type WranglerConfig } from '../../local/wrangler.ts';
+import { environmentConfig, folderAccountId, loadDotEnv, type WranglerConfig } from '../../local/wrangler.ts';
 import { type Account, openAccount } from '../cloudflare-api.ts';
 import { say } from '../output.ts';
+import { namedProfile } from './folder-login.ts';
 import type { DeploymentRecord } from './state.ts';
 
 interface Flags {
@@ -38,7 +40,9 @@ export function chooseWorker(flags: Flags, record: DeploymentRecord): WorkerChoi
   const worker = section.name ?? (environment ? `${name}-${environment}` : name);
   if (!/^[a-z0-9_][a-z0-9_-]*$/.test(worker))
     throw new UsageError(`${JSON.stringify(worker)} is not the name of a Worker: check --name and CLOUDFLARE_ENV.`);
-  const account = accountId || CLOUDFLARE_ACCOUNT_ID || CF_ACCOUNT_ID || record.workerAccountId;
+  const given = accountId || CLOUDFLARE_ACCOUNT_ID || CF_ACCOUNT_ID || record.workerAccountId;
+  // The folder's own project decides only where nothing else does, so that it moves no deployment.
+  const account = given || (record.url ? undefined : folderAccountId(environment));
   if ((record.worker ?? worker) !== worker && (record.url || !flags.name))
     throw otherDeployment(flags, `the Worker ${record.worker}, not to ${worker}: check CLOUDFLARE_ENV, also in .env`);
   if ((record.workerAccountId ?? account) !== account && (record.url || !flags.accountId))
@@ -67,6 +71,8 @@ function checkFlags(flags: Flags, record: DeploymentRecord, section: Omit<Flags,
 
 export async function openTarget({ config, recorded }: WorkerChoice): Promise<WorkerTarget> {
   const account = await openAccount(config);
+  const [name, profile] = [account.name && `${oneLine(account.name)} (${account.id})`, namedProfile()];
+  say(`Using the Cloudflare account ${name || account.id}${profile ? `, with the wrangler profile ${profile}` : ''}.`);
   return { config: { ...config, account_id: account.id }, recorded, account };
 }
 

@@ -13,10 +13,8 @@ import { signalChild } from '../../local/platform/system.mjs';
 import { buildFolder } from '../../local/project.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type WranglerConfig, wranglerScript } from '../../local/wrangler.ts';
-
-/** Error codes of Cloudflare's API. */
-const FREE_PLAN = 100328;
-const BAD_CREDENTIALS = [6003, 6111, 9103, 9106, 9109, 10000];
+import { advice } from './advice.ts';
+import { activeProfile } from './folder-login.ts';
 
 /** A binding of a deployed Worker. Secrets have no `text`. */
 export interface Binding {
@@ -37,17 +35,6 @@ interface OutputEntry {
 interface Outcome {
   stdout: string;
   last: OutputEntry | undefined;
-}
-
-/** What to do about an error of wrangler or of Cloudflare's API, if that is known. */
-export function advice(code: number | undefined, message: string): string | undefined {
-  if (code === FREE_PLAN)
-    return 'Gunwale needs the Workers Paid plan and this account is on the Free plan: upgrade it under Workers plans in the Cloudflare dashboard, then try again.';
-  if (/Not logged in|necessary to set a CLOUDFLARE_API_TOKEN/.test(message))
-    return 'You are not logged in to Cloudflare: run `gunwale login` (in a checkout, `npx wrangler login`) or set CLOUDFLARE_API_TOKEN, then try again.';
-  if (code !== undefined && BAD_CREDENTIALS.includes(code))
-    return 'Cloudflare rejected your credentials: run `gunwale login`, or set CLOUDFLARE_API_TOKEN to a token that may edit Workers in this account.';
-  return undefined;
 }
 
 export interface Upload {
@@ -117,6 +104,7 @@ async function runIn(folder: string, args: string[]): Promise<Outcome> {
       // Either would redirect the upload to a Worker whose key was not checked.
       CLOUDFLARE_ENV: undefined,
       WRANGLER_CI_OVERRIDE_NAME: undefined,
+      CLOUDFLARE_AUTH_PROFILE: activeProfile(),
       WRANGLER_OUTPUT_FILE_PATH: output,
       WRANGLER_CACHE_DIR: folder,
       ...(captured && { WRANGLER_LOG: 'log' }),

@@ -2,6 +2,7 @@
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
 import { type Account, LookupError } from '../cloudflare-api.ts';
+import { PERMISSIONS, permissionAdvice } from '../deploy/advice.ts';
 import { deployedBindings, isNotFound } from '../deploy/look-up.ts';
 import type { Binding } from '../deploy/wrangler.ts';
 import { say } from '../output.ts';
@@ -151,6 +152,8 @@ export async function deleteWorker(account: Account, worker: Worker, force: bool
     () => failure !== undefined,
   );
   if (!exists) return;
+  if (failure instanceof LookupError && failure.isDenied)
+    throw new UsageError(`${permissionAdvice(PERMISSIONS.deletion)} The Worker ${name} was not deleted.`);
   const cause = failure?.message ?? 'Cloudflare accepted the deletion, but still lists the Worker.';
   throw new UsageError(`${cause}\nThe Worker ${name} may still exist. It is safe to run destroy again.`);
 }

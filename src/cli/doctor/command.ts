@@ -11,8 +11,11 @@ export function declareDoctor(program: Command): void {
     .addOption(outputOption())
     .option('--timeout <duration>', 'how long each check may wait', '20s')
     .option('--client-certificates', 'test client certificates even if the cluster does not report them as enabled')
-    .option('--full', 'also check what Gunwale assumes of Cloudflare, on a temporary cluster; takes a few minutes')
-    .option('--silence <duration>', 'how long the silent watch of --full stays silent', '3m')
+    .option(
+      '--full',
+      'also check what Gunwale assumes of Cloudflare, on a temporary cluster; takes about seven minutes',
+    )
+    .option('--silence <duration>', 'how long --full keeps responses silent, to outlast the idle limit', '390s')
     .option('--only <checks>', 'run only these checks, such as wake,alarm-delay', addCheckNames)
     .action(async () => {
       process.exitCode = await (await import('./index.ts')).doctor(command.opts());

@@ -2,8 +2,11 @@
 import { duration } from '../../local/options.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
+import { MAX_PROBE_SILENCE_MS } from '../../protocol/edge.ts';
+import { BlockedError } from '../client.ts';
 import { systemClient } from '../management.ts';
 import { findTarget, type TargetFlags } from '../target.ts';
+import { anonymize } from './anonymize.ts';
 import { openSession } from './connect.ts';
 import { consolePage } from './console.ts';
 import { runFullChecks } from './full/index.ts';
@@ -12,7 +15,7 @@ import { authentication, clientCertificates, clientCertificatesIfEnabled } from 
 import { controlLoops, unbufferedWatch, writeAndRead } from './objects.ts';
 import { Redactor } from './redact.ts';
 import { replicaLocations } from './replicas.ts';
-import { interrupted, type Result, resultOf, skipped } from './result.ts';
+import { type Assumption, interrupted, type Result, resultOf, skipped } from './result.ts';
 import { type CheckName, type QuickName, selectChecks } from './selection.ts';
 import type { Check, Session } from './session.ts';
 import { codeVersions } from './versions.ts';
@@ -27,9 +30,6 @@ export interface DoctorFlags extends TargetFlags {
   output?: 'json';
 }
 
-const NOT_READY = 'the readiness check failed';
-const MAX_SILENCE_SECONDS = 12 * 3600;
-
 export const readiness: Check = async ({ client }) => {
   const body = await client.text('GET', '/readyz');
   if (body.trim() !== 'ok') throw new Error('something other than the cluster responds at /readyz: check the route');
@@ -39,19 +39,29 @@ export const readiness: Check = async ({ client }) => {
 export async function doctor(flags: DoctorFlags): Promise<number> {
   const secrets = new Redactor();
   const results: Result[] = [];
-  for await (const { name, status, detail: raw } of runChecks(flags, secrets)) {
-    const detail = secrets.redact(raw);
-    results.push({ name, status, detail });
-    if (flags.output !== 'json') process.stdout.write(`${status.padEnd(9)}${name.padEnd(21)}${oneLine(detail)}\n`);
+  const clean = (text: string): string =>
+    flags.output === 'json' ? anonymize(secrets.redact(text), secrets.hosts) : secrets.redact(text);
+  for await (const { detail, assumptions, ...rest } of runChecks(flags, secrets)) {
+    const cleaned = assumptions?.map((each) => ({ ...each, observed: clean(each.observed) }));
+    const result = { ...rest, detail: clean(detail), ...(cleaned && { assumptions: cleaned }) };
+    results.push(result);
+    if (flags.output !== 'json') process.stdout.write(linesOf(result));
   }
   if (flags.output === 'json') process.stdout.write(`${JSON.stringify(results, null, 2)}\n`);
   return results.some(({ status }) => status === 'failed') ? 1 : 0;
 }
 
+function linesOf({ status, name, detail, assumptions = [] }: Result): string {
+  const own = `${status.padEnd(9)}${name.padEnd(21)}${oneLine(detail)}\n`;
+  const below = ({ name, assumed, observed }: Assumption): string =>
+    `${' '.repeat(32)}${name}: assumed ${assumed}; observed ${oneLine(observed)}\n`;
+  return own + assumptions.map(below).join('');
+}
+
 async function* runChecks(flags: DoctorFlags, secrets: Redactor): AsyncGenerator<Result> {
   const timeoutMs = duration('timeout', flags.timeout) * 1000;
   const silenceMs = duration('silence', flags.silence) * 1000;
-  if (silenceMs > MAX_SILENCE_SECONDS * 1000) throw new UsageError('--silence must be at most 12h.');
+  if (silenceMs > MAX_PROBE_SILENCE_MS) throw new UsageError('--silence must be at most 12h.');
   const { quick, full } = selectChecks(flags);
   const { connection, localData } = findTarget(flags);
   secrets.addTarget(connection);
@@ -60,10 +70,10 @@ async function* runChecks(flags: DoctorFlags, secrets: Redactor): AsyncGenerator
   });
   secrets.addTarget({ ...session.client.target, ...(await session.client.credentials()) });
   const signal = interruption();
-  const ready = yield* runQuickChecks(session, checksOf(flags), quick, signal);
+  const obstacle = yield* runQuickChecks(session, checksOf(flags), quick, signal);
   // Now, because the session's credential may expire during the slow checks.
   const cleanups = [await resultOf('cleanup', session.cleanUp())];
-  if (!ready) yield* full.map((name) => skipped(name, NOT_READY));
+  if (obstacle !== undefined) yield* full.map((name) => skipped(name, obstacle));
   else if (full.length > 0) {
     const options = { timeoutMs, silenceMs, signal, secrets, isLocal: localData !== undefined };
     const cluster = new TemporaryCluster(systemClient(flags, timeoutMs), options);
@@ -91,24 +101,28 @@ function checksOf(flags: DoctorFlags): Record<QuickName, Check> {
   };
 }
 
-/** Returns false if the readiness check failed. */
+/** Returns why no further check can run, if so. */
 async function* runQuickChecks(
   session: Session,
   checks: Record<QuickName, Check>,
   names: QuickName[],
   signal: AbortSignal,
-): AsyncGenerator<Result, boolean> {
-  let ready = true;
+): AsyncGenerator<Result, string | undefined> {
+  let obstacle: string | undefined;
   for (const name of names) {
     if (signal.aborted) yield interrupted(name);
-    else if (!ready) yield skipped(name, NOT_READY);
+    else if (obstacle !== undefined) yield skipped(name, obstacle);
     else {
-      const result = await resultOf(name, checks[name](session));
-      if (name === 'readiness') ready = result.status === 'ok';
-      yield result;
+      const check = checks[name](session).catch((error: unknown) => {
+        // Access may cover only the console.
+        const stopsAll = name === 'readiness' || (error instanceof BlockedError && name !== 'console');
+        if (stopsAll) obstacle = `the ${name} check failed`;
+        throw error;
+      });
+      yield await resultOf(name, check);
     }
   }
-  return ready;
+  return obstacle;
 }
 
 /** Ctrl-C or a closed pipe lets the current request finish, so that what it creates is deleted. */

@@ -24,6 +24,8 @@ const OPAQUE = /[\w+/-]{32,}={0,2}/g;
 const looksRandom = (word: string): boolean => [/[a-z]/, /[A-Z]/, /\d/].every((kind) => kind.test(word));
 
 export class Redactor {
+  /** Not secret, but left out of a report for others. */
+  readonly hosts: string[] = [];
   readonly #parts = new Set<string>();
 
   /** Returns the secret. */
@@ -35,7 +37,8 @@ export class Redactor {
   }
 
   addTarget({ server, authorization, identity }: Target): void {
-    const { username, password } = URL.parse(server) ?? {};
+    const { username, password, hostname } = URL.parse(server) ?? {};
+    if (hostname) this.hosts.push(hostname);
     const key = identity?.key.replace(/-----[A-Z ]+-----/g, '').trim();
     for (const secret of [authorization?.replace(/^\w+ /, ''), key, password || username]) if (secret) this.add(secret);
   }

@@ -1,10 +1,18 @@
 /** What a check observed, or why it does not apply. A check that fails throws. */
 export type Outcome = string | { skipped: string };
 
+/** Something that the edge rig assumes of Cloudflare, and what a check has found. */
+export interface Assumption {
+  name: string;
+  assumed: string;
+  observed: string;
+}
+
 export interface Result {
   name: string;
   status: 'ok' | 'failed' | 'skipped';
   detail: string;
+  assumptions?: Assumption[];
 }
 
 export const interrupted = (name: string): Result => ({ name, status: 'failed', detail: 'interrupted' });

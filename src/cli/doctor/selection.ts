@@ -15,11 +15,20 @@ export const QUICK_CHECKS = [
 
 /** In the order of the report. The checks that need an idle cluster come after those that load it. */
 export const FULL_CHECKS = [
+  'first byte',
+  'encodings',
+  'error pages',
+  'user agents',
+  'ingress dns',
+  'ingress certificate',
+  'ingress pages',
   'websocket watch',
   'round trips',
+  'request limits',
   'tunnel backpressure',
   'alarm delay',
   'wake',
+  'idle limit',
   'silent watch',
 ] as const;
 

@@ -56,6 +56,8 @@ export class MockCloudflare {
   readonly strategies: (Strategy | undefined)[] = [];
   /** Replaces the requested strategy, as for an update that spreads slowly. */
   forcedStrategy: Strategy | undefined;
+  /** The account's. Undefined: every name is a zone. */
+  zones: string[] | undefined;
   domains: string[] = [];
   routes: unknown = [];
   rig: Rig | undefined;
@@ -128,8 +130,12 @@ export class MockCloudflare {
         .flatMap(({ name, domains }) => domains.map((hostname) => ({ hostname, service: name })))
         .filter((domain) => Object.entries(domain).every(([field, value]) => (query.get(field) ?? value) === value));
     }
+    if (route === 'GET /accounts/account') return { name: 'Mock account' };
     // With workers.dev off, wrangler checks that no other Worker has the routes.
-    if (route === 'GET /zones') return [{ id: 'zone' }];
+    if (route === 'GET /zones') {
+      const name = new URL(url, 'http://mock').searchParams.get('name')!;
+      return (this.zones?.includes(name) ?? true) ? [{ id: 'zone', status: 'active' }] : [];
+    }
     if (route === 'GET /zones/zone/workers/routes')
       return (this.routes as object[]).map((each) => ({ ...each, script: this.name }));
     if (route === 'GET /accounts/account/r2/buckets/backups') return { name: 'backups' };

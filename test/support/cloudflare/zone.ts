@@ -5,13 +5,15 @@ import { join } from 'node:path';
 import { pipeTo } from '../../../src/egress/pipe-to.ts';
 import { clusterKeys } from '../../../src/local/pki/certificates.ts';
 import { listen } from '../../e2e/cli/run.ts';
+import { LIMITS } from '../../edge/model.ts';
 import type { Rig } from '../../edge/rig.ts';
 
 export const WORKERS_HOST = 'gunwale.workers.test';
 export const CUSTOM_HOST = 'k8s.example.test';
+export const INGRESS_DOMAIN = 'apps.test';
 
 /** Stands for a rule of the zone. It may change the request, and returns a truthy value if it has responded. */
-type Rule = (incoming: IncomingMessage, response: ServerResponse) => unknown;
+export type Rule = (incoming: IncomingMessage, response: ServerResponse) => unknown;
 
 export interface Zone {
   /** For clients in this process. */
@@ -19,17 +21,27 @@ export interface Zone {
   ca: string;
   /** Makes Node.js and kubectl use the zone and treat its CA as a public one. */
   env: NodeJS.ProcessEnv;
-  rule?: Rule;
+  rule?: Rule | undefined;
+  /** Hosts that have no DNS record. */
+  unknownHosts?: RegExp | undefined;
   close(): void;
 }
 
 export async function openZone(folder: string, origin: () => Rig): Promise<Zone> {
-  const keys = await clusterKeys(folder, [WORKERS_HOST, CUSTOM_HOST, `*.${CUSTOM_HOST}`, '127.0.0.1']);
-  const server = createServer(keys.server, (incoming, response) => {
+  const keys = await clusterKeys(folder, [
+    WORKERS_HOST,
+    CUSTOM_HOST,
+    `*.${CUSTOM_HOST}`,
+    `*.${INGRESS_DOMAIN}`,
+    '127.0.0.1',
+  ]);
+  const server = createServer({ ...keys.server, maxHeaderSize: 4 * LIMITS.headerBytes }, (incoming, response) => {
     if (!zone.rule?.(incoming, response)) forward(origin(), incoming, response);
   });
-  const proxy = createProxy().on('connect', (_, socket) => {
-    socket.on('error', () => {}).write('HTTP/1.1 200 OK\r\n\r\n');
+  const proxy = createProxy().on('connect', ({ url }, socket) => {
+    socket.on('error', () => {});
+    if (zone.unknownHosts?.test(url!)) return void socket.end('HTTP/1.1 502 Bad Gateway\r\n\r\n');
+    socket.write('HTTP/1.1 200 OK\r\n\r\n');
     server.emit('connection', socket);
   });
   const caFile = join(folder, 'ca.crt');

@@ -16,13 +16,17 @@ const ADVICE = 'expiry, TTLs and schedules will be late. Cloudflare allows for a
 export const alarmDelay: FullCheck = unlessWatchesAreCut(async (cluster) => {
   const waitMs = Math.max(cluster.options.timeoutMs, MAX_DELAY_MS);
   const delays: number[] = [];
+  const observe = (observed: string): void => cluster.observe('delay of an alarm', '0 s', observed);
   for (let sample = 0; sample < SAMPLES; sample++) {
     const delay = await delayOfExpiry(cluster, `alarm-${sample}`, waitMs);
+    if (delay === undefined || delay > MAX_DELAY_MS)
+      observe(delay === undefined ? `above ${seconds(waitMs)}` : seconds(delay));
     if (delay === undefined) throw new Error(`an alarm had not fired ${seconds(waitMs)} after its time: ${ADVICE}`);
     if (delay > MAX_DELAY_MS)
       throw new Error(`an alarm fired ${seconds(delay)} late, more than ${seconds(MAX_DELAY_MS)}: ${ADVICE}`);
     delays.push(delay);
   }
+  observe(seconds(Math.max(0, ...delays)));
   return `${SAMPLES} alarms took effect at most ${Math.round(Math.max(0, ...delays))} ms late`;
 });
 

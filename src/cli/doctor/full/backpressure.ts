@@ -12,6 +12,7 @@ import { type FullCheck, type FullOptions, seconds, type TemporaryCluster } from
 
 /** An isolate's memory. The socket buffers on the way count too, but stay well below it. */
 const MAX_HELD_BYTES = 128e6;
+const ASSUMED_HELD = '4 MB plus socket buffers';
 /** Random, so that compression cannot shrink it. */
 const CHUNK = randomBytes(64 << 10);
 const STALL_MS = 3_000;
@@ -43,12 +44,15 @@ export const tunnelBackpressure: FullCheck = async (cluster) => {
     };
     const held: string[] = [];
     for (const [name, open] of Object.entries(streams)) {
+      const observe = (observed: string): void => cluster.observe(`bytes held, ${name}`, ASSUMED_HELD, observed);
       const outcome = await open()
         .then((ends) => flood(ends, cluster.options))
         .catch(({ message }: Error) => {
+          observe('the writer did not pause');
           throw new Error(`${name}: ${message}`);
         });
       if (typeof outcome !== 'string') return { skipped: `${name}: ${outcome.skipped}` };
+      observe(outcome);
       held.push(`${outcome} (${name})`);
     }
     return `a stalled reader stopped the writer after ${held.join(', ')}`;

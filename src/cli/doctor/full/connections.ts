@@ -35,7 +35,7 @@ export async function openWebSocket({ client, options }: TemporaryCluster, path:
   return socket;
 }
 
-/** A watch of one object. It asks for no bookmarks and sends no pings, so nothing moves between its events. */
+/** A watch of one object. It asks for no bookmarks and sends no pings, so only padding moves between its events. */
 export class Watch {
   /** How long it had been silent when it ended. */
   endedAfterMs: number | undefined;
@@ -49,12 +49,18 @@ export class Watch {
     this.#cluster = cluster;
   }
 
-  static async overHttp(cluster: TemporaryCluster, collection: string, object: Created): Promise<Watch> {
+  static async overHttp(
+    cluster: TemporaryCluster,
+    collection: string,
+    object: Created,
+    encoding = 'gzip',
+  ): Promise<Watch> {
     const watch = new Watch(cluster);
     const signal = AbortSignal.any([watch.#closed.signal, cluster.options.signal]);
     const timer = setTimeout(() => watch.close(), cluster.options.timeoutMs);
     try {
-      const { body } = await patientClient(cluster).transfer('GET', pathOf(cluster, collection, object), { signal });
+      const options = { signal, headers: { 'accept-encoding': encoding } };
+      const { body } = await patientClient(cluster).transfer('GET', pathOf(cluster, collection, object), options);
       watch.#heardAt = performance.now();
       body.on('close', () => watch.#end());
       createInterface({ input: body })
@@ -109,6 +115,7 @@ export class Watch {
   }
 
   #receive(line: string): void {
+    if (line.trim() === '') return;
     this.#heardAt = performance.now();
     this.#lines.push(line);
     this.#changes.emit('change');

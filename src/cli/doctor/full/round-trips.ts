@@ -37,10 +37,14 @@ const DISTANCE_SAMPLES = 4;
 const WORK_MS = 150;
 /** Raft's timeouts grow with the round trip only up to this. */
 const MAX_DISTANCE_MS = 1_000;
+/** Behind the modelled figures of docs/performance.md. */
+const ASSUMED_DISTANCE_MS = 100;
 
 export const roundTrips: FullCheck = async (cluster) => {
   if (cluster.options.isLocal) return { skipped: 'the Worker and the replicas run on one machine' };
   const before = await measureDistances(cluster);
+  const longest = Math.max(...before.flatMap(({ leader, quorum }) => [leader, quorum]));
+  cluster.observe('round trip between regions', `${ASSUMED_DISTANCE_MS} ms`, `${Math.round(longest)} ms`);
   requireNear(before);
   const samples = Object.fromEntries(['client', ...VERBS].map((name) => [name, [] as number[]])) as Samples;
   for (let round = 0; round < ROUNDS; round++) await measureRound(cluster, `trip-${round}`, samples);

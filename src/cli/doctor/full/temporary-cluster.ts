@@ -12,7 +12,7 @@ import { clusterPath } from '../../management.ts';
 import { retry } from '../../retry.ts';
 import { clusterUrl } from '../../target.ts';
 import type { Redactor } from '../redact.ts';
-import type { Outcome } from '../result.ts';
+import type { Assumption, Outcome } from '../result.ts';
 import type { Created } from '../session.ts';
 
 export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
@@ -38,6 +38,9 @@ export interface FullOptions {
 
 export type FullCheck = (cluster: TemporaryCluster) => Promise<Outcome>;
 
+/** Begins a check that lasts as long as the silence, and returns the function that ends it. */
+export type LongCheck = (cluster: TemporaryCluster) => Promise<() => Promise<Outcome>>;
+
 export class TemporaryCluster {
   readonly name = `gunwale-doctor-${randomBytes(6).toString('hex')}`;
   readonly options: FullOptions;
@@ -47,6 +50,7 @@ export class TemporaryCluster {
   /** Whether the silent watch has ended early. Other checks then do not fail for the same cause. */
   cutsSilentWatches = false;
   readonly #operator: Client;
+  readonly #observations: Assumption[] = [];
   #mayExist = false;
 
   constructor(system: Client, options: FullOptions) {
@@ -93,6 +97,15 @@ export class TemporaryCluster {
       if (lacksRootKey) throw new Error(`${NEEDS_ROOT_KEY} (${(error as Error).message})`);
       return explainRefusal(error);
     }
+  }
+
+  /** Adds to the report of the running check, whether that passes or not. */
+  observe(name: string, assumed: string, observed: string): void {
+    this.#observations.push({ name, assumed, observed });
+  }
+
+  takeObservations(): Assumption[] {
+    return this.#observations.splice(0);
   }
 
   group(): Promise<MembersResponse> {

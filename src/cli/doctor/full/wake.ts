@@ -6,6 +6,7 @@ import { unlessWatchesAreCut } from './watches.ts';
 
 /** Replicas leave memory 10 s after a watch's first check, which comes after 10 s. A late alarm may wake them once more. */
 const IDLE_MS = [25_000, 30_000, 45_000];
+const ASSUMED_IDLE = 'after 20 s';
 const MAX_START_MS = 5_000;
 /** Waking can take an election and new connections, which grow with the distances as a write does. */
 const WRITES_PER_WAKE = 10;
@@ -24,9 +25,11 @@ export const wake: FullCheck = unlessWatchesAreCut(async (cluster) => {
       const { writeMs, slept } = await writeAfter(idleMs, limitMs, cluster, watching);
       const observed = `a write after ${seconds(idleMs)} took ${Math.round(writeMs)} ms; ${watching ? 'the watch and ' : ''}the data survived`;
       if (slept === undefined) return { skipped: `this server does not report whether it slept, but ${observed}` };
+      if (slept) cluster.observe('hibernation', ASSUMED_IDLE, `within ${seconds(idleMs)}`);
       if (slept) return `the replicas had left memory; ${observed}`;
       if (cluster.options.isLocal) return { skipped: `the local replicas stayed in memory, but ${observed}` };
     }
+    cluster.observe('hibernation', ASSUMED_IDLE, `not within ${seconds(IDLE_MS.at(-1)!)}`);
     throw new Error(
       `a replica was still in memory after ${seconds(IDLE_MS.at(-1)!)} without a request: idle clusters are billed for duration`,
     );
@@ -48,6 +51,7 @@ async function writeAfter(
     throw new Error(`the first write after ${seconds(idleMs)} without a request failed (${message})`);
   });
   const writeMs = performance.now() - started;
+  cluster.observe('a write that wakes the cluster', `at most ${seconds(limitMs)}`, seconds(writeMs));
   if (writeMs > limitMs)
     throw new Error(`the write that woke the cluster took ${seconds(writeMs)}, more than ${seconds(limitMs)}`);
   await watch?.expectChange(resourceVersion);

@@ -351,6 +351,8 @@ test("the dashboard's settings are kept, except those that would log credentials
 test('a setting that may not be read is skipped, but a failure to read stops the deploy', async () => {
   const failing = (path: string, status: number): Account => ({
     id: 'account',
+    name: undefined,
+    zones: () => expect.unreachable(),
     change: () => expect.unreachable(),
     async get(asked, schema) {
       if (asked.includes(path)) throw Object.assign(new LookupError(10000, 'failed'), { status });

@@ -1,0 +1,69 @@
+/**
+ * The login and the account that wrangler would use in the current folder. wrangler finds both from its configuration's
+ * folder, which is a temporary one when Gunwale runs it. It has no API for this, so these are the rules of its source.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { dirname, join } from 'node:path';
+import * as v from 'valibot';
+
+export const DEFAULT_PROFILE = 'default';
+
+const bindingsSchema = v.record(v.string(), v.string());
+const selectionSchema = v.object({ account: v.object({ id: v.string() }) });
+
+/** As wrangler does, it takes a damaged file for a missing one. */
+function readJson<T>(file: string, schema: v.GenericSchema<unknown, T>): T | undefined {
+  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), existsSync(file) && readFileSync(file, 'utf8'));
+  return parsed.success ? parsed.output : undefined;
+}
+
+function settingsFolder(): string {
+  const { XDG_CONFIG_HOME, APPDATA } = process.env;
+  const legacy = join(homedir(), '.wrangler');
+  if (existsSync(legacy)) return legacy;
+  const bases: Partial<Record<NodeJS.Platform, string>> = {
+    darwin: join(homedir(), 'Library', 'Preferences'),
+    win32: join(APPDATA || join(homedir(), 'AppData', 'Roaming'), 'xdg.config'),
+  };
+  return join(XDG_CONFIG_HOME || (bases[process.platform] ?? join(homedir(), '.config')), '.wrangler');
+}
+
+/** The current folder and those above it, nearest first. */
+function ancestors(folder: string = process.cwd()): string[] {
+  return dirname(folder) === folder ? [folder] : [folder, ...ancestors(dirname(folder))];
+}
+
+/** `wrangler auth activate` binds a profile to a folder and all below it. */
+export function activeProfile(): string {
+  if (process.env.CLOUDFLARE_AUTH_PROFILE) return process.env.CLOUDFLARE_AUTH_PROFILE;
+  const bindings = readJson(join(settingsFolder(), 'profiles', 'directory-bindings.json'), bindingsSchema) ?? {};
+  return (
+    ancestors()
+      .map((folder) => bindings[folder])
+      .find(Boolean) ?? DEFAULT_PROFILE
+  );
+}
+
+/** Undefined for the default login, and if a token or key in the environment takes the place of any login. */
+export function namedProfile(): string | undefined {
+  const { CLOUDFLARE_API_TOKEN, CF_API_TOKEN, CLOUDFLARE_API_KEY, CF_API_KEY } = process.env;
+  const profile = activeProfile();
+  const isReplaced = CLOUDFLARE_API_TOKEN || CF_API_TOKEN || CLOUDFLARE_API_KEY || CF_API_KEY;
+  return isReplaced || profile === DEFAULT_PROFILE ? undefined : profile;
+}
+
+function cacheFolder(): string {
+  const modules = ancestors()
+    .map((folder) => join(folder, 'node_modules'))
+    .find(existsSync);
+  const [shared, own] = [modules && join(modules, '.cache', 'wrangler'), join(process.cwd(), '.wrangler', 'cache')];
+  return process.env.WRANGLER_CACHE_DIR || (shared && existsSync(shared) ? shared : own);
+}
+
+/** The answer that the user once gave here to wrangler's question for the account. */
+export function selectedAccountId(): string | undefined {
+  const profile = activeProfile();
+  const file = `wrangler-account${profile === DEFAULT_PROFILE ? '' : `-${profile}`}.json`;
+  return readJson(join(cacheFolder(), file), selectionSchema)?.account.id;
+}
