@@ -14,6 +14,7 @@ export default ({ production }) => ({
     'src/testing/{client,server/main}.ts!',
     'test/**/{main,run,record,prepare,with-*}.ts',
     'test/{bench,faults}/*.ts',
+    'test/clients/node/quiet.ts',
     'test/conformance/{as-admin.ts,replay.mjs,cases/**}',
     'test/e2e/auth/exec-credential.ts',
     'test/edge/{probe-worker,runtime/index,runtime/isolate-clock,acceptance/install-helm,acceptance/transcripts}.ts',

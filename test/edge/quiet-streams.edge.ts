@@ -142,6 +142,11 @@ test('a watch that times out ends with nothing that its client would stumble ove
   await expect.poll(bookmarked.body, { timeout: 10_000 }).toMatch(/^ \{"type":"BOOKMARK".*\nEND$/);
 });
 
+test('a watch has no padding before its initial events, and begins without any too', async () => {
+  const [full, empty] = await Promise.all([open('/api/v1/nodes?watch=true'), open(`${CORE}/secrets?watch=true`)]);
+  await expect.poll(() => [full.body()[0], empty.body()]).toEqual(['{', ' ']);
+});
+
 test('an uncompressed protobuf watch begins with a bookmark', async () => {
   const stream = await open(watchOf('never', '&allowWatchBookmarks=true'), { accept: `${PROTOBUF},application/json` });
   expect(stream.headers.get('content-type')).toContain(PROTOBUF);

@@ -41,7 +41,7 @@ export class ClientWatch {
         Math.min(at + HEAD_BYTES - this.#head.length, end < 0 ? Infinity : end),
       );
       if (end < 0) return;
-      const [, type, name] = /^{"type":"(\w+)"(?:.*?"name":"(.*?)")?/.exec(this.#head) ?? [];
+      const [, type, name] = /^ *{"type":"(\w+)"(?:.*?"name":"(.*?)")?/.exec(this.#head) ?? [];
       if (type === 'BOOKMARK') this.bookmarks++;
       else this.events.push(`${type} ${name}`);
       this.#head = '';

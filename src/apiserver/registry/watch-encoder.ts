@@ -63,6 +63,11 @@ export class WatchEncoder {
     return this.#synced ? this.#revision : 0;
   }
 
+  /** Whether no initial events are to come. */
+  get isSynced(): boolean {
+    return this.#synced;
+  }
+
   get hasBookmarks(): boolean {
     return this.#options.allowWatchBookmarks;
   }

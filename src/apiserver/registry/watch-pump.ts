@@ -41,7 +41,7 @@ export interface StreamOptions {
   /** Where the front takes once what many watches get. */
   shared?: SharedAnswer | undefined;
   compress?: boolean;
-  /** Not for a stream that is shared or compressed. With `bookmark`, it begins with a bookmark and has no other padding. */
+  /** Not for a stream that is shared or compressed. With `bookmark`, bookmarks are its padding. */
   padding?: Padding | 'bookmark' | undefined;
 }
 
@@ -51,9 +51,8 @@ export class WatchPump {
   #output: WatchOutput | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #done = false;
-  #padding: Padding | undefined;
-  /** For the first byte, or to complete a line of spaces. */
-  #owesBookmark = false;
+  #padding: StreamOptions['padding'];
+  #lastSent: 'nothing' | 'padding' | 'event' = 'nothing';
   #last: number | undefined;
   /** Cancels the watches that decide when this one ends. */
   #conditions: AbortController | undefined;
@@ -68,8 +67,7 @@ export class WatchPump {
     const { readable, writable } = new IdentityTransformStream();
     const Transport = compress ? GzipTransport : padding === 'gzip' ? StoredGzipTransport : HttpTransport;
     const transport = new Transport(writable, shared);
-    this.#padding = padding === 'bookmark' ? undefined : padding;
-    this.#owesBookmark = padding === 'bookmark';
+    this.#padding = padding;
     if (padding === 'bookmark') this.#options.stream.progress();
     if (shared !== undefined) this.#options.stream.offer?.((events) => this.#share(transport, events));
     this.#run(transport);
@@ -110,7 +108,8 @@ export class WatchPump {
   #run(transport: WatchTransport): void {
     const { signal, timeoutMs } = this.#options;
     this.#transport = transport;
-    this.#pad();
+    // Otherwise the initial events come first, if there are any.
+    if (this.#options.encoder.isSynced) this.#pad();
     this.#schedule(timeoutMs);
     this.#unregister = shutdown.onEndWatches(this.#end);
     // Not by way of the stream: what another request has woken goes on no more once this one is cut off.
@@ -154,14 +153,14 @@ export class WatchPump {
     if (events === undefined) this.#stop();
     else if (!this.#done) {
       this.#send(this.#options.encoder.encode(events));
-      if (this.#owesBookmark && this.#padding === undefined) this.#send(this.#options.encoder.bookmark());
+      if (this.#lastSent === 'nothing') this.#pad();
     }
     return this.#output?.written;
   }
 
   #send(parts: readonly Encoded[]): void {
     if (parts.length === 0) return;
-    this.#owesBookmark = false;
+    this.#lastSent = 'event';
     this.#count(parts);
     if (this.#output?.append(parts)) return;
     const output = new WatchOutput(this.#transport!, parts);
@@ -176,8 +175,11 @@ export class WatchPump {
 
   #pad(): void {
     if (this.#padding === undefined || this.#output !== undefined) return;
-    this.#send([new Encoded(FILLER[this.#padding], 0)]);
-    this.#owesBookmark = this.#padding === 'space';
+    if (this.#padding === 'bookmark') this.#send(this.#options.encoder.bookmark());
+    else {
+      this.#send([new Encoded(FILLER[this.#padding], 0)]);
+      this.#lastSent = 'padding';
+    }
   }
 
   /** Nothing may be encoded that is not taken now: a bookmark would tell of it. */
@@ -229,7 +231,8 @@ export class WatchPump {
     if (this.#done) return;
     this.#done = true;
     const { stream, lease, ended, encoder, signal } = this.#options;
-    if (this.#owesBookmark && !signal.aborted) this.#send(encoder.bookmark());
+    // A client that parses lines would stumble over spaces at the end.
+    if (this.#padding === 'space' && this.#lastSent === 'padding' && !signal.aborted) this.#send(encoder.bookmark());
     clearTimeout(this.#timer);
     watchQuota.renew(lease, 0);
     stream.close();

@@ -6,6 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import * as v from 'valibot';
+import { xdgConfigFolder } from '../../local/platform/files.ts';
 
 export const DEFAULT_PROFILE = 'default';
 
@@ -19,14 +20,8 @@ function readJson<T>(file: string, schema: v.GenericSchema<unknown, T>): T | und
 }
 
 function settingsFolder(): string {
-  const { XDG_CONFIG_HOME, APPDATA } = process.env;
   const legacy = join(homedir(), '.wrangler');
-  if (existsSync(legacy)) return legacy;
-  const bases: Partial<Record<NodeJS.Platform, string>> = {
-    darwin: join(homedir(), 'Library', 'Preferences'),
-    win32: join(APPDATA || join(homedir(), 'AppData', 'Roaming'), 'xdg.config'),
-  };
-  return join(XDG_CONFIG_HOME || (bases[process.platform] ?? join(homedir(), '.config')), '.wrangler');
+  return existsSync(legacy) ? legacy : join(xdgConfigFolder(), '.wrangler');
 }
 
 /** The current folder and those above it, nearest first. */

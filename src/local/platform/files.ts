@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { realpathSync, rmSync } from 'node:fs';
-import { tmpdir, userInfo } from 'node:os';
+import { homedir, tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { say } from '../usage.ts';
 import { isWindows } from './system.mjs';
@@ -20,6 +20,14 @@ export function ipcPath(folder: string, file: string): string {
   if (isWindows) return `\\\\.\\pipe\\${nameFor(realpathSync.native(folder).toLowerCase())}`;
   const name = `${nameFor(folder)}.sock`;
   return [join(folder, file), join(tmpdir(), name)].find(canBeSocket) ?? join('/tmp', name);
+}
+
+/** Where wrangler's library `xdg-app-paths` puts settings. */
+export function xdgConfigFolder(): string {
+  const { XDG_CONFIG_HOME, APPDATA } = process.env;
+  if (XDG_CONFIG_HOME) return XDG_CONFIG_HOME;
+  if (isWindows) return join(APPDATA || join(homedir(), 'AppData', 'Roaming'), 'xdg.config');
+  return process.platform === 'darwin' ? join(homedir(), 'Library', 'Preferences') : join(homedir(), '.config');
 }
 
 /** A Unix socket outlives a killed process, and a named pipe does not. */
