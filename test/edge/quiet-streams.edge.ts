@@ -147,10 +147,15 @@ test('a watch has no padding before its initial events, and begins without any t
   await expect.poll(() => [full.body()[0], empty.body()]).toEqual(['{', ' ']);
 });
 
-test('an uncompressed protobuf watch begins with a bookmark', async () => {
-  const stream = await open(watchOf('never', '&allowWatchBookmarks=true'), { accept: `${PROTOBUF},application/json` });
-  expect(stream.headers.get('content-type')).toContain(PROTOBUF);
-  await expect.poll(stream.body).toContain('BOOKMARK');
+test.each([
+  ['resumes', () => `resourceVersion=${version}`],
+  ['has no initial events', () => ''],
+  ['skips its initial events', () => 'sendInitialEvents=false&resourceVersionMatch=NotOlderThan'],
+])("an informer's protobuf watch that %s is not compressed, and begins with a bookmark", async (_, query) => {
+  const path = `${CORE}/secrets?watch=true&allowWatchBookmarks=true&${query()}`;
+  const { headers, body } = await open(path, { ...GZIP, accept: `${PROTOBUF},application/json` });
+  expect([headers.get('content-type'), headers.get('content-encoding')]).toEqual([`${PROTOBUF};stream=watch`, null]);
+  await expect.poll(body).toContain('BOOKMARK');
 });
 
 test('a request that has not passed the edge gets no padding', async () => {

@@ -92,8 +92,17 @@ export class WatchEncoder {
 
   /** A bookmark at the last known revision; none if the client wants none or no revision is known yet. */
   bookmark(annotations?: Record<string, string>): Encoded[] {
-    if (!this.#options.allowWatchBookmarks || this.revision === 0) return [];
-    const metadata: JsonObject = { resourceVersion: String(this.#revision), ...(annotations ? { annotations } : {}) };
+    return this.#bookmarkAt(this.revision, annotations);
+  }
+
+  /** Until a later revision is known, it repeats the one that the client resumed from. */
+  paddingBookmark(): Encoded[] {
+    return this.#bookmarkAt(this.#synced ? Math.max(this.#revision, this.#start) : 0);
+  }
+
+  #bookmarkAt(revision: number, annotations?: Record<string, string>): Encoded[] {
+    if (!this.#options.allowWatchBookmarks || revision === 0) return [];
+    const metadata: JsonObject = { resourceVersion: String(revision), ...(annotations ? { annotations } : {}) };
     return this.#event('BOOKMARK', { kind: this.#resource.kind, apiVersion: this.#resource.groupVersion, metadata });
   }
 

@@ -68,7 +68,6 @@ export class WatchPump {
     const Transport = compress ? GzipTransport : padding === 'gzip' ? StoredGzipTransport : HttpTransport;
     const transport = new Transport(writable, shared);
     this.#padding = padding;
-    if (padding === 'bookmark') this.#options.stream.progress();
     if (shared !== undefined) this.#options.stream.offer?.((events) => this.#share(transport, events));
     this.#run(transport);
     const headers = { 'Content-Type': contentType };
@@ -106,10 +105,11 @@ export class WatchPump {
   }
 
   #run(transport: WatchTransport): void {
-    const { signal, timeoutMs } = this.#options;
+    const { signal, timeoutMs, encoder, stream } = this.#options;
     this.#transport = transport;
     // Otherwise the initial events come first, if there are any.
-    if (this.#options.encoder.isSynced) this.#pad();
+    if (encoder.isSynced) this.#pad();
+    if (this.#padding === 'bookmark' && encoder.isSynced && this.#lastSent === 'nothing') stream.progress();
     this.#schedule(timeoutMs);
     this.#unregister = shutdown.onEndWatches(this.#end);
     // Not by way of the stream: what another request has woken goes on no more once this one is cut off.
@@ -175,7 +175,7 @@ export class WatchPump {
 
   #pad(): void {
     if (this.#padding === undefined || this.#output !== undefined) return;
-    if (this.#padding === 'bookmark') this.#send(this.#options.encoder.bookmark());
+    if (this.#padding === 'bookmark') this.#send(this.#options.encoder.paddingBookmark());
     else {
       this.#send([new Encoded(FILLER[this.#padding], 0)]);
       this.#lastSent = 'padding';
@@ -232,7 +232,8 @@ export class WatchPump {
     this.#done = true;
     const { stream, lease, ended, encoder, signal } = this.#options;
     // A client that parses lines would stumble over spaces at the end.
-    if (this.#padding === 'space' && this.#lastSent === 'padding' && !signal.aborted) this.#send(encoder.bookmark());
+    if (this.#padding === 'space' && this.#lastSent === 'padding' && !signal.aborted)
+      this.#send(encoder.paddingBookmark());
     clearTimeout(this.#timer);
     watchQuota.renew(lease, 0);
     stream.close();

@@ -9,11 +9,11 @@ import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { leaseWatch } from '../flowcontrol/limits/watches.ts';
 import { remainingMs } from '../policy/issued-credentials.ts';
-import { acceptsGzip } from '../request/compression.ts';
+import { acceptsGzip, allowsGzip } from '../request/compression.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiateJsonWatch, negotiateWatch } from '../request/negotiate.ts';
-import { needsPadding, paddingFor } from '../request/padding.ts';
+import { needsPadding } from '../request/padding.ts';
 import { collectionPrefix, selectorOf, singleName } from '../resources/keys.ts';
 import { apiChange, isOptional } from './api-change.ts';
 import { openAwaited, openTelling } from './awaited-watch.ts';
@@ -82,15 +82,19 @@ export async function serveWatch(ctx: RequestContext, resource: Resource): Promi
 
 const endpointOf = ({ custom }: Resource): Endpoint => (custom ? endpoints.custom : endpoints.collection);
 
-/** Uncompressed protobuf has no room for padding. It gets bookmarks instead, or else JSON if the client accepts that too. */
+/**
+ * Informers allow bookmarks and stream lists, and get upstream's encoding. Uncompressed protobuf has no room for spaces, so
+ * it gets bookmarks, or else JSON if the client accepts that too.
+ */
 function paddedForm(
   ctx: RequestContext,
   resource: Resource,
   form: Negotiated,
-  { allowWatchBookmarks }: ListOptions,
+  { allowWatchBookmarks, sendInitialEvents }: ListOptions,
 ): { form: Negotiated } & Pick<StreamOptions, 'padding'> {
-  const padding = paddingFor(ctx, form.mediaType);
-  if (padding !== undefined || !needsPadding(ctx)) return { form, padding };
+  if (!needsPadding(ctx)) return { form };
+  if (!allowWatchBookmarks && !sendInitialEvents && allowsGzip(ctx.request)) return { form, padding: 'gzip' };
+  if (form.mediaType === 'application/json') return { form, padding: 'space' };
   if (allowWatchBookmarks) return { form, padding: 'bookmark' };
   const json = negotiateJsonWatch(ctx.request.headers.get('accept'), endpointOf(resource));
   return json !== undefined && json.as?.kind === form.as?.kind ? { form: json, padding: 'space' } : { form };

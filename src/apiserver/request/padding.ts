@@ -28,7 +28,7 @@ export const needsPadding = ({ request, config }: Exchange): boolean =>
   hasPassedEdge(request) && config?.explicitIdentity !== true;
 
 /** Undefined if the response needs no padding, or cannot have any. */
-export function paddingFor(exchange: Exchange, contentType: string | null): Padding | undefined {
+function paddingFor(exchange: Exchange, contentType: string | null): Padding | undefined {
   if (!needsPadding(exchange)) return undefined;
   if (allowsGzip(exchange.request)) return 'gzip';
   return contentType?.startsWith('application/json') ? 'space' : undefined;
