@@ -25,6 +25,8 @@ export interface Bundle {
   vars: Record<string, string>;
   /** Has the binding CLUSTER_LOADER. */
   isolatesClusters?: boolean;
+  /** A release up to 0.3.0, whose quiet watches send no byte. */
+  lacksPadding?: boolean;
   limits: Partial<InvocationLimits>;
   logs: LogSettings;
   /** Name of the binding that describes the version. */
@@ -75,7 +77,8 @@ export async function buildBundle(project = CHECKOUT, isolatesClusters = false):
   const boundary = body.subarray(2, body.indexOf('\r\n')).toString();
   const headers = { 'content-type': `multipart/form-data; boundary=${boundary}` };
   const bundle = await bundleOfUpload(await new Response(body, { headers }).formData());
-  return { ...bundle, isolatesClusters, assets: assetsOf(project) };
+  const lacksPadding = !existsSync(join(project, 'src/protocol/edge.ts'));
+  return { ...bundle, isolatesClusters, lacksPadding, assets: assetsOf(project) };
 }
 
 /** A dry run leaves the assets out of its upload. */

@@ -152,7 +152,9 @@ async function start(options: RigOptions, resources: AsyncDisposableStack): Prom
   prepareDataFolder(data);
   resources.use(await lockFolder(data));
   const keys = await edgeKeys(join(data, 'pki'), options.ingressDomain);
-  const rig = new Rig(data, keys, options, resources);
+  // Their watches would never begin, which is not what a test of an earlier release is about.
+  const lacksPadding = Object.values(options.versions ?? {}).some((bundle) => bundle.lacksPadding);
+  const rig = new Rig(data, keys, { ...(lacksPadding && { heldBytes: 0 }), ...options }, resources);
   rig.operatorToken = await operatorToken(rig.rootKey);
   await rig.listen(options.port ?? 0);
   const { isolateClusters = Boolean(process.env.EDGE_ISOLATE_CLUSTERS) } = options;
