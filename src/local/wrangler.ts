@@ -4,7 +4,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { projectFile } from './project.ts';
-import { UsageError } from './usage.ts';
+import { say, UsageError } from './usage.ts';
 
 /** The fields of wrangler's configuration that the commands use. Others are passed through. */
 export interface WranglerConfig {
@@ -88,11 +88,12 @@ export function environmentConfig(
 export function folderAccountId(environment: string | undefined): string | undefined {
   try {
     const { env, account_id } = wrangler().experimental_readRawConfig({}).rawConfig;
-    return ((environment && env?.[environment]?.account_id) || account_id) ?? undefined;
+    return (environment && env?.[environment]?.account_id) || account_id || undefined;
   } catch (error) {
-    throw new UsageError(
-      `This folder's wrangler configuration may name the account, but cannot be read (${(error as Error).message}): correct it, or pass --account-id.`,
+    say(
+      `Warning: this folder's wrangler configuration cannot be read, so it names no account (${(error as Error).message}).`,
     );
+    return undefined;
   }
 }
 

@@ -113,6 +113,12 @@ test.each([
   expect([code, stderr.trim().split('\n').at(-1)]).toEqual([1, expect.stringMatching(remedy)]);
 });
 
+test('an upgrade that needs no credentials goes on behind a 403, and names the setting', async () => {
+  zone.rule = errorCode(1010);
+  const { code, stderr } = await run('deploy');
+  expect([code, stderr]).toEqual([0, expect.stringMatching(/Warning: cannot confirm .*Browser Integrity Check/)]);
+});
+
 test.each(['--domain=k8s.exmaple.test', '--ingress-domain=apps.exmaple.test'])(
   '%s is refused before the upload',
   async (flag) => {

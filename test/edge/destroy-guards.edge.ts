@@ -13,6 +13,7 @@ import { shellWord } from '../../src/util/shell.ts';
 import { gunwale, OFFLINE, type Outcome } from '../e2e/cli/run.ts';
 import { failure, MockCloudflare } from '../support/cloudflare/api.ts';
 import { type Deletions, serveDeletion } from '../support/cloudflare/deletion.ts';
+import { accessRedirect } from '../support/cloudflare/gates.ts';
 import { openZone, WORKERS_HOST, type Zone } from '../support/cloudflare/zone.ts';
 
 const KEY = generateRootKey();
@@ -110,6 +111,12 @@ test("deletion protection on one of the operator's clusters needs --force", asyn
     await expectRefusal([flag], /have deletion protection: prod\. .* or pass --force/);
   const { stdout } = await expectDeletion(['--yes', '--force']);
   expect(stdout).toMatch(/prod \(\w+, protected\)\n +theirs \(\w+, protected\)/);
+});
+
+test('behind Access, where no protection can be seen, it needs --force', async () => {
+  zone.rule = accessRedirect;
+  await expectRefusal(['--yes'], /bypass policy.* pass --force/);
+  await expectDeletion(['--yes', '--force']);
 });
 
 test('a Worker that is not Gunwale is refused', async () => {

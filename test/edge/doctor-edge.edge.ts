@@ -62,7 +62,10 @@ afterEach(async () => {
 test('a healthy zone passes, and each assumption stands beside what was observed', async () => {
   const { code, stdout } = await doctor('--only', `readiness,${CHECKS}`);
   console.log(stdout);
-  expect([code, stdout.match(/^(?!ok| |$).*/gm)]).toEqual([0, null]);
+  expect([code, stdout.match(/^(?!ok| |$).*/gm)]).toEqual([
+    0,
+    [expect.stringMatching(/^skipped +idle limit +--silence is below/)],
+  ]);
   expect(stdout).toContain(`https://${CUSTOM_HOST}`);
   expect(stdout).toContain("a response's headers arrive: assumed with the first byte; observed with the first byte");
   expect(stdout).toContain('Accept-Encoding in the Worker: assumed br, gzip; observed br, gzip');
@@ -117,6 +120,16 @@ test.each<[string, string, Rule, RegExp]>([
 ])('the check %s fails in a zone with %s', async (name, _, rule, detail) => {
   zone.rule = rule;
   await expectFailure(name, name, detail);
+});
+
+test('with its default silence, it finds the idle limit, and the watches outlast it', {
+  timeout: 480_000,
+}, async () => {
+  const flags = ['doctor', '--kubeconfig', rig.operatorKubeconfig, '--only=idle-limit,silent-watch'];
+  const { code, stdout } = await gunwale(flags, rig.data).ended;
+  expect(stdout).toMatch(/^ok +idle limit .* ended after (299|300)[.\d]* s/m);
+  expect(stdout).toMatch(/^ok +silent watch .* after 39\d/m);
+  expect(code).toBe(0);
 });
 
 const INGRESS = 'ingress-dns,ingress-certificate,ingress-pages';

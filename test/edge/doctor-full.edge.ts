@@ -68,6 +68,7 @@ describe('with a root key', () => {
     expect(results.map(({ name }) => name)).toEqual([...QUICK_CHECKS, 'temporary cluster', ...FULL_CHECKS, 'cleanup']);
     expect(results.filter(({ status }) => status !== 'ok').map(({ name, status }) => [name, status])).toEqual([
       ['client certificates', 'skipped'],
+      ['idle limit', 'skipped'],
     ]);
     expect(stdout + stderr).not.toMatch(/gunwale-(operator|user|admin)-|redacted|localhost|127\.0\.0\.1/);
     expect(code).toBe(0);

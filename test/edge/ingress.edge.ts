@@ -55,6 +55,8 @@ let second: Awaited<ReturnType<typeof joinNode>>;
 const handlers: Record<string, RequestListener> = {
   '/large': (_, response) => response.writeHead(200, { 'content-length': payload.length }).end(payload),
   '/gzip': (_, response) => response.writeHead(200, { 'content-encoding': 'gzip' }).end(gzipSync('packed')),
+  '/gzip-upper': (_, response) => response.writeHead(200, { 'content-encoding': 'GZIP' }).end(gzipSync('packed')),
+  '/gzip-empty': (_, response) => response.writeHead(200, { 'content-encoding': 'gzip', 'content-length': 0 }).end(),
   '/duplex': (request, response) => request.pipe(response.writeHead(200)),
   '/reject': (_, response) => response.writeHead(413).end('too large'),
   '/stall': () => undefined,
@@ -218,6 +220,9 @@ describe('a response', () => {
     expect(gunzipSync(packed.bytes).toString()).toBe('packed');
     const plain = await visitor.visit(`${webUrl}gzip`);
     expect([plain.headers['content-encoding'], plain.text]).toEqual([undefined, 'packed']);
+    // What the runtime cannot decode keeps its header.
+    expect((await visitor.visit(`${webUrl}gzip-upper`)).headers['content-encoding']).toBe('GZIP');
+    expect(await visitor.visit(`${webUrl}gzip-empty`)).toMatchObject({ status: 200, text: '' });
     expect((await echo(webUrl, { headers: { 'accept-encoding': 'zstd' } })).headers['accept-encoding']).toBe('zstd');
     expect((await echo(webUrl)).headers['accept-encoding']).toBeUndefined();
     expect(large.headers['content-security-policy']).toBeUndefined();

@@ -55,14 +55,14 @@ const DROPPED = ['connection', 'keep-alive', 'trailer', 'transfer-encoding', 'up
 const ENCODING = ['content-encoding', 'content-length'];
 const CORS = ['credentials', 'headers', 'methods', 'origin'].map((part) => `access-control-allow-${part}`);
 
-/** What the runtime decodes when a body is read. */
-export const COMPRESSED = /^(gzip|br)$/i;
+/** What the runtime decodes when a body is read. It knows no other spelling. */
+export const COMPRESSED = /^(gzip|br)$/;
 
 /** Makes the runtime decode a response that a backend has compressed against the client's wishes. */
 export function dropUnacceptedEncoding(headers: Headers, request: ClientRequest): void {
   const coding = headers.get('content-encoding') ?? '';
-  // A range of compressed bytes cannot be decoded.
-  if (!COMPRESSED.test(coding) || headers.has('content-range') || acceptsCoding(request, coding)) return;
+  const canDecode = COMPRESSED.test(coding) && !headers.has('content-range') && headers.get('content-length') !== '0';
+  if (!canDecode || acceptsCoding(request, coding)) return;
   for (const name of ENCODING) headers.delete(name);
   if (headers.get('etag')?.startsWith('"')) headers.set('etag', `W/${headers.get('etag')}`);
 }

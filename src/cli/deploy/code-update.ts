@@ -1,7 +1,7 @@
 /** How an upload replaces running code, and the wait until it has. */
 import type { WranglerConfig } from '../../local/wrangler.ts';
 import { CODE_VERSION_PATH, type CodeVersionReport } from '../../protocol/code-version.ts';
-import { ApiError, type Client, hasStatus, RequestError } from '../client.ts';
+import { ApiError, BlockedError, type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
 import { isRejection, untilLive, type WaitFlags } from './provision.ts';
 
@@ -45,7 +45,7 @@ export function awaitVersion(client: Client, version: string, flags: WaitFlags):
   let tolerateAt: number | undefined;
   const attempt = async (): Promise<string | undefined> => {
     const report = await readReport(client);
-    if (report === undefined) return `something in front of the Worker rejects ${CODE_VERSION_PATH}`;
+    if (typeof report === 'string') return report;
     const { codeVersion, replicas } = report;
     if (codeVersion === undefined) return 'the Worker has no CF_VERSION_METADATA binding';
     if (codeVersion !== version) throw new Outdated(`the Worker still runs another version than ${version}`);
@@ -68,8 +68,8 @@ export async function confirmVersion(client: Client, version: string, flags: Wai
   if (doubt !== undefined) say(`Warning: cannot confirm that the uploaded version runs everywhere: ${doubt}.`);
 }
 
-/** Undefined if the request did not reach the Worker, as behind Cloudflare Access. */
-async function readReport(client: Client): Promise<CodeVersionReport | undefined> {
+/** Returns the reason if the request was rejected before it reached the Worker. */
+async function readReport(client: Client): Promise<CodeVersionReport | string> {
   try {
     const report = await client.json<Partial<CodeVersionReport> | null>('GET', CODE_VERSION_PATH);
     if (report?.replicas === undefined) throw new Outdated('the address does not lead to this Worker');
@@ -78,7 +78,9 @@ async function readReport(client: Client): Promise<CodeVersionReport | undefined
     // Earlier releases lack the route. They may reject the caller before they notice.
     if (error instanceof ApiError && hasStatus(error, 401, 403, 404))
       throw new Outdated('the Worker still runs an earlier version');
-    if (isRejection(error)) return undefined;
-    throw error;
+    if (!isRejection(error)) throw error;
+    return error instanceof BlockedError
+      ? error.message
+      : `something in front of the Worker rejects ${CODE_VERSION_PATH}`;
   }
 }

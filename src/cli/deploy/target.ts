@@ -42,7 +42,12 @@ export function chooseWorker(flags: Flags, record: DeploymentRecord): WorkerChoi
     throw new UsageError(`${JSON.stringify(worker)} is not the name of a Worker: check --name and CLOUDFLARE_ENV.`);
   const given = accountId || CLOUDFLARE_ACCOUNT_ID || CF_ACCOUNT_ID || record.workerAccountId;
   // The folder's own project decides only where nothing else does, so that it moves no deployment.
-  const account = given || (record.url ? undefined : folderAccountId(environment));
+  const ofFolder = accountId || record.url ? undefined : folderAccountId(environment);
+  const account = given || ofFolder;
+  if (ofFolder !== undefined && ofFolder !== account)
+    say(
+      `Warning: wrangler would use the account ${oneLine(ofFolder)} of this folder's configuration. For that one, pass --account-id.`,
+    );
   if ((record.worker ?? worker) !== worker && (record.url || !flags.name))
     throw otherDeployment(flags, `the Worker ${record.worker}, not to ${worker}: check CLOUDFLARE_ENV, also in .env`);
   if ((record.workerAccountId ?? account) !== account && (record.url || !flags.accountId))

@@ -7,7 +7,7 @@ import { fingerprintOf, operatorToken } from '../../apiserver/tenants/root-key.t
 import { UsageError } from '../../local/usage.ts';
 import { rootKeysByFingerprint } from '../backup/keys.ts';
 import { deploymentInfo } from '../backup/restore.ts';
-import { ApiError, Client } from '../client.ts';
+import { ApiError, BlockedError, Client } from '../client.ts';
 import { listClusters } from '../cluster/show.ts';
 import { nameFlag } from '../deploy/target.ts';
 import { clusterUrl } from '../target.ts';
@@ -25,6 +25,8 @@ export interface Access {
 /** Why the clusters can be neither listed nor backed up. */
 export interface NoAccess {
   reason: string;
+  /** A setting or limit of the account is in the way, so the user can mend it. */
+  blocked?: BlockedError | undefined;
 }
 
 export const withoutKeyAdvice = (name: string): string =>
@@ -90,19 +92,21 @@ export async function reach(worker: Worker, ring: string | undefined, urls: stri
     return { reason: 'the Worker has no root key (gunwale deploy --enable-clusters adds one)' };
   if (ring === undefined) return { reason: 'there is no root key in the data folder or in GUNWALE_ROOT_KEY' };
   const reasons: string[] = [];
+  let blocked: BlockedError | undefined;
   for (const url of urls) {
     try {
       return await connect(url, ring);
     } catch (error) {
       // A key that was set by hand has no fingerprint, so only the server can tell.
       if (error instanceof ApiError && error.status === 401 && !worker.metadata.keyId) throw otherKey(worker);
+      if (error instanceof BlockedError) blocked = error;
       reasons.push(`${url} failed with "${(error as Error).message}"`);
     }
   }
-  return { reason: reasons.join(', and ') || 'its address is unknown (pass --server)' };
+  return { reason: reasons.join(', and ') || 'its address is unknown (pass --server)', blocked };
 }
 
-interface ClusterListing {
+interface ClusterListing extends Pick<NoAccess, 'blocked'> {
   /** One for each cluster. */
   lines: string[];
   /** The operator's clusters that have deletion protection. An owner's does not hold against the operator. */
@@ -112,7 +116,10 @@ interface ClusterListing {
 export async function describeClusters(worker: Worker, access: Access | NoAccess): Promise<ClusterListing> {
   if ('reason' in access) {
     const single = bindingOf(worker, 'GUNWALE_CONFIG') && !bindingOf(worker, 'GUNWALE_ROOT_KEY');
-    return { lines: [single ? 'default (configured by GUNWALE_CONFIG)' : 'all; they cannot be listed'] };
+    return {
+      lines: [single ? 'default (configured by GUNWALE_CONFIG)' : 'all; they cannot be listed'],
+      blocked: access.blocked,
+    };
   }
   const { operator } = access;
   try {
@@ -127,6 +134,7 @@ export async function describeClusters(worker: Worker, access: Access | NoAccess
         .map(({ metadata }) => metadata.name),
     };
   } catch (error) {
+    if (error instanceof BlockedError) return { lines: ['all; they cannot be listed'], blocked: error };
     return { lines: [`all; they cannot be listed: ${(error as Error).message}`] };
   }
 }

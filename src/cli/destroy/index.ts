@@ -73,7 +73,11 @@ async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
   const addresses = addressesOf(worker, record.url);
   const access = await reach(worker, ring, flags.server ? [flags.server] : addresses);
   const left = [...leftRows(worker), ...keptRows(flags.data, ring !== undefined)];
-  const { lines, protectedNames = [] } = await describeClusters(worker, access);
+  const { lines, protectedNames = [], blocked } = await describeClusters(worker, access);
+  if (blocked !== undefined && !flags.force)
+    throw new UsageError(
+      `The clusters can be neither backed up nor checked for deletion protection (${blocked.message}). To delete them all the same, pass --force. Nothing was changed.`,
+    );
   const deleted = deletedRows(worker, addresses, lines);
   print(formatRows('To be deleted:', [...deleted, ['Kubeconfigs', staleKubeconfigs(flags.data, record)]]));
   print(formatRows('To be left:', left));

@@ -26,12 +26,13 @@ test.each([
   ['https://k8s.example.com:6443/console/ is down', 'https://[host]/console/ is down'],
   [
     "Host: a.b.workers.dev. is not in the cert's altnames: DNS:*.x.co.uk",
-    "Host: [host]. is not in the cert's altnames: [host]",
+    "Host: [host]. is not in the cert's altnames: DNS:[host]",
   ],
   [
     'connect ECONNREFUSED 10.1.2.3:443, 2001:db8::1 and ENOTFOUND build',
     'connect ECONNREFUSED [host], [host] and ENOTFOUND [host]',
   ],
+  ['getaddrinfo ENOTFOUND corpproxy, DNS:intranet', 'getaddrinfo ENOTFOUND [host], DNS:[host]'],
   ['jane@example.com; below xn--bcher-kva.xn--p1ai: no', '[host]; below [host]: no'],
 ])('a report for others turns %j into %j', (text, expected) => {
   expect(anonymize(text, ['build'])).toBe(expected);

@@ -53,6 +53,7 @@ export const openIdleLimit: LongCheck = async (cluster) => {
       seconds(IDLE_LIMIT_MS),
       ms === undefined ? `above ${seconds(silenceMs)}` : seconds(ms),
     );
+    if (ms === undefined && silenceMs < IDLE_LIMIT_MS) return { skipped: '--silence is below the assumed limit' };
     if (ms === undefined) return `a response without padding outlasted ${seconds(silenceMs)} of silence`;
     const cut = `a response without padding was ended after ${seconds(ms)} of silence`;
     if (ms >= LEAST_IDLE_MS) return cut;

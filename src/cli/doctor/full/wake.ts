@@ -51,7 +51,7 @@ async function writeAfter(
     throw new Error(`the first write after ${seconds(idleMs)} without a request failed (${message})`);
   });
   const writeMs = performance.now() - started;
-  cluster.observe('a write that wakes the cluster', `at most ${seconds(limitMs)}`, seconds(writeMs));
+  cluster.observe(`a write after ${seconds(idleMs)} idle`, `at most ${seconds(limitMs)}`, seconds(writeMs));
   if (writeMs > limitMs)
     throw new Error(`the write that woke the cluster took ${seconds(writeMs)}, more than ${seconds(limitMs)}`);
   await watch?.expectChange(resourceVersion);

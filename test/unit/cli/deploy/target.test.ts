@@ -31,6 +31,21 @@ test("the process overrides the files, and an earlier release's data folder stil
   expect(choose({ '.env': 'CLOUDFLARE_ENV=a' }, {}, record)).toBe('acme/gunwale-staging');
 });
 
+test.each([
+  ['account_id = "theirs"', undefined, 'theirs', ''],
+  ['account_id = ""', undefined, 'undefined', ''],
+  ['account_id = "theirs"', 'acme', 'acme', 'wrangler would use the account theirs'],
+  ['[broken', undefined, 'undefined', 'cannot be read'],
+])(
+  "with %s in the folder's configuration and the variable %s, the account is %s",
+  (toml, variable, account, warning) => {
+    vi.stubEnv('CLOUDFLARE_ACCOUNT_ID', variable);
+    expect(choose({ 'wrangler.toml': toml })).toBe(`${account}/gunwale`);
+    const printed = vi.mocked(process.stderr.write).mock.calls.join();
+    expect(printed).toEqual(warning && expect.stringContaining(warning));
+  },
+);
+
 test('an environment cannot add to the paths of requests', () => {
   expect(() => choose({ '.env': 'CLOUDFLARE_ENV=a/../gunwale' })).toThrow('is not the name of a Worker');
 });
