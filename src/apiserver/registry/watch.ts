@@ -90,10 +90,12 @@ function paddedForm(
   ctx: RequestContext,
   resource: Resource,
   form: Negotiated,
-  { allowWatchBookmarks, sendInitialEvents }: ListOptions,
+  { allowWatchBookmarks }: ListOptions,
 ): { form: Negotiated } & Pick<StreamOptions, 'padding'> {
   if (!needsPadding(ctx)) return { form };
-  if (!allowWatchBookmarks && !sendInitialEvents && allowsGzip(ctx.request)) return { form, padding: 'gzip' };
+  // The option is also on by default, for any watch without a resourceVersion.
+  const streamsList = ctx.url.searchParams.get('sendInitialEvents') === 'true';
+  if (!allowWatchBookmarks && !streamsList && allowsGzip(ctx.request)) return { form, padding: 'gzip' };
   if (form.mediaType === 'application/json') return { form, padding: 'space' };
   if (allowWatchBookmarks) return { form, padding: 'bookmark' };
   const json = negotiateJsonWatch(ctx.request.headers.get('accept'), endpointOf(resource));
