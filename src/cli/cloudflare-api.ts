@@ -3,7 +3,6 @@ import * as v from 'valibot';
 import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import type { WranglerConfig } from '../local/wrangler.ts';
-import { selectedAccountId } from './deploy/folder-login.ts';
 import { query } from './deploy/wrangler.ts';
 import { send } from './http.ts';
 
@@ -61,10 +60,10 @@ export interface Account {
   change(method: 'PATCH' | 'DELETE', path: string, body?: object): Promise<unknown>;
 }
 
-/** The account of the configuration, or else the login's only one, or the one that was chosen in this folder. Throws UsageError. */
+/** The account of the configuration, or else the login's only one. Throws UsageError. */
 export async function openAccount(config: WranglerConfig): Promise<Account> {
   let headers = await loginHeaders(config);
-  const id = config.account_id ?? (await loginAccountId(config));
+  const id = config.account_id ?? (await onlyAccountId(config));
   const base = `${baseUrl(config)}/accounts/${encodeURIComponent(id)}/`;
   let renewal: Promise<Headers> | undefined;
   async function authorized<T>(request: ApiRequest, schema: v.GenericSchema<unknown, T>): Promise<T> {
@@ -105,10 +104,9 @@ async function loginHeaders(config: WranglerConfig): Promise<Headers> {
     : { ...custom.output, 'x-auth-key': credentials.key, 'x-auth-email': credentials.email };
 }
 
-async function loginAccountId(config: WranglerConfig): Promise<string> {
+async function onlyAccountId(config: WranglerConfig): Promise<string> {
   const { accounts } = await query<{ accounts: { id: string }[] }>(config, ['whoami']);
-  const account = accounts.length === 1 ? accounts[0] : accounts.find(({ id }) => id === selectedAccountId());
-  if (account !== undefined) return account.id;
+  if (accounts.length === 1) return accounts[0]!.id;
   throw new UsageError(
     `Your login has ${accounts.length} Cloudflare accounts: choose one with --account-id (${accounts.map(({ id }) => id).join(', ')}).`,
   );

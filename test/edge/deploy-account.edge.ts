@@ -76,7 +76,7 @@ describe('without a token', () => {
     expect(cloudflare.uploads).toEqual([]);
   });
 
-  test("of several accounts, the folder's configuration or its earlier choice decides", async () => {
+  test("of several accounts, the folder's configuration decides", async () => {
     env.CLOUDFLARE_ACCOUNT_ID = undefined;
     const accounts = ['other', 'account'].map((id) => ({ id, name: id }));
     cloudflare.handlers.set('GET /accounts', () => accounts);
@@ -84,8 +84,6 @@ describe('without a token', () => {
     cloudflare.handlers.set('GET /user', () => ({ email: 'user@example.test' }));
     const destroy = async (): Promise<string> => (await run('destroy', '--dry-run')).stderr;
     expect(await destroy()).toContain('Your login has 2 Cloudflare accounts');
-    write('project/below/.wrangler/cache/wrangler-account-work.json', JSON.stringify({ account: accounts[1] }));
-    expect(await destroy()).toContain('Using the Cloudflare account Mock account (account)');
     write('project/wrangler.toml', 'name = "unrelated"\naccount_id = "other"');
     expect(await destroy()).toContain('Using the Cloudflare account other');
   });

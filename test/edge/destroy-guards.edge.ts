@@ -185,7 +185,7 @@ test.each(['the environment', '.env'])('CLOUDFLARE_ENV in %s selects what is che
   const more = { GUNWALE_ROOT_KEY: KEY, ...(place !== '.env' && { CLOUDFLARE_ENV: 'staging' }) };
   const { stdout, stderr } = await destroy(['--yes', '--data=ci'], more);
   expect(stdout, stderr).toContain('Deleted the Worker gunwale-staging ');
-  expect([staging.bindings, cloudflare.requests]).toEqual([undefined, ['GET domains']]);
+  expect([staging.bindings, cloudflare.requests]).toEqual([undefined, ['GET /accounts/account', 'GET domains']]);
 });
 
 test('after staging is deleted, its data folder does not turn to production', async () => {

@@ -135,8 +135,8 @@ test('quiet watches and logs begin at once, and outlast the idle limit', { timeo
 
 test('a watch that times out ends with nothing that its client would stumble over', async () => {
   const [gzip, bookmarked] = await Promise.all([
-    open(watchOf('never', '&timeoutSeconds=2'), GZIP),
-    open(watchOf('never', '&timeoutSeconds=2&allowWatchBookmarks=true')),
+    open(`${CORE}/secrets?watch=true&timeoutSeconds=2`, GZIP),
+    open(watchOf('never', '&timeoutSeconds=3&allowWatchBookmarks=true')),
   ]);
   await expect.poll(gzip.body, { timeout: 10_000 }).toBe('END');
   await expect.poll(bookmarked.body, { timeout: 10_000 }).toMatch(/^ \{"type":"BOOKMARK".*\nEND$/);

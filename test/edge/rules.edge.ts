@@ -69,10 +69,13 @@ describe('requests', () => {
   });
 
   test('are aborted when an HTTP/2 client resets an idle stream', async () => {
+    // The headers show that the request has reached the Worker.
+    await rig.configure({ heldBytes: 0 });
     const session = connect(rig.url, { ca: rig.ca });
     const stream = session.request({ ':method': 'POST', ':path': '/stream', 'x-edge-isolate': 0 });
     await once(stream.end(JSON.stringify(['reset', FOREVER_MS])), 'response');
     stream.destroy();
+    await rig.configure({ heldBytes: 1 });
     await expect.poll(() => probe('finished')).toContain('reset');
     session.destroy();
   });

@@ -230,10 +230,10 @@ export class WatchPump {
   #stop(): void {
     if (this.#done) return;
     this.#done = true;
-    const { stream, lease, ended, encoder, signal } = this.#options;
+    const { stream, lease, ended, encoder, signal, timeoutMs } = this.#options;
     // A client that parses lines would stumble over spaces at the end.
-    if (this.#padding === 'space' && this.#lastSent === 'padding' && !signal.aborted)
-      this.#send(encoder.paddingBookmark());
+    const endsWithSpace = this.#padding === 'space' && this.#lastSent === 'padding';
+    if (endsWithSpace && timeoutMs > LAST_BOOKMARK_MS && !signal.aborted) this.#send(encoder.paddingBookmark());
     clearTimeout(this.#timer);
     watchQuota.renew(lease, 0);
     stream.close();

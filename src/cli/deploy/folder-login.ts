@@ -1,5 +1,5 @@
 /**
- * The login and the account that wrangler would use in the current folder. wrangler finds both from its configuration's
+ * The login that wrangler would use in the current folder. wrangler finds it from its configuration's
  * folder, which is a temporary one when Gunwale runs it. It has no API for this, so these are the rules of its source.
  */
 import { existsSync, readFileSync } from 'node:fs';
@@ -11,7 +11,6 @@ import { xdgConfigFolder } from '../../local/platform/files.ts';
 export const DEFAULT_PROFILE = 'default';
 
 const bindingsSchema = v.record(v.string(), v.string());
-const selectionSchema = v.object({ account: v.object({ id: v.string() }) });
 
 /** As wrangler does, it takes a damaged file for a missing one. */
 function readJson<T>(file: string, schema: v.GenericSchema<unknown, T>): T | undefined {
@@ -46,19 +45,4 @@ export function namedProfile(): string | undefined {
   const profile = activeProfile();
   const isReplaced = CLOUDFLARE_API_TOKEN || CF_API_TOKEN || CLOUDFLARE_API_KEY || CF_API_KEY;
   return isReplaced || profile === DEFAULT_PROFILE ? undefined : profile;
-}
-
-function cacheFolder(): string {
-  const modules = ancestors()
-    .map((folder) => join(folder, 'node_modules'))
-    .find(existsSync);
-  const [shared, own] = [modules && join(modules, '.cache', 'wrangler'), join(process.cwd(), '.wrangler', 'cache')];
-  return process.env.WRANGLER_CACHE_DIR || (shared && existsSync(shared) ? shared : own);
-}
-
-/** The answer that the user once gave here to wrangler's question for the account. */
-export function selectedAccountId(): string | undefined {
-  const profile = activeProfile();
-  const file = `wrangler-account${profile === DEFAULT_PROFILE ? '' : `-${profile}`}.json`;
-  return readJson(join(cacheFolder(), file), selectionSchema)?.account.id;
 }
