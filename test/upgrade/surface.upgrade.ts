@@ -11,6 +11,12 @@ import type { Tree } from '../e2e/api.ts';
 import { CHECKOUT } from '../runner/execute.ts';
 import { FIRST_RELEASE, RELEASE_0_1_0, RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
 
+/** What gave a wrong result, with its replacement. The changelog names each. */
+const CORRECTED = new Map([
+  // Below the edge's idle limit, so the check passed although watches were cut.
+  ['gunwale doctor --silence: default "3m"', 'gunwale doctor --silence: default "390s"'],
+]);
+
 type Surface = (root: string) => string[] | Promise<string[]>;
 
 /** The last one is the source of `gunwale/testing`. */
@@ -126,7 +132,7 @@ describe.each([
   test.each(Object.entries<Surface>(surfaces))('keeps its %s', async (_, linesOf) => {
     const [released, current] = [await linesOf(releaseFolder(commit)), new Set(await linesOf(CHECKOUT))];
     expect(released).not.toEqual([]);
-    expect(released.filter((line) => !current.has(line))).toEqual([]);
+    expect(released.filter((line) => !current.has(CORRECTED.get(line) ?? line))).toEqual([]);
   });
 
   test('keeps the scripts that its package.json and wrangler.toml name', () => {
