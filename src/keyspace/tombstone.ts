@@ -3,11 +3,10 @@
 import { forwardingIn } from '../protocol/join.ts';
 import {
   isTotalLoss,
-  OutcomeUnknownError,
+  isUnreachable,
   OverloadedError,
   ShardAbsentError,
   StorageLostError,
-  UnavailableError,
 } from '../protocol/keyspace.ts';
 import type { Answer } from '../protocol/messages.ts';
 import type { Route } from './route.ts';
@@ -40,8 +39,7 @@ export const isAbandoned = ({ replicas }: ShardSpec, lost: readonly number[]): b
  * unreachable and either holds only events or was abandoned.
  */
 export function canGiveUp(spec: ShardSpec, error: unknown, lost: readonly number[] = []): boolean {
-  const isUnreachable = error instanceof UnavailableError || error instanceof OutcomeUnknownError;
-  return isShardGone(error) || (isUnreachable && (isExpendable(spec) || isAbandoned(spec, lost)));
+  return isShardGone(error) || (isUnreachable(error) && (isExpendable(spec) || isAbandoned(spec, lost)));
 }
 
 /** For `catch`. */

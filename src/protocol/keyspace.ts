@@ -375,6 +375,9 @@ export class OutcomeUnknownError extends Error {}
 /** No quorum or no replica answered a read, or a proposal that was certainly not made. */
 export class UnavailableError extends Error {}
 
+export const isUnreachable = (error: unknown): boolean =>
+  error instanceof UnavailableError || error instanceof OutcomeUnknownError;
+
 /** The shard has no members yet, and this client may not create it. */
 export class ShardAbsentError extends UnavailableError {}
 

@@ -158,6 +158,12 @@ test.each([
   await expect.poll(body).toContain('BOOKMARK');
 });
 
+test.each(['true', '1'])('a watch with sendInitialEvents=%s is not padded with gzip', async (value) => {
+  const query = `watch=true&sendInitialEvents=${value}&resourceVersionMatch=NotOlderThan`;
+  const { headers } = await open(`${CORE}/secrets?${query}`, GZIP);
+  expect([headers.get('content-type'), headers.get('content-encoding')]).toEqual(['application/json', null]);
+});
+
 test('a request that has not passed the edge gets no padding', async () => {
   await rig.configure({ heldBytes: 0 });
   const response = await rig.fetch(watchOf('never', '&timeoutSeconds=1'), { cf: { colo: null } });

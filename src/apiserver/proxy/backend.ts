@@ -3,7 +3,7 @@ import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { BRIDGED_HEADER, type BridgedRequest } from '../outbound/egress-protocol.ts';
 import { type Outbound, OutboundError, type OutboundRequest } from '../outbound/index.ts';
-import type { ClientRequest } from '../request/client-request.ts';
+import { type ClientRequest, isWebSocket } from '../request/client-request.ts';
 import { sandboxedUpgradeLines } from '../request/sandbox.ts';
 import { WRAPPED_RESPONSE_HEADER } from '../request/wrapped-upgrade.ts';
 import { openBridge, switchingProtocols } from './bridge.ts';
@@ -26,12 +26,8 @@ export interface Location {
   >;
 }
 
-const upgradeOf = ({ headers }: ClientRequest) => (headers.get('upgrade') ?? '').toLowerCase();
-
-export const isWebSocket = (request: ClientRequest): boolean => upgradeOf(request) === 'websocket';
-
 /** Whether a client wants another protocol than HTTP. */
-export const isUpgrade = (request: ClientRequest): boolean => upgradeOf(request) !== '';
+export const isUpgrade = ({ headers }: ClientRequest): boolean => Boolean(headers.get('upgrade'));
 
 /**
  * Passes a request on to a backend and its answer back, WebSockets included. Throws 503 where the backend cannot be
@@ -134,5 +130,6 @@ async function otherUpgradeAt(
     const answer = await outbound({ ...backend, url: new URL('/', backend.url).href, method: 'HEAD', signal });
     await answer.body?.cancel();
   }
-  throw badRequest(`unable to upgrade to ${upgradeOf(request)}: only WebSockets can be passed on`);
+  const protocol = request.headers.get('upgrade')?.toLowerCase();
+  throw badRequest(`unable to upgrade to ${protocol}: only WebSockets can be passed on`);
 }

@@ -5,7 +5,8 @@ import { COMMAND_PROTOCOL, STREAM_SETUP_MS } from '../outbound/egress-protocol.t
 import { OutboundError } from '../outbound/index.ts';
 import { textStart } from '../outbound/response-text.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { isWebSocket, type Location, upgradeAt } from './backend.ts';
+import { isWebSocket } from '../request/client-request.ts';
+import { type Location, upgradeAt } from './backend.ts';
 
 /** The channel of exec and attach that tells how the command ended. */
 const ERROR_CHANNEL = 3;

@@ -16,9 +16,9 @@ import type { RequestContext } from '../context/context.ts';
 import { BASE64_LOG_PROTOCOL } from '../outbound/egress-protocol.ts';
 import { OutboundError, type OutboundRequest } from '../outbound/index.ts';
 import { textStart } from '../outbound/response-text.ts';
+import { isWebSocket } from '../request/client-request.ts';
 import { padded } from '../request/padding.ts';
 import { nodeNameOf } from '../resources/controlled.ts';
-import { isWebSocket } from './backend.ts';
 import { openBridge, switchingProtocols } from './bridge.ts';
 import { kubeletOn, nodeOf } from './kubelet.ts';
 import { containerOf, podOf } from './pod.ts';
@@ -69,25 +69,25 @@ function kubeletQuery(options: JsonObject): string {
 
 /** GET of a pod's log: what the kubelet of its node streams; 204 while it has no node. */
 export async function serveLog(ctx: RequestContext, resource: Resource): Promise<Response> {
-  const response = await logOf(ctx, resource);
-  return readQuery(ctx.url.searchParams, FIELDS).follow === true ? padded(ctx, response) : response;
+  const options = readQuery(ctx.url.searchParams, FIELDS);
+  const response = await logOf(ctx, resource, options);
+  return options.follow === true ? padded(ctx, response) : response;
 }
 
-async function logOf(ctx: RequestContext, resource: Resource): Promise<Response> {
+async function logOf(ctx: RequestContext, resource: Resource, options: JsonObject): Promise<Response> {
   const { name, namespace } = ctx.info;
-  const options = readQuery(ctx.url.searchParams, FIELDS);
   const faults = faultsOf(options);
   if (faults.length > 0) throw invalid({ group: '', name: 'PodLogOptions' }, name, faults);
   const pod = await podOf(ctx, name);
-  const container = containerOf(pod, text((options as JsonObject).container));
+  const container = containerOf(pod, text(options.container));
   if (nodeNameOf(pod) === '') return new Response(null, { status: 204 });
   const node = await nodeOf(ctx, nodeNameOf(pod));
   const kubelet = isSimulated(node) ? 'simulated' : await kubeletOn(ctx, node);
   const subprotocol = isWebSocket(ctx.request) ? subprotocolOf(ctx) : undefined;
   if (isWebSocket(ctx.request) && subprotocol === undefined) return new Response(null, { status: 403 });
-  if (kubelet === 'simulated') return serveSimulatedLog(ctx, pod, container, options as JsonObject, subprotocol);
+  if (kubelet === 'simulated') return serveSimulatedLog(ctx, pod, container, options, subprotocol);
   const landed = ctx.longRunning(resource);
-  const { insecureSkipTLSVerifyBackend } = options as JsonObject;
+  const { insecureSkipTLSVerifyBackend } = options;
   const answer = await openLog(ctx, {
     ...kubelet.peer,
     ...(insecureSkipTLSVerifyBackend === true && { authority: '', insecure: true }),

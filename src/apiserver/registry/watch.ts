@@ -9,6 +9,7 @@ import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { leaseWatch } from '../flowcontrol/limits/watches.ts';
 import { remainingMs } from '../policy/issued-credentials.ts';
+import { isWebSocket } from '../request/client-request.ts';
 import { acceptsGzip, allowsGzip } from '../request/compression.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';
@@ -54,11 +55,10 @@ export async function serveWatch(ctx: RequestContext, resource: Resource): Promi
   if (protocols.length > 1) throw badRequest('a watch chooses no subprotocol: offer one at most');
   const options = parseListOptions(ctx.url.searchParams, resource, true, isEnabled(ctx.config, 'WatchList'));
   const request = watchRequest(ctx, resource, options);
-  const isWebSocket = ctx.request.headers.get('upgrade')?.toLowerCase() === 'websocket';
   const compress = isCompressed(ctx, options);
   // A compressed watch begins with a list and its bookmark, and gets further bookmarks.
   const { form, padding } =
-    isWebSocket || compress ? { form: preferred } : paddedForm(ctx, resource, preferred, options);
+    isWebSocket(ctx.request) || compress ? { form: preferred } : paddedForm(ctx, resource, preferred, options);
   const encoder = new WatchEncoder(ctx, resource, form, options, request.start.type === 'initial');
   const { stream, lease } = await openWithinQuota(withCustomFields(ctx, resource), request, idleBytes(ctx, resource));
   const pump = new WatchPump({
@@ -75,7 +75,7 @@ export async function serveWatch(ctx: RequestContext, resource: Resource): Promi
   const { config } = ctx;
   if (config && bare && isOptional(resource)) pump.endAt((signal) => apiChange(bare, config, signal));
   if (issued && bare) pump.endOn((signal) => revocationOf(issued, bare, signal));
-  return isWebSocket
+  return isWebSocket(ctx.request)
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
     : pump.toStream(form.contentType, { shared: ctx.fanOut?.answerTo(ctx.request), compress, padding });
 }
@@ -90,11 +90,9 @@ function paddedForm(
   ctx: RequestContext,
   resource: Resource,
   form: Negotiated,
-  { allowWatchBookmarks }: ListOptions,
+  { allowWatchBookmarks, streamsList }: ListOptions,
 ): { form: Negotiated } & Pick<StreamOptions, 'padding'> {
   if (!needsPadding(ctx)) return { form };
-  // The option is also on by default, for any watch without a resourceVersion.
-  const streamsList = ctx.url.searchParams.get('sendInitialEvents') === 'true';
   if (!allowWatchBookmarks && !streamsList && allowsGzip(ctx.request)) return { form, padding: 'gzip' };
   if (form.mediaType === 'application/json') return { form, padding: 'space' };
   if (allowWatchBookmarks) return { form, padding: 'bookmark' };

@@ -11,3 +11,6 @@ export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal'
   /** Its upgrade to another protocol came inside a WebSocket. */
   readonly isWrapped?: true;
 }
+
+export const isWebSocket = ({ headers }: Pick<ClientRequest, 'headers'>): boolean =>
+  headers.get('upgrade')?.toLowerCase() === 'websocket';

@@ -14,6 +14,7 @@ import { EpochEndedError } from '../../protocol/epoch.ts';
 import {
   CompactedError,
   FutureRevisionError,
+  isUnreachable,
   NoSpaceError,
   OutcomeUnknownError,
   OverloadedError,
@@ -49,8 +50,7 @@ function spendingLimit(failure: unknown): StatusError {
 /** What a client is told of an error that is not a StatusError; undefined for faults of the server's own. */
 function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof StatusError) return error;
-  const isUnreachable = error instanceof UnavailableError || error instanceof OutcomeUnknownError;
-  if (noteSpendingLimit(error) || (isUnreachable && isAtSpendingLimit())) return spendingLimit(error);
+  if (noteSpendingLimit(error) || (isUnreachable(error) && isAtSpendingLimit())) return spendingLimit(error);
   if (error instanceof FutureRevisionError) return resourceVersionTooLarge(error.requested, error.current);
   if (error instanceof CompactedError) return expired('The resourceVersion for the provided list is too old.');
   if (error instanceof StorageFaultError) return plainError(error.message);

@@ -17,6 +17,8 @@ export interface ListOptions {
   timeoutSeconds: number | undefined;
   allowWatchBookmarks: boolean;
   sendInitialEvents: boolean | undefined;
+  /** The client asked for `sendInitialEvents`, which is also the default of a watch without a resourceVersion. */
+  streamsList: boolean;
 }
 
 /** Go's query conversion: present and neither `0` nor `false` is true. */
@@ -75,6 +77,7 @@ export function parseListOptions(
     timeoutSeconds,
     allowWatchBookmarks: flag(query, 'allowWatchBookmarks') ?? false,
     sendInitialEvents,
+    streamsList: asked === true,
   };
 }
 

@@ -13,8 +13,8 @@ import { nodeName } from '../management/nodes/subresource.ts';
 import { applicationTunnelOf, type Tunnels } from '../nodes/tunnel.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
-import { isWebSocket } from '../proxy/backend.ts';
 import { switchingProtocols } from '../proxy/bridge.ts';
+import { isWebSocket } from '../request/client-request.ts';
 import type { AppDeps, PathHandler } from './deps.ts';
 
 const CONNECT_MS = 3_000;

@@ -10,12 +10,13 @@ import { xdgConfigFolder } from '../../local/platform/files.ts';
 
 export const DEFAULT_PROFILE = 'default';
 
-const bindingsSchema = v.record(v.string(), v.string());
+const bindingsSchema = v.pipe(v.string(), v.parseJson(), v.record(v.string(), v.string()));
 
 /** As wrangler does, it takes a damaged file for a missing one. */
-function readJson<T>(file: string, schema: v.GenericSchema<unknown, T>): T | undefined {
-  const parsed = v.safeParse(v.pipe(v.string(), v.parseJson(), schema), existsSync(file) && readFileSync(file, 'utf8'));
-  return parsed.success ? parsed.output : undefined;
+function profilesByFolder(): Record<string, string> {
+  const file = join(settingsFolder(), 'profiles', 'directory-bindings.json');
+  const parsed = v.safeParse(bindingsSchema, existsSync(file) && readFileSync(file, 'utf8'));
+  return parsed.success ? parsed.output : {};
 }
 
 function settingsFolder(): string {
@@ -31,7 +32,7 @@ function ancestors(folder: string = process.cwd()): string[] {
 /** `wrangler auth activate` binds a profile to a folder and all below it. */
 export function activeProfile(): string {
   if (process.env.CLOUDFLARE_AUTH_PROFILE) return process.env.CLOUDFLARE_AUTH_PROFILE;
-  const bindings = readJson(join(settingsFolder(), 'profiles', 'directory-bindings.json'), bindingsSchema) ?? {};
+  const bindings = profilesByFolder();
   return (
     ancestors()
       .map((folder) => bindings[folder])

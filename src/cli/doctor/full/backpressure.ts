@@ -45,12 +45,14 @@ export const tunnelBackpressure: FullCheck = async (cluster) => {
     const held: string[] = [];
     for (const [name, open] of Object.entries(streams)) {
       const observe = (observed: string): void => cluster.observe(`bytes held, ${name}`, ASSUMED_HELD, observed);
-      const outcome = await open()
-        .then((ends) => flood(ends, cluster.options))
-        .catch(({ message }: Error) => {
-          observe('the writer did not pause');
+      const fail =
+        (observed: string) =>
+        ({ message }: Error): never => {
+          observe(observed);
           throw new Error(`${name}: ${message}`);
-        });
+        };
+      const ends = await open().catch(fail('the stream did not open'));
+      const outcome = await flood(ends, cluster.options).catch(fail('the writer did not pause and continue'));
       if (typeof outcome !== 'string') return { skipped: `${name}: ${outcome.skipped}` };
       observe(outcome);
       held.push(`${outcome} (${name})`);

@@ -33,8 +33,6 @@ export const USER_AGENTS: readonly string[] = [
 ];
 export const REPLACED_PAGE = "remove the zone's custom error page or rule for this status, or its causes stay hidden";
 
-export type EdgeCheck = (cluster: TemporaryCluster, report: EdgeReport) => Promise<Outcome>;
-
 /** The operator's client of the whole deployment. */
 export const workerOf = ({ system }: TemporaryCluster): Client =>
   system.at(clusterUrl(system.target.server, 'default'));
@@ -46,8 +44,8 @@ async function probe(cluster: TemporaryCluster, query = '', headers?: TransferOp
 
 /** Skips the check where there is no edge, or no probe route. */
 export const onEdge =
-  (check: EdgeCheck): FullCheck =>
-  async (cluster) => {
+  <T = Outcome>(check: (cluster: TemporaryCluster, report: EdgeReport) => Promise<T>) =>
+  async (cluster: TemporaryCluster): Promise<T | { skipped: string }> => {
     const report = await probe(cluster).catch((error: unknown) => {
       if (!hasStatus(error, 401, 403, 404)) throw error;
     });
@@ -56,27 +54,30 @@ export const onEdge =
     return check(cluster, report);
   };
 
-/** The error of a request that was turned away, or undefined. */
-const rejectionOf = (request: Promise<unknown>): Promise<RequestError | undefined> =>
-  request.then(
+/** Resolves to an error of this class, or to undefined on success. Other errors pass. */
+export const caught = <E>(type: new (...args: never[]) => E, work: Promise<unknown>): Promise<E | undefined> =>
+  work.then(
     () => undefined,
-    (error: unknown) => (error instanceof RequestError ? error : Promise.reject(error)),
+    (error: unknown) => (error instanceof type ? error : Promise.reject(error)),
   );
+
+/** The error of a request that was turned away, or undefined. */
+const rejectionOf = (request: Promise<unknown>): Promise<RequestError | undefined> => caught(RequestError, request);
 
 export const encodings: FullCheck = onEdge(async (cluster) => {
   const sent = 'gzip';
   const { acceptEncoding, clientAcceptEncoding } = await probe(cluster, '', { 'accept-encoding': sent });
   cluster.observe('Accept-Encoding in the Worker', 'br, gzip', acceptEncoding ?? 'none');
   cluster.observe('cf.clientAcceptEncoding', sent, clientAcceptEncoding ?? 'none');
-  const codingFor = async (accepted: string, path: string, client: Client): Promise<string> => {
+  // A watch is marked no-transform, and has gzip exactly if the client accepts it.
+  const watch = `${CONFIG_MAPS}?watch=true&timeoutSeconds=1`;
+  const codingFor = async (accepted: string): Promise<string> => {
     const options = { headers: { 'accept-encoding': accepted }, signal: cluster.options.signal };
-    const { headers, body } = await client.transfer('GET', path, options);
+    const { headers, body } = await cluster.client.transfer('GET', watch, options);
     body.destroy();
     return headers['content-encoding'] ?? 'identity';
   };
-  // A watch is marked no-transform, and has gzip exactly if the client accepts it.
-  const watch = `${CONFIG_MAPS}?watch=true&timeoutSeconds=1`;
-  const received = [await codingFor('identity', watch, cluster.client), await codingFor(sent, watch, cluster.client)];
+  const received = [await codingFor('identity'), await codingFor(sent)];
   cluster.observe('encodings of a no-transform stream', `identity, ${sent}`, received.join(', '));
   if (clientAcceptEncoding !== sent)
     throw new Error(

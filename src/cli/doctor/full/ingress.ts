@@ -2,16 +2,12 @@
 import { PROBE_LABEL, PROBED_STATUSES, probePage } from '../../../protocol/edge.ts';
 import { IngressError, type IngressProbe, requireIngressPage, unknownHostPage } from '../../ingress-probe.ts';
 import type { Outcome } from '../result.ts';
-import { onEdge, REPLACED_PAGE, USER_AGENTS } from './edge.ts';
+import { caught, onEdge, REPLACED_PAGE, USER_AGENTS } from './edge.ts';
 import type { FullCheck, TemporaryCluster } from './temporary-cluster.ts';
 
 const STEPS: readonly IngressError['step'][] = ['dns', 'certificate', 'page'];
 
-const failureOf = (request: Promise<void>): Promise<IngressError | undefined> =>
-  request.then(
-    () => undefined,
-    (error: unknown) => (error instanceof IngressError ? error : Promise.reject(error)),
-  );
+const failureOf = (request: Promise<void>): Promise<IngressError | undefined> => caught(IngressError, request);
 
 /** Fails only at its own step, so that one cause is reported once. */
 const atStep = (

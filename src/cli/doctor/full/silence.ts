@@ -38,15 +38,12 @@ export const firstByte: FullCheck = onEdge(async (cluster) => {
 /** The limit matters for what cannot be padded: WebSockets, and the streams of proxies and Ingresses. */
 export const openIdleLimit: LongCheck = async (cluster) => {
   const { silenceMs } = cluster.options;
-  let cutAfter: Promise<number | undefined> | undefined;
-  const outcome = await onEdge(async () => {
-    cutAfter = timeUntilCut(cluster);
-    // It is awaited later, and an interruption rejects it.
-    cutAfter.catch(() => undefined);
-    return '';
-  })(cluster);
+  const skip = await onEdge(async () => undefined)(cluster);
+  if (skip !== undefined) return async () => skip;
+  const cutAfter = timeUntilCut(cluster);
+  // It is awaited later, and an interruption rejects it.
+  cutAfter.catch(() => undefined);
   return async () => {
-    if (cutAfter === undefined) return outcome;
     const ms = await cutAfter;
     cluster.observe(
       'idle limit',

@@ -7,7 +7,7 @@ const EVENTS = 3;
 export const webSocketWatch: FullCheck = async (cluster) => {
   const object = await cluster.createConfigMap('websocket');
   const watch = await Watch.overWebSocket(cluster, CONFIG_MAPS, object).catch((error: unknown) => {
-    cluster.observe('WebSockets', 'on', 'off');
+    cluster.observe('WebSockets', 'on', 'none opened');
     throw error;
   });
   cluster.observe('WebSockets', 'on', 'on');
