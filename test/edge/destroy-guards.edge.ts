@@ -115,7 +115,7 @@ test("deletion protection on one of the operator's clusters needs --force", asyn
 
 test('behind Access, where no protection can be seen, it needs --force', async () => {
   zone.rule = accessRedirect;
-  await expectRefusal(['--yes'], /bypass policy.* pass --force/);
+  await expectRefusal(['--yes'], /bypass policy.* pass --force, which also ignores other Workers/);
   await expectDeletion(['--yes', '--force']);
 });
 

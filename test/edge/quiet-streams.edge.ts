@@ -164,6 +164,12 @@ test.each(['true', '1'])('a watch with sendInitialEvents=%s is not padded with g
   expect([headers.get('content-type'), headers.get('content-encoding')]).toEqual(['application/json', null]);
 });
 
+test('a streamed list in protobuf alone, without bookmarks, is padded with gzip', async () => {
+  const query = 'watch=true&sendInitialEvents=true&resourceVersionMatch=NotOlderThan';
+  const { headers } = await open(`${CORE}/secrets?${query}`, { ...GZIP, accept: PROTOBUF });
+  expect([headers.get('content-type'), headers.get('content-encoding')]).toEqual([`${PROTOBUF};stream=watch`, 'gzip']);
+});
+
 test('a request that has not passed the edge gets no padding', async () => {
   await rig.configure({ heldBytes: 0 });
   const response = await rig.fetch(watchOf('never', '&timeoutSeconds=1'), { cf: { colo: null } });

@@ -97,7 +97,8 @@ function paddedForm(
   if (form.mediaType === 'application/json') return { form, padding: 'space' };
   if (allowWatchBookmarks) return { form, padding: 'bookmark' };
   const json = negotiateJsonWatch(ctx.request.headers.get('accept'), endpointOf(resource));
-  return json !== undefined && json.as?.kind === form.as?.kind ? { form: json, padding: 'space' } : { form };
+  if (json !== undefined && json.as?.kind === form.as?.kind) return { form: json, padding: 'space' };
+  return allowsGzip(ctx.request) ? { form, padding: 'gzip' } : { form };
 }
 
 /** Only a watch that streams a list. */

@@ -13,7 +13,10 @@ export function declareDestroy(program: Command): void {
     .option('--backup <file>', 'first save and verify a backup, and stop if that fails')
     .option('--no-backup', 'do not offer a backup')
     .option('--yes', 'ask nothing; saves a backup only with --backup')
-    .option('--force', 'delete the Worker even if other Workers depend on it, or a cluster has deletion protection')
+    .option(
+      '--force',
+      'delete the Worker even if other Workers depend on it, or a cluster is protected or cannot be checked',
+    )
     .option('--data <dir>', 'the data folder of gunwale deploy', '.gunwale')
     .option('--name <name>', "name of the Worker (the data folder's, or gunwale)", workerName)
     .option('--account-id <id>', 'Cloudflare account, if the login has several')

@@ -74,14 +74,14 @@ async function destroyWorker(inputs: Inputs, worker: Worker): Promise<void> {
   const access = await reach(worker, ring, flags.server ? [flags.server] : addresses);
   const left = [...leftRows(worker), ...keptRows(flags.data, ring !== undefined)];
   const { lines, protectedNames = [], blocked } = await describeClusters(worker, access);
-  if (blocked !== undefined && !flags.force)
-    throw new UsageError(
-      `The clusters can be neither backed up nor checked for deletion protection (${blocked.message}). To delete them all the same, pass --force. Nothing was changed.`,
-    );
   const deleted = deletedRows(worker, addresses, lines);
   print(formatRows('To be deleted:', [...deleted, ['Kubeconfigs', staleKubeconfigs(flags.data, record)]]));
   print(formatRows('To be left:', left));
   print(formatRows('These depend on the Worker and would break:', [['Workers', worker.dependants ?? []]]));
+  if (blocked !== undefined && !flags.force)
+    throw new UsageError(
+      `The clusters can be neither backed up nor checked for deletion protection (${blocked.message}). To delete them all the same, pass --force, which also ignores other Workers that depend on this one. Nothing was changed.`,
+    );
   if ('reason' in access) print(`The clusters cannot be listed or backed up, because ${oneLine(access.reason)}.\n`);
   if (flags.backup && 'reason' in access)
     throw new UsageError('No backup is possible, so nothing was deleted. To go on without one, omit --backup.');

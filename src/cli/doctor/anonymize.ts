@@ -3,7 +3,9 @@
 const MASK = '[host]';
 const AUTHORITY = /(:\/\/)[^\s/"'<>]+/g;
 /** Where Node.js names a host in its errors, which may have no dot. */
-const NAMED_HOST = /\b(ENOTFOUND |EAI_AGAIN |Host: |DNS:|CN: )[\w*.-]*[\w*-]/g;
+const NAMED_HOST = /\b(ENOTFOUND |EAI_AGAIN |Host: |DNS:)[\w*.-]*[\w*-]/g;
+/** A certificate's common name may be that of a company. */
+const COMMON_NAME = /\b(CN: )[^\n)]+/g;
 /** A word with a dot or two colons in it, and what may precede it in a mail address. */
 const WORD = /[\w@*:.-]+/g;
 const NAME = /[\w*-]\.(?:xn--|[a-z]{2})/i;
@@ -24,4 +26,5 @@ export const anonymize = (text: string, hosts: readonly string[]): string =>
   text
     .replace(AUTHORITY, `$1${MASK}`)
     .replace(NAMED_HOST, `$1${MASK}`)
+    .replace(COMMON_NAME, `$1${MASK}`)
     .replace(WORD, (word) => masked(word, hosts));
