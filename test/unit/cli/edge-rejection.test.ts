@@ -33,6 +33,7 @@ test.each([
     'connect ECONNREFUSED [host], [host] and ENOTFOUND [host]',
   ],
   ['getaddrinfo ENOTFOUND corpproxy, DNS:intranet', 'getaddrinfo ENOTFOUND [host], DNS:[host]'],
+  ["(Host: a.b. is not cert's CN: My Corp)", "(Host: [host]. is not cert's CN: [host])"],
   ['jane@example.com; below xn--bcher-kva.xn--p1ai: no', '[host]; below [host]: no'],
 ])('a report for others turns %j into %j', (text, expected) => {
   expect(anonymize(text, ['build'])).toBe(expected);
