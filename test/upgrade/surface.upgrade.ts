@@ -1,5 +1,5 @@
 /** What docs/contributing.md calls public, as lines of text. Today's code must have every line of each release. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { build, type Plugin } from 'esbuild';
@@ -9,7 +9,7 @@ import { parse } from 'yaml';
 import type { Flag } from '../../src/local/flags/group.ts';
 import type { Tree } from '../e2e/api.ts';
 import { CHECKOUT } from '../runner/execute.ts';
-import { FIRST_RELEASE, RELEASE_0_1_0, RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
+import { FIRST_RELEASE, RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
 
 /** What gave a wrong result, with its replacement. The changelog names each. */
 const CORRECTED = new Map([
@@ -75,10 +75,7 @@ const scripts: Surface = (root) => Object.keys(manifestOf(root).scripts);
 
 const packageFields: Surface = (root) => {
   const { name, type, bin, engines, exports = {} } = manifestOf(root);
-  return [
-    ...facts(name, { type, bin, engines }),
-    ...Object.entries(exports).map(([path, target]) => `exports ${path} ${JSON.stringify(target)}`),
-  ];
+  return [...facts(name, { type, bin, engines }), ...Object.keys(exports).map((key) => `exports ${key}`)];
 };
 
 const entryPoints: Surface = async (root) => {
@@ -128,6 +125,7 @@ describe.each([
   ['the first release', FIRST_RELEASE, OF_ALL],
   ['release 0.1.0', RELEASE_0_1_0, { ...OF_ALL, commands }],
   ['release 0.2.0', RELEASE_0_2_0, { ...OF_ALL, commands, action }],
+  ['release 0.3.0', RELEASE_0_3_0, { ...OF_ALL, commands, action }],
 ])('%s', (_, commit, surfaces) => {
   test.each(Object.entries<Surface>(surfaces))('keeps its %s', async (_, linesOf) => {
     const [released, current] = [await linesOf(releaseFolder(commit)), new Set(await linesOf(CHECKOUT))];
@@ -142,4 +140,14 @@ describe.each([
     expect(named.size).toBeGreaterThan(1);
     expect([...named].filter((path) => !existsSync(join(CHECKOUT, path)))).toEqual([]);
   });
+});
+
+test('every key of `exports` leads to a file', () => {
+  const targets = Object.values<Tree>(manifestOf(CHECKOUT).exports).flatMap((target) =>
+    typeof target === 'string' ? target : Object.values<string>(target),
+  );
+  const matches = (target: string): string[] =>
+    globSync(target.replace('/*', '/**/*'), { cwd: CHECKOUT, exclude: ['node_modules'] });
+  expect(targets.length).toBeGreaterThan(60);
+  expect(targets.filter((target) => matches(target).length === 0)).toEqual([]);
 });
