@@ -4,6 +4,7 @@ import type { Bindings } from '../src/protocol/bindings.ts';
 import { serveChannel } from '../src/protocol/channel.ts';
 import { traitsOf } from '../src/protocol/cluster-traits.ts';
 import { codeVersionOf } from '../src/protocol/code-version.ts';
+import { FORMAT } from '../src/protocol/commands.ts';
 import { epochOf, isFenced, parseTag, tagOf } from '../src/protocol/group.ts';
 import type { Forwarding, Identity, JoinRequest, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
 import { recordedIds } from '../src/protocol/layout.ts';
@@ -41,6 +42,7 @@ import { WatchSockets } from './replica/sockets.ts';
 import { migrate } from './replica/sql.ts';
 import { SqlStaging } from './replica/sql-staging.ts';
 import { SqlStorage } from './replica/sql-storage.ts';
+import { CHUNK_BYTES } from './replica/state-source.ts';
 import { countsOf, statsOf } from './replica/stats.ts';
 import { SteadyClock } from './replica/steady-clock.ts';
 import { nextTombstone, purgeStorage, refusalResponse, tombstoneResponse } from './replica/tombstone.ts';
@@ -424,6 +426,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     return {
       id,
       group,
+      format: FORMAT,
+      chunkBytes: CHUNK_BYTES,
       checkQuota: (state, proposal) => quota.check(state, proposal, settings.limits(state).storageQuotaBytes),
       freeBytes: (state) => settings.limits(state).storageQuotaBytes - this.#bytes(),
       memory: isolateMemory,

@@ -14,7 +14,6 @@ const RETRY_MS = 5_000;
 export async function openState(storage: DurableObjectStorage, connection: LoopConnection): Promise<StoredState> {
   const { succession, isBuiltIn } = connection;
   const state = await StoredState.open(storage);
-  if (succession === undefined) return state;
   const isSuccessor = succession.generation > 0;
   // The first object of a cluster without limits usually stores nothing, and would ask at every start.
   if (state.isEmpty && (isSuccessor || !isBuiltIn)) {
@@ -28,18 +27,16 @@ export async function openState(storage: DurableObjectStorage, connection: LoopC
 export class Checkpoint {
   readonly #state: StoredState;
   readonly #budget: WriteBudget;
-  readonly #succession: Succession | undefined;
+  readonly #succession: Succession;
   #notBefore = 0;
 
-  constructor(state: StoredState, budget: WriteBudget, succession: Succession | undefined) {
+  constructor(state: StoredState, budget: WriteBudget, succession: Succession) {
     [this.#state, this.#budget, this.#succession] = [state, budget, succession];
   }
 
   async write(): Promise<void> {
     const parts = Object.fromEntries(PARTS.map((name) => [name, this.#state.current(name)]));
-    await this.#budget.replicate(async (budget) =>
-      this.#succession?.writeCheckpoint(JSON.stringify({ ...parts, budget })),
-    );
+    await this.#budget.replicate((budget) => this.#succession.writeCheckpoint(JSON.stringify({ ...parts, budget })));
   }
 
   /** In the background. */

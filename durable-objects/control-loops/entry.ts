@@ -63,7 +63,7 @@ export function controlLoopsClass(
     /** The platform repeats a standby's alarm that fails. */
     async alarm(): Promise<void> {
       const { id } = this.#ctx;
-      if (isStandIn(id.name!)) await (await connect(this.#env, id)).succession?.remindLeader();
+      if (isStandIn(id.name!)) await (await connect(this.#env, id)).succession.remindLeader();
       else await (await this.#started()).alarm();
     }
 

@@ -61,7 +61,7 @@ export class ControlLoopsObject {
   readonly #meter = new QueueMeter(() => this.#now());
   /** Only in `system`. */
   readonly #clusters: ClusterScheduler | undefined;
-  readonly #size: SizeReporter | undefined;
+  readonly #size: SizeReporter;
   readonly #state: Promise<StoredState>;
   readonly #supervisor: Promise<Supervisor>;
   readonly #alarm: LoopAlarm;
@@ -99,7 +99,7 @@ export class ControlLoopsObject {
       () => this.#now(),
       usesTimers ? () => ctx.waitUntil(this.#run()) : undefined,
     );
-    const setStandby = usesTimers ? connection.succession?.setStandby : undefined;
+    const setStandby = usesTimers ? connection.succession.setStandby : undefined;
     this.#standby = setStandby && new Standby(setStandby, ctx.storage.getAlarm().then(Boolean));
     this.#supervisor = this.#state.then((state) => {
       this.#restoreQueue(state);
@@ -122,7 +122,7 @@ export class ControlLoopsObject {
         async (target) => (await this.#supervisor).clusterRuns.dispatch(deployment, target),
         connection.keyspace,
       );
-    this.#size = sizeReports && new SizeReporter(ctx.storage, sizeReports);
+    this.#size = new SizeReporter(ctx.storage, sizeReports);
   }
 
   /** Rejects if the stored state cannot be read. The instance is then of no use. */
@@ -151,20 +151,20 @@ export class ControlLoopsObject {
     if (pathname === '/stats') return this.#stats();
     if (pathname === '/retry') return this.#retry(Number(searchParams.get('generation')));
     if (pathname === '/report-sizes') {
-      await this.#size?.enable();
+      await this.#size.enable();
       return new Response(null, { status: 204 });
     }
     const size = Number(searchParams.get('size'));
     const shard = searchParams.get('shard') ?? undefined;
-    if (this.#size !== undefined && size > 0) this.#ctx.waitUntil(this.#size.note(size, shard));
+    if (size > 0) this.#ctx.waitUntil(this.#size.note(size, shard));
     // The leader of `main` then notifies of the rows.
     if (shard !== undefined) {
-      await this.#connection.collectWork?.(shard);
+      await this.#connection.collectWork(shard);
       return new Response(null, { status: 204 });
     }
     this.#alarm.poll(Number(searchParams.get('poll')) || 0);
     this.#ctx.waitUntil(this.#run());
-    const headers = { [GENERATION_HEADER]: String(this.#connection.succession?.generation ?? 0) };
+    const headers = { [GENERATION_HEADER]: String(this.#connection.succession.generation) };
     return new Response(null, { status: this.#now() - this.#failingSince < UNHEALTHY_MS ? 202 : 503, headers });
   }
 
@@ -176,7 +176,7 @@ export class ControlLoopsObject {
 
   /** For a scrape. Reporting only then costs a cluster that nobody monitors nothing. */
   async #stats(): Promise<Response> {
-    await this.#connection.reportMetrics?.();
+    await this.#connection.reportMetrics();
     return Response.json(this.#meter.stats(QUEUES, this.#queue.due(this.#now())));
   }
 
@@ -193,7 +193,7 @@ export class ControlLoopsObject {
   /** For a deleted tenant. A run in progress stores nothing more. */
   async #purge(): Promise<Response> {
     this.#purged = true;
-    this.#size?.stop();
+    this.#size.stop();
     (await this.#state).stop();
     await this.#alarm.disable();
     await this.#ctx.storage.deleteAll();
@@ -204,7 +204,7 @@ export class ControlLoopsObject {
   async #retire({ current }: ReplacedError): Promise<void> {
     await this.#purge();
     this.onReplaced?.();
-    await this.#connection.succession?.notify(current);
+    await this.#connection.succession.notify(current);
   }
 
   #now(): number {
@@ -267,7 +267,7 @@ export class ControlLoopsObject {
   #noteFailure(error: unknown): void {
     if (faultCodeOf(error) !== 0 && this.#failingSince > 0) {
       this.#failingSince = 0;
-      this.#connection.succession?.remindLeader().catch((cause) => logPlatformError('reminding the leader', cause));
+      this.#connection.succession.remindLeader().catch((cause) => logPlatformError('reminding the leader', cause));
     }
     this.#failingSince = Math.min(this.#failingSince, this.#now());
   }
@@ -315,7 +315,7 @@ export class ControlLoopsObject {
   /** While the budget holds work back, the head itself grows past that work. */
   async #readLater({ budget, overhead }: Supervisor, limit: number, after: number): Promise<Row[]> {
     if (budget.isThrottled) return [];
-    const rows = await this.#connection.outbox.work(limit, this.#connection.latestRevision?.(), after);
+    const rows = await this.#connection.outbox.work(limit, this.#connection.latestRevision(), after);
     overhead.charge(READ_COST + rows.length * COST_PER_OUTBOX_ROW);
     return rows.flatMap(rowOf);
   }
@@ -325,7 +325,7 @@ export class ControlLoopsObject {
    * the newest rows.
    */
   async #load(supervisor: Supervisor): Promise<Entry[] | undefined> {
-    const latest = supervisor.allowsUnconfirmedReads ? this.#connection.latestRevision?.() : undefined;
+    const latest = supervisor.allowsUnconfirmedReads ? this.#connection.latestRevision() : undefined;
     return (latest ? await this.#loadFrom(supervisor, latest) : undefined) ?? this.#loadFrom(supervisor, undefined);
   }
 
@@ -354,7 +354,7 @@ export class ControlLoopsObject {
     const entries = queue.ready(this.#now());
     if (entries.length === 0 && !acknowledges()) return undefined;
     await this.#alarm.noLaterThan(this.#now() + BACKSTOP);
-    const epoch = (await this.#connection.refresh?.()) ?? this.#runs.epoch;
+    const epoch = await this.#connection.refresh();
     if (epoch !== this.#runs.epoch) {
       // The rows, and the tasks and delays that belong to them, may be from before a restore.
       this.#runs.enter(epoch);

@@ -57,7 +57,7 @@ export class MeteredConnection implements RunConnection {
 
   constructor(base: LoopConnection, options: RunOptions, parent?: MeteredConnection) {
     [this.#base, this.#options, this.#root] = [base, options, parent ?? this];
-    const reads = parent?.run.reads ?? new RunReads((paths) => base.latestRevision?.(paths));
+    const reads = parent?.run.reads ?? new RunReads(base.latestRevision);
     const meter = new StepMeter((steps) => this.#computed(steps), options.slice);
     const notes = options.notes((bytes) => meter.count(stepsOfBytes(bytes)));
     this.run = { ...options.shared, notes, failed: false, reads, meter };

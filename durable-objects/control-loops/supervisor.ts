@@ -96,7 +96,7 @@ export class Supervisor {
   /** Brings back items that were set aside. Returns whether the outbox must be read again. */
   async review(cluster: Cluster, rows: readonly Row[]): Promise<boolean> {
     if (this.#setAside.isEmpty) return false;
-    if (rows.length === 0 && (await this.#connection.isServing?.()) === false) return false;
+    if (rows.length === 0 && !(await this.#connection.isServing())) return false;
     return this.#setAside.review(cluster, rows);
   }
 
@@ -168,8 +168,7 @@ export class Supervisor {
     const { reportHealth } = this.#connection;
     const health = this.#health;
     const text = JSON.stringify(health);
-    if (text === (this.#stored.reported ?? '{}') || reportHealth === undefined || this.attempts.isHopeless(REPORT))
-      return;
+    if (text === (this.#stored.reported ?? '{}') || this.attempts.isHopeless(REPORT)) return;
     if (!(await this.attempts.run(REPORT, () => reportHealth(health))) && text !== '{}') return;
     this.#stored.reported = text === '{}' ? undefined : text;
     await this.checkpoint.write().catch((error: unknown) => {

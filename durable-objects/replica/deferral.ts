@@ -48,7 +48,7 @@ export class Deferral {
     const now = this.#core.now();
     if (now >= this.#window.end) {
       this.#window = { end: now + BURST.ms, entries: 0, bytes: 0 };
-      const freeBytes = this.#host.freeBytes?.(this.#core.state()) ?? Number.POSITIVE_INFINITY;
+      const freeBytes = this.#host.freeBytes(this.#core.state());
       this.#allowedBytes = Math.min(DEFERRAL.bytes, freeBytes * SPACE_SHARE);
     }
     this.#window.entries += entries;
@@ -74,7 +74,7 @@ export class Deferral {
     // Once compaction has passed the stored history, the next write-back must delete all of it at once.
     const isTooLong = scalars.compacted > storedRevision && storedRevision - freed > DEFERRAL.entries;
     if (freed < this.#burstRevision || isTooLong) return false;
-    if (transfer.pinned || (memory && memory.usage.reserved > memory.limit * MEMORY_SHARE)) return false;
+    if (transfer.pinned || memory.usage.reserved > memory.limit * MEMORY_SHARE) return false;
     return (
       log.lastIndex() - log.firstIndex() < DEFERRAL.entries &&
       this.#since.bytes < this.#allowedBytes &&

@@ -8,7 +8,7 @@
  * six failures, so waking is idempotent and any request does what a lost alarm would have done.
  */
 
-import { encodeEntry, FORMAT, type Format } from '../../src/protocol/commands.ts';
+import { encodeEntry, type Format } from '../../src/protocol/commands.ts';
 import type { ProposalHead } from '../../src/protocol/nearby.ts';
 import type { RetentionLimits } from '../keyspace/retention.ts';
 import { type Outcome, StateMachine } from '../keyspace/state.ts';
@@ -96,12 +96,12 @@ export class Driver {
   constructor(host: Host, log: RaftLog, storage: Storage, sink: HubSink, limits?: RetentionLimits, staging?: Staging) {
     this.#host = host;
     this.group = host.group;
-    this.#format = host.format ?? FORMAT;
+    this.#format = host.format;
     this.#log = log;
     this.#storage = storage;
     this.#sink = sink;
     this.state = this.#stateOf(storage);
-    host.followLog?.(this.state.scalars.time);
+    host.followLog(this.state.scalars.time);
     const now = host.now();
     this.hub = new Hub(this.state, sink);
     const { applied } = this.state.scalars;
@@ -110,7 +110,7 @@ export class Driver {
     const random = () => host.random();
     const pairsWith = (id: number) => this.pairing.pairsWith(id);
     const config = { ...RAFT_SETTINGS, id: host.id, storage: log, applied, random, now, yieldsTo, pairsWith };
-    const resumeAt = host.resume?.take();
+    const resumeAt = host.resume.take();
     this.#node = new RawNode(config, resumeAt);
     this.#hasJustResumed = this.#node.isQuiescent;
     this.#replayTo = log.lastIndex();
@@ -139,7 +139,7 @@ export class Driver {
     this.tailView = new TailView(host, { ...source, storage: () => this.#storage, log, format: this.#format });
     this.#indexBuilder = new IndexBuilder(core);
     this.membership = new Membership(core);
-    this.#housekeeping = new Housekeeping(core, limits, () => host.freeBytes?.(this.state) ?? Infinity);
+    this.#housekeeping = new Housekeeping(core, limits, () => host.freeBytes(this.state));
     this.#forwarder = new Forwarder(host);
     this.#writeBack = new WriteBack(core, host);
     this.#activeAt = now;
@@ -161,11 +161,11 @@ export class Driver {
   }
 
   #prefers(id: number): boolean {
-    return this.layout.prefers(id) ?? this.#host.prefers?.(id) ?? false;
+    return this.layout.prefers(id) ?? this.#host.prefers(id);
   }
 
   get #isSpread(): boolean {
-    return this.#host.isSpread?.(this.layout.current) ?? false;
+    return this.#host.isSpread(this.layout.current);
   }
 
   /** Cheaper than {@link status}. */
@@ -237,7 +237,7 @@ export class Driver {
     this.#housekeeping.hold(report.paged);
     this.#housekeeping.pins.heard(this.#logTime(), peer, report.pinned);
     if (this.#preferred.heard(peer, report.quorumMs, this.#host.now())) this.#turnSoon();
-    if (this.#preferred.shouldMeasure(this.#host.now())) this.#host.greetPeers?.();
+    if (this.#preferred.shouldMeasure(this.#host.now())) this.#host.greetPeers();
     const verdict = this.#reports.heard(peer, report, this.state.checkpoints, this.#log.members);
     if (verdict?.type === 'outvoted')
       this.#host.fail(new DamagedError('state', verdict.index, 'diverged from the majority'));
@@ -362,7 +362,7 @@ export class Driver {
       this.#host.send(ready.messages);
       if (this.#hasJustResumed && ready.messages.some(({ type }) => type === 'read-index')) {
         this.#hasJustResumed = false;
-        this.#host.greetPeers?.();
+        this.#host.greetPeers();
       }
       yielded = ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader;
       if (yielded) await this.#host.yieldTask();
@@ -416,7 +416,7 @@ export class Driver {
   /** The last leader may have stopped before its notification, or the first location is lost with the loops' timers. */
   get #inheritsWork(): boolean {
     const { id, hasTimers } = this.#host;
-    return this.state.hasWork() || (hasTimers === true && this.#isSpread && !this.#prefers(id));
+    return this.state.hasWork() || (hasTimers && this.#isSpread && !this.#prefers(id));
   }
 
   #stateOf(storage: Storage): StateMachine {
@@ -433,7 +433,7 @@ export class Driver {
         const { membership, highestId } = this.#log;
         const scalars = { ...this.state.scalars };
         const index = scalars.applied;
-        const skips = this.#host.writeCount?.skips;
+        const skips = this.#host.writeCount.skips;
         return { index, term: this.#log.term(index)!, membership, highestId, scalars, skips };
       },
       idle: async () => {
@@ -468,7 +468,7 @@ export class Driver {
     this.#host.transaction(() => {
       this.#storage = install();
       this.#log.install(head, head.highestId);
-      if (head.skips !== undefined) this.#host.writeCount?.inherit(head.skips);
+      if (head.skips !== undefined) this.#host.writeCount.inherit(head.skips);
     });
     this.state = this.#stateOf(this.#storage);
     this.hub = new Hub(this.state, this.#sink);
@@ -505,7 +505,7 @@ export class Driver {
       const { advancedTo } = state;
       const outcome = state.apply(entry.index, entry.type === 'normal' ? entry.data : NO_DATA);
       this.#proposer.applied(entry, outcome);
-      if (state.advancedTo !== advancedTo) this.#host.writeCount?.skipped(state.advancedFrom, state.advancedTo);
+      if (state.advancedTo !== advancedTo) this.#host.writeCount.skipped(state.advancedFrom, state.advancedTo);
     }
     if (membership !== undefined) {
       this.#host.transaction(() => {
@@ -513,7 +513,7 @@ export class Driver {
         this.state.flush();
       });
     }
-    this.#host.followLog?.(state.scalars.time);
+    this.#host.followLog(state.scalars.time);
     const changes = this.state.takeFresh();
     this.layout.applied(changes);
     this.#writeBack.changed(changes);
@@ -579,7 +579,7 @@ export class Driver {
     if (next !== undefined) return;
     this.#log.cache.clear();
     const point = this.#isSpread ? this.#node.takeResumePoint() : undefined;
-    if (point !== undefined) this.#host.resume?.save({ ...point, pairs: this.pairing.followsActive });
+    if (point !== undefined) this.#host.resume.save({ ...point, pairs: this.pairing.followsActive });
     this.#host.sleep(this.#node.isLeader ? leaderAlarm(this.#host, this.state, this.#housekeeping) : undefined);
   }
 

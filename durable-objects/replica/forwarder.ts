@@ -22,11 +22,11 @@ export class Forwarder {
 
   async send(leader: number, body: Uint8Array, timeoutMs: number, operation: string): Promise<Uint8Array> {
     const bytes = Math.max(body.length, operation === 'list' ? LIST_BYTES : CALL_BYTES);
-    const charged = this.#host.memory?.charge(2 * body.length);
+    const charged = this.#host.memory.charge(2 * body.length);
     this.#bytes += bytes;
     const response = await this.#host.forward(leader, body, timeoutMs, operation).catch(() => undefined);
     this.#bytes -= bytes;
-    charged?.release();
+    charged.release();
     if (response === undefined) throw new Refusal('unknown');
     return response;
   }

@@ -10,19 +10,19 @@ import type { WriteCount } from './write-count.ts';
 /** What the driver needs of the Durable Object. */
 export interface Host {
   id: number;
-  group?: Group | undefined;
-  /** The isolate's budget. Absent: memory is bounded but not counted. */
-  memory?: MemoryBudget;
-  writeCount?: WriteCount;
-  resume?: ResumeStore;
+  group: Group | undefined;
+  /** The isolate's budget. */
+  memory: MemoryBudget;
+  writeCount: WriteCount;
+  resume: ResumeStore;
   now(): number;
   /** Gets the time of the applied log, which `now` must not stay far behind. */
-  followLog?(time: number): void;
+  followLog(time: number): void;
   random(): number;
   /** Passes messages on to their receivers. */
   send(messages: readonly Message[]): void;
   /** Calls the members that no call is under way to, which measures the round trips and meets any fence. */
-  greetPeers?(): void;
+  greetPeers(): void;
   /** Resolves in a later macrotask, so that what was sent leaves before the next write. */
   yieldTask(): Promise<void>;
   /** Runs writes as one transaction. */
@@ -36,17 +36,17 @@ export interface Host {
   /** The leader wrote outbox rows, or found some when it took over. */
   pokeLoops(checksTelemetry?: boolean): void;
   /** Whether the control loops wait for timers that are not in the outbox. */
-  hasTimers?: boolean;
-  /** Whether a replica is in the location where the leader should be, unless the shard's layout says. Absent: any will do. */
-  prefers?: (id: number) => boolean;
-  /** Whether the replicas are in more than one location, given the shard's layout. Absent: they are not. */
-  isSpread?(layout: Layout | undefined): boolean;
+  hasTimers: boolean;
+  /** Whether a replica is in the location where the leader should be, unless the shard's layout says. */
+  prefers: (id: number) => boolean;
+  /** Whether the replicas are in more than one location, given the shard's layout. */
+  isSpread(layout: Layout | undefined): boolean;
   /** Whether expired history may wait for the next request instead of an alarm. */
-  defersCompaction?(): boolean;
-  /** The format of entries that this code knows, where it is not the present one. */
-  format?: Format;
-  /** Bytes of one chunk of state that goes to a peer, more or less, where not the usual number. */
-  chunkBytes?: number;
+  defersCompaction(): boolean;
+  /** The format of entries that this code knows. */
+  format: Format;
+  /** The approximate size of one chunk of a state transfer. */
+  chunkBytes: number;
   /** Asks a peer's state transfer for a chunk of state; rejects when it does not answer in time. */
   fetchState(peer: number, request: Uint8Array): Promise<Uint8Array>;
   /**
@@ -56,8 +56,8 @@ export interface Host {
   forward(leader: number, body: Uint8Array, timeoutMs: number, operation: string): Promise<Uint8Array>;
   /** The core's assumptions are broken: build everything anew from disk. */
   fail(error: unknown): void;
-  /** The space left below the storage quota. Absent: there is no quota. */
-  freeBytes?(state: StateMachine): number;
+  /** The space left below the storage quota. */
+  freeBytes(state: StateMachine): number;
   /** Throws a refusal if the storage quota does not permit a proposal. */
-  checkQuota?(state: StateMachine, proposal: Uint8Array): void;
+  checkQuota(state: StateMachine, proposal: Uint8Array): void;
 }

@@ -71,7 +71,7 @@ export class Proposer {
     try {
       if (this.#proposals.full) throw new Refusal('overloaded');
       requireOpenForProposal({ group: this.#host.group, state }, payload);
-      this.#host.checkQuota?.(state, payload);
+      this.#host.checkQuota(state, payload);
       zeroStaleSecrets(state, command);
       if (pairing.isPossible && isOutdated(state, decodeProposalHead(payload))) return { type: 'policyMoved' };
       const written = writtenKeys(command);

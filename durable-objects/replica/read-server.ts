@@ -73,9 +73,9 @@ export class ReadServer {
     this.#requireSnapshot(state, revision);
     if (pin !== undefined) this.#source.pin?.(pin, revision, false);
     for (const _ of reader.select(resumable ? STEPS_PER_RESPONSE : undefined)) {
-      const selected = this.#host.memory?.charge(reader.length * RECORD_OVERHEAD);
+      const selected = this.#host.memory.charge(reader.length * RECORD_OVERHEAD);
       await this.#host.yieldTask();
-      selected?.release();
+      selected.release();
       this.#requireSnapshot(state, revision);
     }
     return this.#withMemory(reader.bytes, () => {
@@ -123,7 +123,7 @@ export class ReadServer {
   /** Holds the reservation until the next task, by which time the runtime has taken the response. */
   async #withMemory(bytes: number, build: () => Uint8Array): Promise<Uint8Array> {
     const { memory } = this.#host;
-    if (memory === undefined || bytes <= SMALL_BYTES) return build();
+    if (bytes <= SMALL_BYTES) return build();
     const { release } = await memory.reserve(COPIES * bytes, { kind: 'storage', waitMs: MEMORY_WAIT_MS }).catch(refuse);
     this.#host.yieldTask().then(release, release);
     return build();

@@ -4,7 +4,7 @@ import type { Index, NodeId } from '../raft/types.ts';
 import { encodeChunk, encodeRow, type Position, type StateHead, type StateRequest } from './chunks.ts';
 
 /** Bytes of rows in a chunk, more or less. */
-const CHUNK_BYTES = 512 << 10;
+export const CHUNK_BYTES: number = 512 << 10;
 /** A transfer of which nothing was asked for so long is over. */
 const IDLE_MS = 60_000;
 

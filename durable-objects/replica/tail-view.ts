@@ -88,8 +88,8 @@ export class TailView {
     if (tail?.index !== end.index || tail.term !== end.term) this.#apply(base, end);
     const { state } = this.#tail!;
     this.#memory?.release();
-    this.#memory = this.#host.memory?.charge(state.unflushedBytes);
-    this.#memory?.stalled(() => {
+    this.#memory = this.#host.memory.charge(state.unflushedBytes);
+    this.#memory.stalled(() => {
       this.#tail = undefined;
     }, GRACE_MS);
     return state;

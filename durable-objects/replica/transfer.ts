@@ -11,7 +11,7 @@ const MAX_FAILURES = 3;
 export interface TransferHost {
   now(): number;
   random(): number;
-  chunkBytes?: number;
+  chunkBytes: number;
   transaction(write: () => void): void;
   /** Asks a peer for the next chunk of its state; rejects when it does not answer in time. */
   fetchState(peer: NodeId, request: Uint8Array): Promise<Uint8Array>;

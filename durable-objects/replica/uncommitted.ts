@@ -10,12 +10,8 @@ const OWN_BYTES = 32 << 10;
 const shared = new WeakMap<MemoryBudget, MemoryBudget>();
 
 /** Counts a proposal of a leader that already holds `held` bytes. Refuses as `overloaded`. */
-export function reserveUncommitted(
-  isolate: MemoryBudget | undefined,
-  held: number,
-  bytes: number,
-): Reservation | undefined {
-  if (isolate === undefined || held + bytes <= OWN_BYTES) return undefined;
+export function reserveUncommitted(isolate: MemoryBudget, held: number, bytes: number): Reservation | undefined {
+  if (held + bytes <= OWN_BYTES) return undefined;
   if (!shared.has(isolate)) shared.set(isolate, new MemoryBudget(SHARED_BYTES));
   const reservation = shared.get(isolate)!.tryReserve(bytes, 'storage');
   if (reservation === undefined) throw new Refusal('overloaded');

@@ -23,8 +23,8 @@ const PRESSED_BYTES = 64 << 10;
  */
 export class WriteBack {
   readonly #core: Core;
-  readonly #memory: MemoryBudget | undefined;
-  readonly #charged: Reservation | undefined;
+  readonly #memory: MemoryBudget;
+  readonly #charged: Reservation;
   readonly #deferral: Deferral;
   /** The compaction point of the last pruning. */
   #pruned = 0;
@@ -37,7 +37,7 @@ export class WriteBack {
   constructor(core: Core, host: Pick<Host, 'memory' | 'freeBytes'>) {
     this.#core = core;
     this.#memory = host.memory;
-    this.#charged = host.memory?.charge(0);
+    this.#charged = host.memory.charge(0);
     this.#deferral = new Deferral(core, host);
     this.#freed = { ...core.state().scalars };
   }
@@ -99,14 +99,14 @@ export class WriteBack {
   }
 
   stop(): void {
-    this.#charged?.release();
+    this.#charged.release();
   }
 
   #charge(): void {
     const state = this.#core.state();
     const { unappliedBytes, isLeader } = this.#core.node;
     // A leader also holds the requests that its entries were copied from.
-    this.#charged?.resize(state.unflushedBytes + state.outcomeBytes + unappliedBytes * (isLeader ? 2 : 1));
+    this.#charged.resize(state.unflushedBytes + state.outcomeBytes + unappliedBytes * (isLeader ? 2 : 1));
   }
 
   #delay(): number | undefined {
@@ -129,6 +129,6 @@ export class WriteBack {
     const { unflushedBytes, unflushedEntries } = this.#core.state();
     if (unflushedBytes > MAX_BYTES || unflushedEntries >= MAX_ENTRIES) return true;
     const memory = this.#memory;
-    return unflushedBytes > PRESSED_BYTES && memory !== undefined && memory.usage.reserved > memory.limit / 2;
+    return unflushedBytes > PRESSED_BYTES && memory.usage.reserved > memory.limit / 2;
   }
 }

@@ -39,16 +39,16 @@ export interface Succession {
 export interface LoopConnection {
   config: Config;
   /** Brings `config` and `api` up to the stored settings; called before each pass. Returns the cluster's epoch. */
-  refresh?: () => Promise<Revision>;
+  refresh: () => Promise<Revision>;
   /** The bare keyspace: index terms and linearizable reads of owners. */
   keyspace: Keyspace;
   outbox: Outbox;
   /** See `codeVersionOf`. */
-  codeVersion?: string | undefined;
+  codeVersion: string | undefined;
   /** The highest revision that `keyspace` or `api` has read or written, if that is known. */
-  latestRevision?: LatestRevision;
+  latestRevision: LatestRevision;
   /** Moves some of another shard's work to `outbox`. */
-  collectWork?(shard: string): Promise<void>;
+  collectWork(shard: string): Promise<void>;
   /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */
   api: (request: Request) => Promise<Response>;
   /** The rows of custom resources in force, besides the built-in ones. */
@@ -60,17 +60,18 @@ export interface LoopConnection {
   outbound: Outbound;
   /** Only for `system`, whose loops include the Cluster controller. */
   deployment?: Deployment;
-  sizeReports?: SizeReports;
-  succession?: Succession;
+  sizeReports: SizeReports;
+  succession: Succession;
   /** `default` or `system`. */
-  isBuiltIn?: boolean;
+  isBuiltIn: boolean;
   /** Call it after `outbox.work`. */
-  isServing?: () => Promise<boolean>;
+  isServing: () => Promise<boolean>;
   /** Sets the conditions of the tenant's Cluster object. False if there is none. */
-  reportHealth?: (health: LoopHealth) => Promise<boolean>;
-  metrics?: LoopMetrics;
+  reportHealth: (health: LoopHealth) => Promise<boolean>;
+  /** Undefined until this isolate has built the cluster's server. */
+  metrics: LoopMetrics | undefined;
   /** Sends this isolate's counters to the Telemetry object. */
-  reportMetrics?: () => Promise<void>;
+  reportMetrics: () => Promise<void>;
 }
 
 /** The User-Agent of a component in a cluster's release. */

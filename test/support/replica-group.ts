@@ -11,6 +11,7 @@ import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
 import { encodeProposal, proposalId } from '../../src/protocol/commands.ts';
 import type { Condition, Operation } from '../../src/protocol/keyspace.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
+import { testHost } from './replica-host.ts';
 import { emptySql, memorySql, transactionSync } from './sqlite.ts';
 import { liveKeys } from './whole-page.ts';
 
@@ -165,12 +166,13 @@ export class Group {
   /** What a driver that was stopped still tries leads nowhere. */
   #host(member: Member): Host {
     const { id } = member;
+    const { memory, freeBytes } = this.#options;
     const life = ++member.life;
     const over = () => member.life !== life;
-    return {
+    return testHost({
       id,
-      memory: this.#options.memory,
-      freeBytes: this.#options.freeBytes,
+      ...(memory && { memory }),
+      ...(freeBytes && { freeBytes }),
       now: () => this.now,
       random: () => (id % 10) / 10,
       send: (messages) => {
@@ -185,7 +187,6 @@ export class Group {
       setTimer: (at) => {
         if (!over()) member.timer = at;
       },
-      sleep: () => undefined,
       fetchState: async (peer, request) => {
         const source = this.#reachable(id, peer);
         if (source === undefined || over()) throw new Error('not reachable');
@@ -193,15 +194,12 @@ export class Group {
         await new Promise((resolve) => setImmediate(resolve));
         return this.tamper(source.transfer.serve(id, request).slice());
       },
-      forward: () => Promise.reject(new Error('not reachable')),
-      orphaned: () => undefined,
-      pokeLoops: () => undefined,
       fail: (error) => {
         if (over()) return;
         member.failure = error;
         this.stop(id);
       },
-    };
+    });
   }
 
   #reachable(from: number, to: number): Driver | undefined {

@@ -21,7 +21,7 @@ const secondsSince = (started: number) => (Date.now() - started) / 1000;
 async function run(plugins: readonly Plugin[], attributes: Attributes, half: Half): Promise<void> {
   const { operation, ctx } = attributes;
   const endpoint = endpointOf(attributes);
-  const passes = ctx.admissionMetrics?.passes(half, operation);
+  const passes = ctx.admissionMetrics.passes(half, operation);
   let since = Date.now();
   for (const plugin of plugins) {
     const { name } = plugin;
@@ -34,10 +34,10 @@ async function run(plugins: readonly Plugin[], attributes: Attributes, half: Hal
         since = Date.now();
       }
     } catch (error) {
-      ctx.admissionMetrics?.refused(name, half, operation, secondsSince(started));
+      ctx.admissionMetrics.refused(name, half, operation, secondsSince(started));
       throw error;
     }
-    passes?.count(name, (since - started) / 1000);
+    passes.count(name, (since - started) / 1000);
   }
 }
 
@@ -49,7 +49,7 @@ async function observed({ ctx, operation }: Attributes, half: Half, act: () => P
     await act();
     rejected = false;
   } finally {
-    ctx.admissionMetrics?.step(half, operation, rejected, secondsSince(started));
+    ctx.admissionMetrics.step(half, operation, rejected, secondsSince(started));
   }
 }
 
@@ -86,11 +86,11 @@ async function costBy(plugin: Plugin, attributes: Attributes, contended: boolean
   const started = Date.now();
   try {
     const cost = looksAt(plugin, endpointOf(attributes)) ? await plugin.charge?.(attributes, contended) : undefined;
-    if (!contended) ctx.admissionMetrics?.passes('validate', operation).count(plugin.name, secondsSince(started));
+    if (!contended) ctx.admissionMetrics.passes('validate', operation).count(plugin.name, secondsSince(started));
     return cost;
   } catch (error) {
-    ctx.admissionMetrics?.refused(plugin.name, 'validate', operation, secondsSince(started));
-    ctx.admissionMetrics?.step('validate', operation, true, secondsSince(started));
+    ctx.admissionMetrics.refused(plugin.name, 'validate', operation, secondsSince(started));
+    ctx.admissionMetrics.step('validate', operation, true, secondsSince(started));
     throw error;
   }
 }

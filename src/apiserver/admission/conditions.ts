@@ -13,6 +13,6 @@ export function askConditions(
   const started = Date.now();
   let errors = 0;
   const verdict = matchConditions(conditions, evaluator, () => errors++);
-  ctx.admissionMetrics?.conditions({ ...owner, operation }, (Date.now() - started) / 1000, errors);
+  ctx.admissionMetrics.conditions({ ...owner, operation }, (Date.now() - started) / 1000, errors);
   return verdict;
 }

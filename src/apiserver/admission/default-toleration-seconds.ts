@@ -7,7 +7,6 @@ const TAINTS = [
   ['node.kubernetes.io/not-ready', 'notReadyTolerationSeconds'],
   ['node.kubernetes.io/unreachable', 'unreachableTolerationSeconds'],
 ] as const;
-const SECONDS = 300;
 
 const tolerates = (toleration: JsonObject, taint: string) =>
   (toleration.key === taint || !toleration.key) && (toleration.effect === 'NoExecute' || !toleration.effect);
@@ -26,7 +25,7 @@ export const defaultTolerationSeconds: Plugin = {
       key,
       operator: 'Exists',
       effect: 'NoExecute',
-      tolerationSeconds: ctx.config?.[setting] ?? SECONDS,
+      tolerationSeconds: ctx.config[setting],
     }));
     spec.tolerations = [...tolerations, ...added];
   },

@@ -43,7 +43,7 @@ async function adminFaults(ctx: RequestContext, namespace: string, field: string
 /** Why none of these things is allowed; nothing where one is. */
 async function refusal(ctx: RequestContext, wanted: readonly Wanted[]): Promise<string | undefined> {
   const { policy } = ctx;
-  if (policy === undefined || isSuperuser(ctx.user)) return undefined;
+  if (isSuperuser(ctx.user)) return undefined;
   try {
     await policy.decide(async (bundle) => {
       let first: StatusError | undefined;

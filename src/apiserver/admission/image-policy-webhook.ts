@@ -57,7 +57,7 @@ export function imagePolicyWebhook({ ImagePolicyWebhook: settings }: Settings): 
     const answer = await withRetries(
       () => callHook(ctx, client, review, TIMEOUT_SECONDS, connection),
       (error) => error instanceof HookError && isTransient(error.code),
-      ctx.sleep ?? (async () => {}),
+      ctx.sleep,
       retryMilliseconds,
     );
     if (!v.is(statusSchema, answer.status))

@@ -7,9 +7,7 @@ import { ownValue } from '../../util/own.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { limitFaults } from './limits.ts';
-import { builtinRow, lookUpAll } from './lookup.ts';
 
-const limitRanges = builtinRow('v1', 'limitranges');
 const ANNOTATION = 'kubernetes.io/limit-ranger';
 /** The containers of a pod times the entries of its namespace's LimitRanges, which are compared or copied. */
 const MAX_PAIRS = 50_000;
@@ -20,15 +18,12 @@ const sameItems = (a: readonly KubeObject[], b: readonly KubeObject[]): boolean 
 const sameSpec = (a: KubeObject, b: KubeObject): boolean => JSON.stringify(a.spec) === JSON.stringify(b.spec);
 
 /** The limits of a namespace, of all its ranges. Namespaces without any cost no read. */
-async function limitsOf({ ctx, namespace }: Attributes): Promise<JsonObject[][]> {
-  const ranges =
-    ctx.policy === undefined
-      ? await lookUpAll(ctx, limitRanges, namespace)
-      : ctx.policy.follow(
-          `limit ranges of ${namespace}`,
-          (bundle) => bundle.limitRanges.get(namespace) ?? [],
-          sameItems,
-        );
+function limitsOf({ ctx, namespace }: Attributes): JsonObject[][] {
+  const ranges = ctx.policy.follow(
+    `limit ranges of ${namespace}`,
+    (bundle) => bundle.limitRanges.get(namespace) ?? [],
+    sameItems,
+  );
   return ranges.map(({ spec }) => objects(mapOf(spec).limits));
 }
 
@@ -132,7 +127,7 @@ export const limitRanger: Plugin = {
   operations: ['CREATE', 'UPDATE'],
   admit: async (attributes) => {
     if (!applies(attributes) || attributes.resource.resource !== 'pods') return;
-    const ranges = await limitsOf(attributes);
+    const ranges = limitsOf(attributes);
     const defaults = ranges.map(defaultsOf);
     refuseProduct(attributes, ranges, defaults);
     for (const one of defaults) setDefaults(attributes.object!, one);
@@ -140,7 +135,7 @@ export const limitRanger: Plugin = {
   validate: async (attributes) => {
     if (!applies(attributes)) return;
     const faultsOf = attributes.resource.resource === 'pods' ? podFaults : claimFaults;
-    const ranges = await limitsOf(attributes);
+    const ranges = limitsOf(attributes);
     refuseProduct(attributes, ranges, []);
     for (const limits of ranges) {
       const faults = faultsOf(attributes.object!, limits);

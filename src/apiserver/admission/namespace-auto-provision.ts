@@ -12,6 +12,6 @@ export const namespaceAutoProvision: Plugin = {
     const { ctx, namespace, dryRun } = attributes;
     if (dryRun || !isInNamespace(attributes)) return;
     if ((await lookUp(ctx, namespaces, '', namespace)) !== undefined) return;
-    await ctx.createNamespace?.(ctx, namespace);
+    await ctx.createNamespace(ctx, namespace);
   },
 };

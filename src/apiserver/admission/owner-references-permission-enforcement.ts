@@ -22,7 +22,7 @@ function newlyBlocked({ object, old }: Attributes): OwnerReference[] {
 function rowsOf({ ctx }: Attributes, { apiVersion, kind }: OwnerReference): Resource[] {
   const rows = [
     ...(servedApis(ctx.config).get(apiVersion)?.values() ?? []),
-    ...(ctx.policy?.bundle.resources.get(apiVersion)?.values() ?? []),
+    ...(ctx.policy.bundle.resources.get(apiVersion)?.values() ?? []),
   ];
   return rows.filter((row) => row.kind === kind);
 }

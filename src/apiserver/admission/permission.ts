@@ -26,7 +26,7 @@ export async function requireAny(
   wanted: readonly Wanted[],
   refusal: (reason: string) => StatusError,
 ): Promise<void> {
-  if (ctx.policy === undefined || isSuperuser(ctx.user)) return;
+  if (isSuperuser(ctx.user)) return;
   const { policy } = ctx;
   await policy.decide(async (bundle) => {
     let reason = '';

@@ -1,9 +1,9 @@
 import { type Gate, isEnabled } from '../../machinery/api/features.ts';
 import { releaseOf } from '../../machinery/api/releases.ts';
 import type { Settings } from '../config/admission/configuration.ts';
-import { chosen, type PluginChoice } from '../config/admission/order.ts';
+import { chosen } from '../config/admission/order.ts';
 import type { Config } from '../config/index.ts';
-import type { Plugin, RequestContext } from '../context/context.ts';
+import type { Plugin } from '../context/context.ts';
 import { alwaysAdmit, alwaysDeny } from './always.ts';
 import { alwaysPullImages } from './always-pull-images.ts';
 import {
@@ -37,7 +37,6 @@ import { priority } from './priority.ts';
 import { resourceQuota } from './resource-quota.ts';
 import { runtimeClass } from './runtime-class.ts';
 import { serviceAccount } from './service-account.ts';
-import { settingsOf } from './settings.ts';
 import { storageObjectInUseProtection } from './storage-protection.ts';
 import { taintNodesByCondition } from './taint-nodes.ts';
 import { validatingAdmissionPolicy } from './validating-policy.ts';
@@ -87,23 +86,16 @@ export const pluginsWith = (settings: Settings): readonly Plugin[] => [
   ...idle,
 ];
 
-function run(choice: PluginChoice, config: Config | undefined): readonly Plugin[] {
-  const byName = new Map(pluginsWith(settingsOf(config)).map((plugin) => [plugin.name, plugin]));
-  return chosen(choice, releaseOf(config)).flatMap((name) => byName.get(name) ?? []);
-}
-
 const PLUGIN_GATES: Readonly<Record<string, Gate>> = {
   MutatingAdmissionPolicy: 'MutatingAdmissionPolicy',
   PodTopologyLabels: 'PodTopologyLabelsAdmission',
 };
 
 /** The plugins that run in a cluster, in order. To be asked for once: they may keep count of what they saw. */
-export const enabledPlugins = (config: Config): readonly Plugin[] =>
-  run(config.admissionPlugins, config).filter(({ name }) => {
+export function enabledPlugins(config: Config): readonly Plugin[] {
+  const byName = new Map(pluginsWith(config.admission).map((plugin) => [plugin.name, plugin]));
+  return chosen(config.admissionPlugins, releaseOf(config)).flatMap((name) => {
     const gate = PLUGIN_GATES[name];
-    return gate === undefined || isEnabled(config, gate);
+    return gate === undefined || isEnabled(config, gate) ? (byName.get(name) ?? []) : [];
   });
-
-/** The plugins that look at a request. */
-export const pluginsOf = (ctx: RequestContext): readonly Plugin[] =>
-  ctx.plugins ?? run({ enable: [], disable: [] }, ctx.config);
+}

@@ -6,7 +6,6 @@ import { ownValue } from '../../util/own.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { subjectOf } from './chain.ts';
 import { builtinRow, lookUp } from './lookup.ts';
-import { settingsOf } from './settings.ts';
 
 const namespaces = builtinRow('v1', 'namespaces');
 const ANNOTATION = 'scheduler.alpha.kubernetes.io/node-selector';
@@ -39,7 +38,7 @@ async function selectorOf({ ctx, namespace }: Attributes): Promise<Labels> {
   const found = await lookUp(ctx, namespaces, '', namespace);
   if (found === undefined) throw notFound({ group: '', name: 'namespaces' }, namespace);
   const own = found.metadata.annotations?.[ANNOTATION];
-  return readLabels(own ?? settingsOf(ctx.config).PodNodeSelector[DEFAULT] ?? '');
+  return readLabels(own ?? ctx.config.admission.PodNodeSelector[DEFAULT] ?? '');
 }
 
 const ownSelector = ({ spec }: KubeObject): Labels =>
@@ -53,7 +52,7 @@ async function check(attributes: Attributes): Promise<Labels> {
   const refuse = (why: string) => forbidden(subjectOf(attributes), object.metadata.name ?? '', why);
   if (conflict(wanted, own)) throw refuse('pod node label selector conflicts with its namespace node label selector');
   const merged = { ...wanted, ...own };
-  const allowed = readLabels(ownValue(settingsOf(ctx.config).PodNodeSelector, namespace) ?? '');
+  const allowed = readLabels(ownValue(ctx.config.admission.PodNodeSelector, namespace) ?? '');
   const strange = Object.entries(merged).some(([key, value]) => allowed[key] !== value);
   if (Object.keys(allowed).length > 0 && strange) {
     throw refuse('pod node label selector labels conflict with its namespace whitelist');

@@ -20,14 +20,13 @@ import { builtinRow, lookUpEach, namespaceLabels } from './lookup.ts';
 import type { Pod } from './pod-security/faults.ts';
 import { details, newestVersion, reasons, violations } from './pod-security/registry.ts';
 import { lastingContainersOf, templateOf, workloads } from './pods.ts';
-import { settingsOf } from './settings.ts';
 
 const pods = builtinRow('v1', 'pods');
 
 /** Pods of a namespace that are looked at when it asks for more. */
 const MAX_PODS = 3000;
 
-const settings = ({ ctx }: Attributes) => settingsOf(ctx.config).PodSecurity;
+const settings = ({ ctx }: Attributes) => ctx.config.admission.PodSecurity;
 const policyOf = (attributes: Attributes, labels: Readonly<Record<string, string>> = {}): PolicyReading =>
   readPolicy(labels, settings(attributes).defaults);
 
@@ -43,7 +42,7 @@ function count(attributes: Attributes, mode: keyof Policy, { level, version }: D
   const { ctx, operation, resource, subresource } = attributes;
   const request = { operation, resource: resource.resource, subresource };
   const isFuture = version !== 'latest' && version > newestVersion(releaseOf(ctx.config));
-  ctx.admissionMetrics?.podSecurity.evaluated(request, {
+  ctx.admissionMetrics.podSecurity.evaluated(request, {
     mode,
     level,
     version: isFuture ? 'future' : version,
@@ -52,14 +51,14 @@ function count(attributes: Attributes, mode: keyof Policy, { level, version }: D
 }
 
 function countError({ ctx, operation, resource, subresource }: Attributes, isFatal: boolean): void {
-  ctx.admissionMetrics?.podSecurity.failed({ operation, resource: resource.resource, subresource }, isFatal);
+  ctx.admissionMetrics.podSecurity.failed({ operation, resource: resource.resource, subresource }, isFatal);
 }
 
 /** Notes that nothing is asked, and why. */
 function exempt(attributes: Attributes, by: 'namespace' | 'user' | 'runtimeClass'): void {
   const { ctx, operation, resource, subresource } = attributes;
   note(attributes, 'exempt', by);
-  ctx.admissionMetrics?.podSecurity.exempted({ operation, resource: resource.resource, subresource });
+  ctx.admissionMetrics.podSecurity.exempted({ operation, resource: resource.resource, subresource });
 }
 
 /** Whether nothing is asked of the namespace or the user, which the audit record tells. */

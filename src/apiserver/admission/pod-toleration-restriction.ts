@@ -4,7 +4,6 @@ import { qosClass } from '../../machinery/api/qos.ts';
 import { notFound, plainError } from '../../machinery/status/status.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { builtinRow, lookUp } from './lookup.ts';
-import { settingsOf } from './settings.ts';
 import { readTolerations } from './toleration-list.ts';
 import { mergeTolerations, TolerationIndex } from './tolerations.ts';
 
@@ -30,7 +29,7 @@ async function requireAllowed(attributes: Attributes): Promise<void> {
   const tolerations = objects(mapOf(attributes.object!.spec).tolerations);
   if (tolerations.length === 0) return;
   const own = listed(await namespaceOf(attributes), ALLOWED);
-  const allowed = own ?? settingsOf(attributes.ctx.config).PodTolerationRestriction.whitelist;
+  const allowed = own ?? attributes.ctx.config.admission.PodTolerationRestriction.whitelist;
   if (allowed.length === 0) return;
   const index = new TolerationIndex(allowed);
   if (tolerations.every((toleration) => index.covers(toleration))) return;
@@ -51,7 +50,7 @@ export const podTolerationRestriction: Plugin = {
     const extra: JsonObject[] = [];
     if (attributes.operation === 'CREATE') {
       const own = listed(await namespaceOf(attributes), DEFAULTS);
-      extra.push(...(own ?? settingsOf(attributes.ctx.config).PodTolerationRestriction.default));
+      extra.push(...(own ?? attributes.ctx.config.admission.PodTolerationRestriction.default));
     }
     if ((mapOf(pod.status).qosClass || qosClass(pod, attributes.ctx.config)) !== 'BestEffort') extra.push(MEMORY);
     if (extra.length > 0) spec.tolerations = mergeTolerations([...objects(spec.tolerations), ...extra]);

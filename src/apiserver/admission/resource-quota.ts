@@ -11,7 +11,7 @@ import { keyOf } from '../resources/keys.ts';
 import { managed } from '../resources/managers.ts';
 import { attributesOf, putOf, type Scope } from '../resources/scope.ts';
 import { admit, refusal, validate } from './chain.ts';
-import { builtinRow, lookUpAll } from './lookup.ts';
+import { builtinRow } from './lookup.ts';
 import { type Assessment, assess, type Limited } from './quota/charge.ts';
 import { claimEvaluator } from './quota/claim-admission.ts';
 import type { Evaluator } from './quota/evaluator.ts';
@@ -25,12 +25,9 @@ const none: readonly string[] = [];
 const partOf = (namespace: string) => `quotas of ${namespace}`;
 
 /** Keys of the quotas of a namespace; where there are none, that costs no read. */
-async function keysOf({ ctx, namespace }: Attributes): Promise<string[]> {
+function keysOf({ ctx, namespace }: Attributes): string[] {
   const same = (a: readonly string[], b: readonly string[]) => a.join('/') === b.join('/');
-  const names =
-    ctx.policy === undefined
-      ? (await lookUpAll(ctx, quotas, namespace)).map(({ metadata }) => metadata.name ?? '')
-      : ctx.policy.follow(partOf(namespace), (bundle) => bundle.quotas.get(namespace) ?? none, same);
+  const names = ctx.policy.follow(partOf(namespace), (bundle) => bundle.quotas.get(namespace) ?? none, same);
   return names.map((name) => keyOf(quotas, namespace, name));
 }
 
@@ -93,8 +90,8 @@ async function putUsage(
   if (!dryRun) {
     const asServer: Scope = { ...scope, ctx: { ...ctx, user: SERVER_USER, warnings: [] } };
     const update = attributesOf(asServer, 'UPDATE', deepCopy(next), quota);
-    await admit(ctx.plugins ?? [], update);
-    await validate(ctx.plugins ?? [], update);
+    await admit(ctx.plugins, update);
+    await validate(ctx.plugins, update);
   }
   return putOf(scope, key, managed(scope, { fieldManager: 'kube-apiserver' }, quota, next), quota);
 }
@@ -110,7 +107,7 @@ async function charge(
   }
   const evaluator = evaluatorOf(resource);
   if (evaluator === undefined || !evaluator.handles({ operation, subresource, object, old })) return undefined;
-  const keys = await keysOf(attributes);
+  const keys = keysOf(attributes);
   if (keys.length === 0 && limited.length === 0) return undefined;
   const resolved = evaluator === resourceClaims ? await claimEvaluator(attributes) : evaluator;
   const { records, charges } = await decide(attributes, resolved, keys, inTurn, limited);

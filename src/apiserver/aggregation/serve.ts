@@ -23,7 +23,7 @@ const REDIRECTED = 'the backend attempted to redirect this request, which is not
  */
 export async function serveAggregated(ctx: RequestContext, version: AggregatedVersion): Promise<Response> {
   if (hasDotSegments(ctx.info.escapedPath)) throw noSuchResource();
-  if (!version.available || ctx.config === undefined) return plainText(UNAVAILABLE, 503);
+  if (!version.available) return plainText(UNAVAILABLE, 503);
   let peer: Peer;
   try {
     peer = await peerOf(version, ctx.keyspace, ctx.config);
@@ -63,7 +63,7 @@ async function exchange(ctx: RequestContext, peer: Peer): Promise<Response> {
       signal: request.signal,
     });
     const { status, statusText, headers } = answer;
-    if (status >= 300 && status <= 399 && headers.get('location') && ctx.config?.aggregatorRejectRedirects) {
+    if (status >= 300 && status <= 399 && headers.get('location') && ctx.config.aggregatorRejectRedirects) {
       await answer.body?.cancel();
       return new Response(REDIRECTED, { status: 502 });
     }

@@ -14,8 +14,7 @@ export const isClusterRequest = ({ group, version, resource, namespace }: Reques
   group === TENANCY_GROUP && version === 'v1' && resource === 'clusters' && namespace === '';
 
 /** Whether the request's handler must restrict it to the user's own clusters. */
-export const isLimitedToOwned = (policy: RequestPolicy | undefined): boolean =>
-  policy !== undefined && limited.has(policy);
+export const isLimitedToOwned = (policy: RequestPolicy): boolean => limited.has(policy);
 
 const isForbidden = (error: unknown): boolean => error instanceof StatusError && error.status.code === 403;
 

@@ -26,14 +26,13 @@ export interface RequestContext {
   readonly authenticated?: UserInfo | undefined;
   /** The policy's guarded keyspace: answers under a newer policy re-run the request's decisions. */
   readonly keyspace: Keyspace;
-  /** The request's hold on RBAC and custom resources; absent only in unit tests of the store. */
-  readonly policy?: RequestPolicy;
-  /** The cluster's configuration; absent only in unit tests of the store. */
-  readonly config?: Config;
-  /** The admission plugins that are on, in order; absent only in unit tests of the store: the usual ones. */
-  readonly plugins?: readonly Plugin[];
-  /** For NamespaceAutoProvision, which is below the registry; absent only in unit tests of the store. */
-  readonly createNamespace?: (ctx: RequestContext, name: string) => Promise<void>;
+  /** The request's hold on RBAC and custom resources. */
+  readonly policy: RequestPolicy;
+  readonly config: Config;
+  /** The admission plugins that are on, in order. */
+  readonly plugins: readonly Plugin[];
+  /** For NamespaceAutoProvision, which is below the registry. */
+  readonly createNamespace: (ctx: RequestContext, name: string) => Promise<void>;
   /** Resolved row, once known. */
   resource?: Resource;
   /** Texts of `Warning: 299 - "…"` headers, in order. */
@@ -42,31 +41,29 @@ export interface RequestContext {
   literals?: ReadonlyMap<string, string> | undefined;
   /** Adds an annotation to the request's audit event, where one is written. */
   readonly annotate?: (key: string, value: string) => void;
-  /** Calls the cluster's API as the server itself; absent in unit tests. */
+  /** Calls the cluster's API as the server itself. Absent in such a call. */
   readonly loopbackFetch?: ((request: Request) => Promise<Response>) | undefined;
   readonly now: () => Date;
   /** After this time of {@link now}, no admission webhook is called or waited for. */
   readonly deadline?: number | undefined;
-  /** Sends to webhooks and other peers; absent only in unit tests of the store. */
-  readonly outbound?: Outbound;
-  /** Counts what admission does; absent only in unit tests of the store. */
-  readonly admissionMetrics?: AdmissionMetrics;
-  readonly certificateMetrics?: CertificateMetrics;
-  readonly observed?: Observed;
-  /** Waits so many milliseconds; absent only in unit tests. */
-  readonly sleep?: (milliseconds: number) => Promise<void>;
+  /** Sends to webhooks and other peers. */
+  readonly outbound: Outbound;
+  readonly admissionMetrics: AdmissionMetrics;
+  readonly certificateMetrics: CertificateMetrics;
+  readonly observed: Observed;
+  readonly sleep: (milliseconds: number) => Promise<void>;
   /** The request's audit record, where it is recorded. */
   readonly audit?: AuditRecord;
-  /** Told of the body of the answer and its media type, for the audit and the metrics; absent in unit tests. */
-  readonly answered?: (body: Uint8Array, contentType: string) => void;
-  /** Notes what a list read, and how many objects followed: the cost of the next is estimated by it; absent in unit tests. */
-  readonly listed?: (page: Extent, more: number) => void;
-  /** Where the events of many watches can go once; absent in unit tests. */
+  /** Gets the body of the response and its media type, for the audit log and the metrics. */
+  readonly answered: (body: Uint8Array, contentType: string) => void;
+  /** Records what a list read, and how many objects followed. The cost of the next list is estimated from that. */
+  readonly listed: (page: Extent, more: number) => void;
+  /** Lets the local proxy copy an event to many watches. */
   readonly fanOut?: FanOut;
   /** Counts a long-running request (watch, log, exec) in the metrics until the returned function is called. */
   readonly longRunning: (resource: Resource) => () => void;
   /** Counts events sent to a watcher. */
-  readonly watchEvents?: (count: number) => void;
+  readonly watchEvents: (count: number) => void;
 }
 
 /** What a plugin decides about (upstream's admission attributes). */

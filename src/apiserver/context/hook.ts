@@ -7,7 +7,7 @@ import type { Connection, Credentials } from '../outbound/connection.ts';
 import { answerTo, HookError, UNREACHABLE_CODE, withCleanPath } from '../outbound/hook.ts';
 import { boundedText } from '../outbound/response-text.ts';
 import { resolveService, ServiceError, SimulatedServiceError, viaOf } from '../outbound/service.ts';
-import { OFFLINE, OutboundError, type OutboundRequest, unreachable } from '../outbound/types.ts';
+import { OFFLINE, OutboundError, type OutboundRequest } from '../outbound/types.ts';
 import type { RequestContext } from './context.ts';
 
 /** The hook is served by a simulated pod or the cluster is offline, so it was not called. */
@@ -39,9 +39,8 @@ export async function callHook(
   const timeout = Math.min(timeoutSeconds * 1000, leftMs + TIMER_MARGIN_MS);
   let response: Response;
   let body: string;
-  const { outbound = unreachable } = ctx;
   try {
-    response = await outbound({ ...request, timeoutMilliseconds: timeout });
+    response = await ctx.outbound({ ...request, timeoutMilliseconds: timeout });
     body = await bodyWithin(request, response, timeout);
   } catch (error) {
     if (!(error instanceof OutboundError)) throw error;
@@ -70,7 +69,7 @@ async function requestTo(
   body: string,
   timeoutSeconds: number,
 ): Promise<OutboundRequest> {
-  if (ctx.config?.offline) throw new SimulatedHookError(OFFLINE);
+  if (ctx.config.offline) throw new SimulatedHookError(OFFLINE);
   const { service } = client;
   const name = service && `${service.name}.${service.namespace}.svc`;
   const base = service ? `https://${name}:${service.port}/${service.path}` : client.url;
@@ -86,7 +85,7 @@ async function requestTo(
     authority: client.caBundle,
     signal: ctx.request.signal,
   };
-  const { serviceRoutes, aggregatorRouting, simulatedNodes } = ctx.config ?? {};
+  const { serviceRoutes, aggregatorRouting, simulatedNodes } = ctx.config;
   if (service === undefined) {
     const host = URL.canParse(base) ? new URL(base).hostname : '';
     if (isSimulatedAddress(host, simulatedNodes))

@@ -1,7 +1,6 @@
 /** What cluster `system` adds to the Kubernetes API. */
 
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { pluginsOf } from '../admission/plugins.ts';
 import { isClusterRequest, isLimitedToOwned } from '../authz/cluster-owner.ts';
 import type { RequestContext } from '../context/context.ts';
 import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
@@ -54,7 +53,7 @@ export async function serveManagement(
     quotaDefinitionProtection,
     quotaEnforcement(deployment),
   ];
-  return serve({ ...ctx, plugins: [...pluginsOf(ctx), ...own] }).catch(async (error: unknown) => {
+  return serve({ ...ctx, plugins: [...ctx.plugins, ...own] }).catch(async (error: unknown) => {
     await liftUnusedFence(ctx, deployment);
     throw error;
   });

@@ -73,7 +73,7 @@ function reserveCharge(
 
 async function charge({ env, system }: Deployment, attributes: Attributes): Promise<Charge | undefined> {
   const { ctx, object } = attributes;
-  const limit = ctx.config?.limits?.storage ?? Infinity;
+  const limit = ctx.config.limits?.storage ?? Infinity;
   if (limit === Infinity || object === undefined || isSuperuser(ctx.user) || !grows(attributes, object))
     return undefined;
   const [size = 0, { records }] = await Promise.all([

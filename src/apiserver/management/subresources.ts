@@ -69,7 +69,7 @@ export async function serveOperation(ctx: RequestContext, deployment: Deployment
     request,
     url,
     user,
-    systemConfig: ctx.config!,
+    systemConfig: ctx.config,
     mayEscalate: () => mayEscalate(ctx, info.name),
     mayIssueCredentials: () => mayIssueCredentials(ctx, cluster),
   });

@@ -48,11 +48,11 @@ export class PolicyChangedError extends Error {
  * Throws 429 where that does not end. `warnings` loses what was added in vain.
  */
 export async function byPolicy<T>(
-  { warnings, policy }: { warnings: string[]; policy?: RequestPolicy },
+  { warnings, policy }: { warnings: string[]; policy: RequestPolicy },
   act: () => Promise<T>,
 ): Promise<T> {
   const { length } = warnings;
-  const before = new Set(policy?.followed);
+  const before = new Set(policy.followed);
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     try {
       return await act();
@@ -60,17 +60,17 @@ export async function byPolicy<T>(
       if (!(error instanceof PolicyChangedError) || before.has(error.part)) throw error;
       warnings.length = length;
     } finally {
-      policy?.followOnly(before);
+      policy.followOnly(before);
     }
   }
   throw policyKeepsChanging();
 }
 
 /** As {@link byPolicy}, for the write of one object, which may read from a nearby follower. */
-export function decideWrite<T>(ctx: { warnings: string[]; policy?: RequestPolicy }, act: () => Promise<T>): Promise<T> {
+export function decideWrite<T>(ctx: { warnings: string[]; policy: RequestPolicy }, act: () => Promise<T>): Promise<T> {
   const { length } = ctx.warnings;
   const attempt = (): Promise<T> => byPolicy(ctx, act);
-  return ctx.policy?.nearbyReads.decide(attempt, () => ctx.warnings.splice(length)) ?? attempt();
+  return ctx.policy.nearbyReads.decide(attempt, () => ctx.warnings.splice(length));
 }
 
 const writesPolicy = ({ operations }: Batch): boolean =>

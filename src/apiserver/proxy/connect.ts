@@ -2,7 +2,6 @@ import { deepCopy, type JsonObject, type KubeObject } from '../../machinery/api/
 import type { Resource } from '../../machinery/api/resource.ts';
 import { badRequest } from '../../machinery/status/status.ts';
 import { admit, validate } from '../admission/chain.ts';
-import { pluginsOf } from '../admission/plugins.ts';
 import type { RequestContext } from '../context/context.ts';
 import { byPolicy } from '../policy/guard.ts';
 import { attributesOf } from '../resources/scope.ts';
@@ -20,10 +19,10 @@ export async function admitConnect(
   return byPolicy(ctx, async () => {
     const asked = { kind, apiVersion: 'v1', metadata: {}, ...deepCopy(options) } as KubeObject;
     const attributes = attributesOf(scope, 'CONNECT', asked, undefined);
-    await admit(pluginsOf(ctx), attributes);
-    await validate(pluginsOf(ctx), attributes);
+    await admit(ctx.plugins, attributes);
+    await validate(ctx.plugins, attributes);
     // No conditional write follows that would notice a newer policy, and a call to the backend cannot be undone.
-    await ctx.policy?.confirmOnce();
+    await ctx.policy.confirmOnce();
     return asked;
   });
 }

@@ -48,16 +48,16 @@ export async function kubeletOn(ctx: RequestContext, node: KubeObject): Promise<
   if (isSimulated(node)) throw noContainerRuns(`node ${name}`);
   const status = objectAt(node, 'status');
   const addresses = objectsAt(status, 'addresses');
-  const settings = ctx.config?.kubelet;
-  const types = settings?.addressTypes ?? KUBELET_ADDRESS_TYPES;
+  const settings = ctx.config.kubelet;
+  const types = settings.addressTypes ?? KUBELET_ADDRESS_TYPES;
   const best = types.flatMap((type) => addresses.filter((address) => address.type === type))[0];
   if (best === undefined) throw plainError(`no preferred addresses found; known addresses: [${shown(node)}]`);
   const host = text(best.address);
-  if (isSimulatedAddress(host, ctx.config?.simulatedNodes)) throw noContainerRuns(`node ${name}`);
+  if (isSimulatedAddress(host, ctx.config.simulatedNodes)) throw noContainerRuns(`node ${name}`);
   const reported = int(objectAt(objectAt(status, 'daemonEndpoints'), 'kubeletEndpoint').Port);
-  const port = String(reported > 0 ? reported : (settings?.port ?? KUBELET_PORT));
-  const authority = settings?.authority ?? '';
-  const identity = ctx.config && (await kubeletIdentityOf(ctx.config));
+  const port = String(reported > 0 ? reported : (settings.port ?? KUBELET_PORT));
+  const authority = settings.authority;
+  const identity = await kubeletIdentityOf(ctx.config);
   const peer: Kubelet['peer'] = {
     via: { node: name, isKubelet: true },
     ...(authority === '' ? { insecure: true } : { authority }),

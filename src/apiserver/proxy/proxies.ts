@@ -49,7 +49,7 @@ async function podLocation(ctx: RequestContext, target: Target): Promise<Found> 
   const first = containers.flatMap((container) => objectsAt(container, 'ports'))[0];
   const status = objectAt(pod, 'status');
   const address = text(objectsAt(status, 'podIPs')[0]?.ip) || text(status.podIP);
-  if (isSimulatedAddress(address, ctx.config?.simulatedNodes) || (await isOnSimulatedNode(ctx, pod)))
+  if (isSimulatedAddress(address, ctx.config.simulatedNodes) || (await isOnSimulatedNode(ctx, pod)))
     throw noContainerRuns(`pod ${target.name}`);
   if (!isGlobalUnicast(address)) throw badRequest('address not allowed');
   if (isSandboxGone(pod)) throw serviceUnavailable(`error trying to reach service: pod ${target.name} is not running`);
@@ -82,7 +82,7 @@ async function serviceLocation(ctx: RequestContext, target: Target, id: string):
   const { backends, shownName } = await backendsOf(ctx, target.name, await portName(ctx, target), id);
   let hasSimulated = false;
   for (const backend of backends) {
-    if (isSimulatedAddress(backend.address, ctx.config?.simulatedNodes)) hasSimulated = true;
+    if (isSimulatedAddress(backend.address, ctx.config.simulatedNodes)) hasSimulated = true;
     else {
       const pod = await podAt(ctx, backend);
       if (pod === undefined) continue;

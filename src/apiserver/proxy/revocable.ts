@@ -8,7 +8,7 @@ import type { Keyspace } from '../../protocol/keyspace.ts';
 import { contentLength } from '../../util/content-length.ts';
 import { revocationOf } from '../authn/revocation.ts';
 import type { RequestContext } from '../context/context.ts';
-import { type Outbound, unreachable } from '../outbound/index.ts';
+import type { Outbound } from '../outbound/index.ts';
 import { type IssuedCredential, remainingMs } from '../policy/issued-credentials.ts';
 import { COMPRESSED } from './headers.ts';
 
@@ -17,8 +17,8 @@ const UNWATCHED_MS = 500;
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** `ctx.outbound`, for a response that goes on to the client. */
-export function revocableOutbound({ outbound = unreachable, policy, now, request }: RequestContext): Outbound {
-  if (policy?.issued === undefined) return outbound;
+export function revocableOutbound({ outbound, policy, now, request }: RequestContext): Outbound {
+  if (policy.issued === undefined) return outbound;
   const { issued, bare } = policy;
   return async (sent) => {
     const backend = new AbortController();

@@ -65,7 +65,7 @@ export function readyBackends(slices: readonly JsonObject[], portName: string, s
 
 async function fromSlices(ctx: RequestContext, name: string, portName: string): Promise<Backends> {
   const slices = await endpointSlicesOf(ctx.keyspace, { namespace: ctx.info.namespace, name }, { type: 'leader' });
-  return { backends: readyBackends(slices, portName, ctx.config?.serviceClusterIPRange), shownName: name };
+  return { backends: readyBackends(slices, portName, ctx.config.serviceClusterIPRange), shownName: name };
 }
 
 /** `id` is the Service as the request names it, with scheme and port. Throws 404 where Endpoints are read and missing. */

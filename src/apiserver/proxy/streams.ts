@@ -60,7 +60,7 @@ const calls = {
 
 /** Whoever opens a stream by GET, as WebSockets do, must be allowed to create it. Throws 403 with the authorizers' reason. */
 async function requireCreate({ user, info, policy, config }: RequestContext): Promise<void> {
-  if (policy === undefined || info.verb === 'create') return;
+  if (info.verb === 'create') return;
   if (!isEnabled(config, 'AuthorizePodWebsocketUpgradeCreatePermission')) return;
   await policy.decide(async (bundle) => {
     const asked = { ...attributesOf(user, info), verb: 'create' };

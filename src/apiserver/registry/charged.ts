@@ -1,7 +1,6 @@
 import { internalError, tooManyRequests } from '../../machinery/status/status.ts';
 import type { Batch, Keyspace, ProposeResult } from '../../protocol/keyspace.ts';
 import { charge } from '../admission/chain.ts';
-import { pluginsOf } from '../admission/plugins.ts';
 import type { Attributes, Charge } from '../context/context.ts';
 
 /** Milliseconds for which a write tries to be charged while others are. */
@@ -20,7 +19,7 @@ export async function proposeCharged(
   if (attributes === undefined) return keyspace.propose(batch);
   const deadline = Date.now() + DEADLINE_MS;
   for (let contended = false; ; contended = true) {
-    const outcome = await charge(pluginsOf(attributes.ctx), attributes, contended, (charges) =>
+    const outcome = await charge(attributes.ctx.plugins, attributes, contended, (charges) =>
       charges.length === 0 ? keyspace.propose(batch) : proposeWith(charges, keyspace, batch),
     );
     if (outcome !== undefined && !isOfCharge(outcome, batch)) return outcome;
@@ -51,5 +50,5 @@ const isOfCharge = (result: ProposeResult, { conditions }: Batch): boolean =>
 
 /** Asks what a write would cost, for a dry run. Throws 403 where that is too much. */
 export async function assessCharge(attributes: Attributes): Promise<void> {
-  await charge(pluginsOf(attributes.ctx), attributes, false, async () => undefined);
+  await charge(attributes.ctx.plugins, attributes, false, async () => undefined);
 }

@@ -3,7 +3,6 @@ import type { Resource } from '../../machinery/api/resource.ts';
 import { notFound } from '../../machinery/status/status.ts';
 import { holds } from '../../protocol/selector-match.ts';
 import type { RequestContext } from '../context/context.ts';
-import { unreachable } from '../outbound/index.ts';
 import { textStart } from '../outbound/response-text.ts';
 import { parseListOptions } from '../request/list-options.ts';
 import { formOf, presenterOf, respond, respondObject } from './present.ts';
@@ -16,7 +15,7 @@ type Probe = (ctx: RequestContext) => Promise<{ healthy: boolean; message: strin
 /** Asks a component of the control plane at the port of this machine that it has by default, whatever its certificate. */
 const probeOf =
   (port: number): Probe =>
-  async ({ outbound = unreachable }) => {
+  async ({ outbound }) => {
     const url = `https://127.0.0.1:${port}/healthz`;
     const response = await outbound({ method: 'GET', url, insecure: true, timeoutMilliseconds: TIMEOUT_MS });
     const body = await textStart(response, MAX_MESSAGE);

@@ -11,7 +11,6 @@ import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';
 import { prefetchForPod } from '../admission/lookup.ts';
 import { namespaceRefusal } from '../admission/namespace-lifecycle.ts';
-import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import { decideWrite } from '../policy/guard.ts';
 import { keyOf } from '../resources/keys.ts';
@@ -79,7 +78,7 @@ export async function createObject(scope: Scope, object: KubeObject, steps: Crea
       if (scope.resource.group === '' && scope.resource.resource === 'pods')
         prefetchForPod(ctx, scope.namespace, asked);
       const managed = deepCopy(asked); // whoever does this anew begins with what the client sent
-      await admit(pluginsOf(ctx), attributesOf(scope, 'CREATE', managed, undefined));
+      await admit(ctx.plugins, attributesOf(scope, 'CREATE', managed, undefined));
       dedupOwnerReferences(managed, ctx.warnings, true);
       await checkEscalation(ctx, scope.resource, managed, undefined);
       return createNamed(scope, managed, steps);
@@ -146,12 +145,12 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
       withGates(gates, () => limitingOwnCauses(resource, () => validateCreate(resource, object))),
     ),
   ];
-  if (ctx.config?.allowPrivileged === false) own.push(...privilegeErrors(resource, '', object));
+  if (!ctx.config.allowPrivileged) own.push(...privilegeErrors(resource, '', object));
   const faults = own.length > 0 ? own : await paramAccessFaults(ctx, resource, object, undefined);
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, '', object)));
   await validate(
-    pluginsOf(ctx),
+    ctx.plugins,
     attributesOf({ ...scope, name: object.metadata.name ?? '' }, 'CREATE', object, undefined),
   );
 }

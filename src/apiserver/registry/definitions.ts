@@ -32,7 +32,7 @@ const scopeOf = (ctx: RequestContext, name: string): Scope => ({
 async function definitionsOf(ctx: RequestContext, group: string): Promise<KubeObject[]> {
   const row = definitions();
   const prefix = `${row.storage!.prefix}/`;
-  const { compiled } = await currentPolicy(ctx.tenant, ctx.policy!.bare);
+  const { compiled } = await currentPolicy(ctx.tenant, ctx.policy.bare);
   const isOfGroup = (key: string) => key.startsWith(prefix) && key.slice(key.indexOf('.', prefix.length) + 1) === group;
   const values = [...compiled.keys()].filter(isOfGroup).map((key) => key.slice(prefix.length));
   if (values.length === 0) return [];

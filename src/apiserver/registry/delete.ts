@@ -7,7 +7,6 @@ import { logLimited } from '../../protocol/platform-errors.ts';
 import { runWrites } from '../../util/write-pool.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { builtinRow } from '../admission/lookup.ts';
-import { pluginsOf } from '../admission/plugins.ts';
 import { byPolicy, decideWrite } from '../policy/guard.ts';
 import type { DeleteOptions } from '../request/options.ts';
 import {
@@ -109,7 +108,7 @@ function decide(scope: Scope, options: DeleteOptions, object: KubeObject): Step 
   }
   const period: Period = gracefulDeletion(scope.resource, object, options.gracePeriodSeconds, now);
   if (period === 'pending') return { type: 'none' };
-  const collects = scope.ctx.config?.garbageCollection ?? true;
+  const collects = scope.ctx.config.garbageCollection;
   const finalizers = collects
     ? deletionFinalizers(scope.resource, object, options)
     : (object.metadata.finalizers ?? []);
@@ -241,8 +240,8 @@ async function attempt(
     deleteOptions: effective(scope, options, object),
   };
   if (step.type !== 'none' && scope.deletion !== 'own') {
-    await admit(pluginsOf(ctx), attributes);
-    await validate(pluginsOf(ctx), attributes);
+    await admit(ctx.plugins, attributes);
+    await validate(ctx.plugins, attributes);
   }
   const put = step.type === 'mark' || step.type === 'markAndDelete' ? putOf(scope, key, object, old) : undefined;
   const same = put !== undefined && step.type === 'mark' && sameBytes(put.value, record.value);

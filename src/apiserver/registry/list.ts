@@ -109,7 +109,7 @@ class ListResponder {
     const { records } = page;
     const metadata = metadataOf(request, page, this.#ctx.tenant);
     const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
-    this.#ctx.listed?.({ objects: records.length, bytes }, metadata.remainingItemCount ?? 0);
+    this.#ctx.listed({ objects: records.length, bytes }, metadata.remainingItemCount ?? 0);
     const encoded = this.#shared(page, () => this.#encoding.whole(records, metadata));
     return respondEncoded(this.#ctx, encoded, this.#form.contentType);
   }
@@ -124,7 +124,7 @@ class ListResponder {
     const body = new ListBody(cursor, this.#encoding, frame, itemBytes);
     const response = respondStreamed(this.#ctx, body, this.#form.contentType);
     response.transfer.onEnd(({ error }) => {
-      if (error === undefined) this.#ctx.listed?.(cursor.passed, metadata.remainingItemCount ?? 0);
+      if (error === undefined) this.#ctx.listed(cursor.passed, metadata.remainingItemCount ?? 0);
     });
     // Nobody would read this body, and its end completes the audit record.
     if (this.#ctx.request.method === 'HEAD') response.transfer.discard();

@@ -17,7 +17,7 @@ export interface NamespaceCheck {
 export function namespaceCheck(scope: Scope, operation: 'CREATE' | 'UPDATE'): NamespaceCheck | undefined {
   const { ctx, resource, namespace, name } = scope;
   if (!resource.namespaced || isReview(resource.group, resource.resource)) return undefined;
-  if (ctx.config?.admissionPlugins.disable.includes('NamespaceLifecycle')) return undefined;
+  if (ctx.config.admissionPlugins.disable.includes('NamespaceLifecycle')) return undefined;
   if (operation === 'UPDATE' && isEnabled(ctx.config, 'UpdatesOutliveNamespace')) return undefined;
   const key = namespaceKey(namespace);
   const condition: Condition =

@@ -170,7 +170,7 @@ export function respondEncoded(
 ): Response {
   const { body } = encoded;
   const kind = ctx.info.verb === 'list' ? 'page' : 'request';
-  ctx.answered?.(body, contentType);
+  ctx.answered(body, contentType);
   const headers = { 'Content-Type': contentType };
   if (body.byteLength < GZIP_THRESHOLD || !mayCompress(ctx)) {
     return bufferedResponse(body, { status, headers }, ctx.request, kind);

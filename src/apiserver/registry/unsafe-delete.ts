@@ -15,7 +15,7 @@ const supportsOption = ({ resource: { group, resource } }: Scope): boolean =>
 async function requireVerb(scope: Scope): Promise<void> {
   const { user, info, policy } = scope.ctx;
   const attributes = attributesOf(user, { ...info, verb: VERB });
-  await policy?.decide(async (bundle) => {
+  await policy.decide(async (bundle) => {
     const { decision, reason } = await authorize(attributes, policy.data(bundle));
     if (decision !== 'allow')
       throw forbidden(subject(scope), scope.name, `not permitted to do "${VERB}", reason: ${reason}`);

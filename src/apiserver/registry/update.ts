@@ -11,7 +11,6 @@ import { privilegeErrors } from '../../machinery/validation/privileged.ts';
 import type { Condition, Operation, StoredRecord } from '../../protocol/keyspace.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';
-import { pluginsOf } from '../admission/plugins.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import type { Attributes } from '../context/context.ts';
 import { decideWrite } from '../policy/guard.ts';
@@ -191,7 +190,7 @@ async function attempt(
   const outcome = await commit(scope, update, record!, [put], companions, attributes);
   if (!outcome.ok) return again(update, outcome.current);
   if (resource.resource === 'certificatesigningrequests' && resource.custom === undefined)
-    scope.ctx.certificateMetrics?.updated(object, old);
+    scope.ctx.certificateMetrics.updated(object, old);
   const stored = recordOf(put, record!.createRevision, outcome.revision);
   object.metadata.resourceVersion = String(outcome.revision);
   return { object, record: stored, created: false };
@@ -252,7 +251,7 @@ async function decide(scope: Scope, update: Update, record: StoredRecord | undef
   if (!update.internal) {
     if (!update.patches) dedupOwnerReferences(object, ctx.warnings, false);
     if (update.shows === undefined)
-      await admit(pluginsOf(ctx), attributesOf(scope, old === undefined ? 'CREATE' : 'UPDATE', object, old));
+      await admit(ctx.plugins, attributesOf(scope, old === undefined ? 'CREATE' : 'UPDATE', object, old));
     dedupOwnerReferences(object, ctx.warnings, true);
     if (subresource === '') await checkEscalation(ctx, resource, object, old);
   }
@@ -317,8 +316,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
       ),
     ),
   ];
-  if (ctx.config?.allowPrivileged === false && !update.internal)
-    own.push(...privilegeErrors(resource, subresource, object));
+  if (!ctx.config.allowPrivileged && !update.internal) own.push(...privilegeErrors(resource, subresource, object));
   const isChecked = own.length === 0 && subresource === '' && !update.internal;
   const faults = isChecked ? await paramAccessFaults(ctx, resource, object, old) : own;
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
@@ -326,7 +324,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   const next = keepTimesOfNoop(old, object);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, subresource, next, old)));
   const { shows = (shown: KubeObject) => shown } = update;
-  if (!update.internal) await validate(pluginsOf(ctx), attributesOf(scope, 'UPDATE', shows(next), shows(old)));
+  if (!update.internal) await validate(ctx.plugins, attributesOf(scope, 'UPDATE', shows(next), shows(old)));
   return next;
 }
 

@@ -71,10 +71,9 @@ export async function serveWatch(ctx: RequestContext, resource: Resource): Promi
     ended: ctx.longRunning(resource),
   });
   if (resource.custom !== undefined) pump.endAt((signal) => definitionChange(ctx, resource, signal));
-  const { issued, bare } = ctx.policy ?? {};
-  const { config } = ctx;
-  if (config && bare && isOptional(resource)) pump.endAt((signal) => apiChange(bare, config, signal));
-  if (issued && bare) pump.endOn((signal) => revocationOf(issued, bare, signal));
+  const { issued, bare } = ctx.policy;
+  if (isOptional(resource)) pump.endAt((signal) => apiChange(bare, ctx.config, signal));
+  if (issued) pump.endOn((signal) => revocationOf(issued, bare, signal));
   return isWebSocket(ctx.request)
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
     : pump.toStream(form.contentType, { shared: ctx.fanOut?.answerTo(ctx.request), compress, padding });
@@ -110,14 +109,13 @@ const isCompressed = ({ request, config }: RequestContext, options: ListOptions)
 
 function idleBytes({ url, policy }: RequestContext, resource: Resource): number {
   const conditions =
-    (resource.custom || isOptional(resource) ? DEFINITION_BYTES : 0) + (policy?.issued ? CREDENTIAL_BYTES : 0);
+    (resource.custom || isOptional(resource) ? DEFINITION_BYTES : 0) + (policy.issued ? CREDENTIAL_BYTES : 0);
   return IDLE_BYTES + conditions + BYTES_PER_QUERY_CHARACTER * url.search.length;
 }
 
 function timeoutMs({ policy, now, config }: RequestContext, { timeoutSeconds }: ListOptions): number {
-  const requested =
-    1000 * (timeoutSeconds || (config?.minRequestTimeoutSeconds ?? 0) * (1 + Math.random()) || Infinity);
-  return policy?.issued ? Math.min(requested, remainingMs(policy.issued, now())) : requested;
+  const requested = 1000 * (timeoutSeconds || config.minRequestTimeoutSeconds * (1 + Math.random()) || Infinity);
+  return policy.issued ? Math.min(requested, remainingMs(policy.issued, now())) : requested;
 }
 
 /** The authorized name always becomes a field requirement: without a namespace, no key prefix can express it. */
@@ -146,7 +144,7 @@ async function openWithinQuota(
   // `openAwaited` may return before a distant leader has confirmed the policy, and a denial must still be a 403.
   const [stream] = await Promise.all([
     request.start.type === 'after' ? openAwaited(open) : openTelling(open),
-    ctx.policy?.confirmOnce(),
+    ctx.policy.confirmOnce(),
   ]).finally(release);
   watchQuota.renew(lease, bytes);
   return { stream, lease };

@@ -20,12 +20,12 @@ const NEWLINE = 0x0a;
 
 interface Exchange {
   request: Pick<ClientRequest, 'headers' | 'cf'>;
-  config?: { explicitIdentity: boolean } | undefined;
+  config: { explicitIdentity: boolean };
 }
 
 /** `wrangler dev` imitates the edge's `cf`, but holds and ends nothing. It is known by `explicitIdentity`. */
 export const needsPadding = ({ request, config }: Exchange): boolean =>
-  hasPassedEdge(request) && config?.explicitIdentity !== true;
+  hasPassedEdge(request) && !config.explicitIdentity;
 
 /** Undefined if the response needs no padding, or cannot have any. */
 function paddingFor(exchange: Exchange, contentType: string | null): Padding | undefined {

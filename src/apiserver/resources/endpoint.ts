@@ -55,7 +55,7 @@ export function createAuthorizer({ ctx }: Scope): () => Promise<void> {
   return async () => {
     const attributes = authorizationOf(ctx.user, { ...ctx.info, verb: 'create' });
     const { policy } = ctx;
-    await policy?.decide(async (bundle) => {
+    await policy.decide(async (bundle) => {
       const verdict = await authorize(attributes, policy.data(bundle));
       if (verdict.decision !== 'allow') throw forbiddenError(attributes, verdict.reason);
     });

@@ -126,7 +126,7 @@ function isExemptFromSize(scope: Scope, key: string, object: KubeObject, old: Ku
 export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeObject | undefined) {
   const { config, user } = scope.ctx;
   const now = scope.ctx.now();
-  const ttl = ttlOf(scope.resource, config?.eventTTLSeconds);
+  const ttl = ttlOf(scope.resource, config.eventTTLSeconds);
   const ttlSeconds = ttl && alignedLifetime(ttl, now.getTime());
   const own = workOfPut(key, object, old, now, config);
   const shared = runsWorkloads(config) ? withSharedOwnerCheck(own, object, user.name) : own;

@@ -6,15 +6,14 @@ import { advertisedAddress } from '../config/fields/network.ts';
 import { isServed } from '../config/served-apis.ts';
 import type { RequestContext } from '../context/context.ts';
 import { answerDiscovery } from '../discovery/routes.ts';
-import { unreachable } from '../outbound/index.ts';
 import type { AppDeps, PathHandler } from './deps.ts';
 import { healthProbes } from './health-probes.ts';
 
 /** What other servers say of themselves; undefined where there are none. */
 function documentsOf(ctx: RequestContext, { documents: cache }: AppDeps): AggregatedDocuments | undefined {
-  const { policy, config, keyspace, tenant, outbound = unreachable, now } = ctx;
-  const versions = policy?.bundle.aggregated;
-  if (versions === undefined || versions.size === 0 || config === undefined || cache === undefined) return undefined;
+  const { policy, config, keyspace, tenant, outbound, now } = ctx;
+  const versions = policy.bundle.aggregated;
+  if (versions.size === 0 || cache === undefined) return undefined;
   return new AggregatedDocuments(versions.values(), { tenant, keyspace, config, outbound, now, cache });
 }
 
@@ -26,7 +25,7 @@ async function describerOf(
   const name = info.params.document;
   if (!name || documents === undefined) return undefined;
   const groupVersion = name.replace(/^apis?\//, '');
-  if (isServed(config, groupVersion) || policy?.bundle.resources.has(groupVersion)) return undefined;
+  if (isServed(config, groupVersion) || policy.bundle.resources.has(groupVersion)) return undefined;
   return (await documents.openApi()).get(name)?.version;
 }
 
@@ -46,7 +45,7 @@ export const serveDiscovery: PathHandler = async (ctx, policy, deps) => {
       cf: request.cf,
       query: url.searchParams,
       host: externalAddress(deps.config) ?? advertisedAddress(deps.config) ?? url.host,
-      ...(ctx.answered && { answered: ctx.answered }),
+      answered: ctx.answered,
     },
     {
       config: deps.config,

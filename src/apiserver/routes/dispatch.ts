@@ -44,7 +44,7 @@ function warnOfDeprecation(ctx: RequestContext, resource: Resource): void {
   const deprecation = deprecationOf(resource);
   if (deprecation === undefined) return;
   ctx.warnings.push(deprecation.warning);
-  if (ctx.observed) ctx.observed.deprecated = true;
+  ctx.observed.deprecated = true;
   ctx.annotate?.('k8s.io/deprecated', 'true');
   if (deprecation.removedRelease !== undefined) ctx.annotate?.('k8s.io/removed-release', deprecation.removedRelease);
 }
@@ -65,7 +65,7 @@ export async function serveResource(ctx: RequestContext, config: Config): Promis
   const response = isSingleOperation(ctx.info)
     ? await byPolicy(ctx, () => serveByCachedDefinition(ctx, config))
     : undefined;
-  return response ?? serveResolved(ctx, await ctx.policy?.resource(groupVersion, ctx.info.resource, apis), config);
+  return response ?? serveResolved(ctx, await ctx.policy.resource(groupVersion, ctx.info.resource, apis), config);
 }
 
 /**
@@ -77,8 +77,8 @@ async function serveByCachedDefinition(ctx: RequestContext, config: Config): Pro
   const groupVersion = groupVersionOf(ctx);
   const select = ({ aggregated, resources }: PolicyBundle): Resource | undefined =>
     aggregated.has(groupVersion) ? undefined : resources.get(groupVersion)?.get(ctx.info.resource);
-  const resource = policy?.follow('definition', select, (a, b) => a === b || policy.committed);
-  if (policy === undefined || resource === undefined) return undefined;
+  const resource = policy.follow('definition', select, (a, b) => a === b || policy.committed);
+  if (resource === undefined) return undefined;
   return confirmedBy(() => policy.confirmOnce(), serveResolved(ctx, resource, config));
 }
 
@@ -93,9 +93,9 @@ export async function confirmedBy(confirm: () => Promise<void>, serving: Promise
 }
 
 async function serveResolved(ctx: RequestContext, resource: Resource | undefined, config: Config): Promise<Response> {
-  const elsewhere = ctx.policy?.bundle.aggregated.get(groupVersionOf(ctx));
+  const elsewhere = ctx.policy.bundle.aggregated.get(groupVersionOf(ctx));
   if (elsewhere !== undefined) {
-    await ctx.policy?.confirmOnce();
+    await ctx.policy.confirmOnce();
     return serveAggregated(ctx, elsewhere);
   }
   if (resource === undefined) return unknownPath(ctx.info.path, servedApis(config));
@@ -119,9 +119,9 @@ const changesPolicy = ({ info }: RequestContext, { storage }: Resource): boolean
 /** A client that repeats a failed change takes success, 404 or 409 to mean that the change is in force. */
 async function enforced({ policy }: RequestContext, serving: Promise<Response>): Promise<Response> {
   const response = await serving.catch(async (error: unknown) => {
-    if (error instanceof StatusError && [404, 409].includes(error.status.code)) await policy?.enforce();
+    if (error instanceof StatusError && [404, 409].includes(error.status.code)) await policy.enforce();
     throw error;
   });
-  await policy?.enforce();
+  await policy.enforce();
   return response;
 }

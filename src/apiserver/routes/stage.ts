@@ -55,7 +55,7 @@ function streamMetrics(
   { metrics, reporter }: AppDeps,
   info: RequestContext['info'],
   method: string,
-): Required<Pick<RequestContext, 'longRunning' | 'watchEvents'>> {
+): Pick<RequestContext, 'longRunning' | 'watchEvents'> {
   const longRunning = () => {
     const [ended, stopHeartbeat] = [metrics.longRunning(info, method), reporter?.heartbeat()];
     return () => {

@@ -166,8 +166,6 @@ export const deciderOf =
       ...(fieldSelector === '' ? {} : { fieldSelector: fieldRequirements(fieldSelector) }),
       ...(labelSelector === '' ? {} : { labelSelector: unlessMalformed(parseLabelSelector, labelSelector) ?? [] }),
     };
-    const { policy } = ctx;
-    if (policy === undefined) return { allowed: false, reason: '', error: '' };
-    const verdict = await authorize(attributes, policy.data());
+    const verdict = await authorize(attributes, ctx.policy.data());
     return { allowed: verdict.decision === 'allow', reason: verdict.reason, error: verdict.error ?? '' };
   };

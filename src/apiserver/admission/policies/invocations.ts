@@ -47,7 +47,7 @@ function matchOf(object: KubeObject, key: 'matchConstraints' | 'matchResources')
  */
 export function policiesFor(attributes: Attributes, kind: 'validating' | 'mutating'): readonly BoundPolicy[] {
   const { policy } = attributes.ctx;
-  if (policy === undefined || isExemptFromPolicies(attributes)) return [];
+  if (isExemptFromPolicies(attributes)) return [];
   return policy.follow(`${kind} admission policies`, (bundle) => bundle.admission[kind], samePolicies);
 }
 

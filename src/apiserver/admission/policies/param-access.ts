@@ -45,10 +45,8 @@ async function mayRead(
   params: Params,
   { namespace, name }: { namespace: string; name: string },
 ): Promise<boolean> {
-  const { policy } = ctx;
-  if (policy === undefined) return false;
   const attributes = { ...params, user: ctx.user, verb, isResourceRequest: true, path: '', subresource: '' };
-  const verdict = await authorize({ ...attributes, namespace, name }, policy.data());
+  const verdict = await authorize({ ...attributes, namespace, name }, ctx.policy.data());
   return verdict.decision === 'allow';
 }
 

@@ -32,7 +32,7 @@ export function paramRow(ctx: RequestContext, paramKind: JsonObject): Resource {
   const [groupVersion, kind] = [text(paramKind.apiVersion), text(paramKind.kind)];
   const row =
     rowOfKind(servedApis(ctx.config).get(groupVersion), kind) ??
-    rowOfKind(ctx.policy?.bundle.resources.get(groupVersion), kind);
+    rowOfKind(ctx.policy.bundle.resources.get(groupVersion), kind);
   if (row !== undefined) return row;
   const [group, version] = groupVersion.includes('/') ? groupVersion.split('/') : ['', groupVersion];
   const shown = `${group}/${version}, Kind=${kind}`;

@@ -17,7 +17,6 @@ import { askConditions } from '../conditions.ts';
 import { matchRequest, type NamespaceReader } from '../matching/match.ts';
 import { bindingsOf, conditionBindings, deciderOf } from '../policies/inputs.ts';
 import { admissionWork, INVOCATION_STEPS } from '../policies/work.ts';
-import { settingsOf } from '../settings.ts';
 import { type Versioned, versioned } from '../versions.ts';
 import { type Answer, InvalidReview, makeReview, readAnswer, reviewVersion } from './review.ts';
 import { compiledConditions, type Webhook } from './webhook.ts';
@@ -66,7 +65,7 @@ export async function invocationOf(
   if ('error' in verdict && !webhook.ignoresFailures) throw refusal(attributes, verdict.error);
   // the one counter that calls this half so
   const half = type === 'admit' ? type : 'validate';
-  attributes.ctx.admissionMetrics?.excluded({ ...owner, type: half, operation: attributes.operation });
+  attributes.ctx.admissionMetrics.excluded({ ...owner, type: half, operation: attributes.operation });
   return undefined;
 }
 
@@ -95,7 +94,7 @@ export async function ask(
   const uid = crypto.randomUUID();
   const review = makeReview(version, uid, { attributes, row, ...objects });
   try {
-    const settings = settingsOf(attributes.ctx.config);
+    const settings = attributes.ctx.config.admission;
     const { credentials } = settings[mutating ? 'MutatingAdmissionWebhook' : 'ValidatingAdmissionWebhook'];
     const shown = credentialsFor(credentials, webhook.client);
     const { ctx } = attributes;
@@ -117,7 +116,7 @@ export async function ask(
 
 /** Admits the request unchanged if the cluster has opted in. Throws {@link CallFailure} otherwise. */
 function skipSimulated(webhook: Webhook, { ctx }: Attributes, { message, code }: SimulatedHookError): Answer {
-  if (!ctx.config?.skipSimulatedWebhooks) {
+  if (!ctx.config.skipSimulatedWebhooks) {
     // A controller's rejected write shows only in an event, so `gunwale run` looks for this line.
     if (!webhook.ignoresFailures && traitsOf(ctx.tenant).servedAtRoot)
       logLimited(SIMULATED_WEBHOOK_LOG, webhook.name, 'warn');

@@ -11,7 +11,7 @@ export function configurationsFor(
   kind: keyof AdmissionPolicies['webhooks'],
 ): readonly KubeObject[] {
   const { policy } = attributes.ctx;
-  if (policy === undefined || isExempt(attributes)) return [];
+  if (isExempt(attributes)) return [];
   return policy.follow(`${kind} webhooks`, ({ admission }) => admission.webhooks[kind], sameConfigurations);
 }
 
@@ -24,13 +24,13 @@ export async function observed<T>(
 ): Promise<T> {
   const started = Date.now();
   const { name } = webhook;
-  const metrics = ctx.admissionMetrics?.webhooks;
+  const metrics = ctx.admissionMetrics.webhooks;
   const done = (code: number, rejected: boolean) => {
     const milliseconds = Date.now() - started;
     ctx.audit?.latency.took(type === 'admit' ? 'mutating-webhook' : 'validating-webhook', milliseconds);
-    if (ctx.observed && type === 'admit') ctx.observed.mutatingMs += milliseconds;
-    else if (ctx.observed) ctx.observed.validatingMs = Math.max(ctx.observed.validatingMs, milliseconds);
-    metrics?.called({ name, operation, type, code, rejected, seconds: milliseconds / 1000 });
+    if (type === 'admit') ctx.observed.mutatingMs += milliseconds;
+    else ctx.observed.validatingMs = Math.max(ctx.observed.validatingMs, milliseconds);
+    metrics.called({ name, operation, type, code, rejected, seconds: milliseconds / 1000 });
   };
   try {
     const result = await call();
@@ -46,8 +46,8 @@ export async function observed<T>(
       : error instanceof Denial
         ? 'no_error'
         : 'apiserver_internal_error';
-    if (rejected) metrics?.rejected({ name, operation, type, code, errorType });
-    else metrics?.failedOpen(name, type);
+    if (rejected) metrics.rejected({ name, operation, type, code, errorType });
+    else metrics.failedOpen(name, type);
     throw error;
   }
 }

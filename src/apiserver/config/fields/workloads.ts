@@ -23,5 +23,5 @@ export const workloadFields = {
 
 export type WorkloadSettings = { [Name in keyof typeof workloadFields]: v.InferOutput<(typeof workloadFields)[Name]> };
 
-export const runsWorkloads = (config: WorkloadSettings | undefined): boolean =>
-  config !== undefined && (config.workloadControllers || config.simulatedNodes > 0);
+export const runsWorkloads = (config: WorkloadSettings): boolean =>
+  config.workloadControllers || config.simulatedNodes > 0;

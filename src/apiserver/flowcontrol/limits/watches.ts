@@ -13,7 +13,7 @@ interface Watcher {
   tenant: TenantUid;
   user: UserInfo;
   authenticated?: UserInfo | undefined;
-  config?: Restrictions;
+  config: Restrictions;
 }
 
 function fitsShare({ owner, group }: WatchLease, bytes: number): boolean {
@@ -28,7 +28,7 @@ function fitsShare({ owner, group }: WatchLease, bytes: number): boolean {
  * client that holds more, or else throws what becomes a 429.
  */
 export function leaseWatch(
-  { tenant, user: acting, authenticated: user = acting, config = {} }: Watcher,
+  { tenant, user: acting, authenticated: user = acting, config }: Watcher,
   bytes: number,
 ): WatchLease {
   const holder = user.name === ANONYMOUS ? `${tenant}/anonymous` : holderOf(tenant, user, config);

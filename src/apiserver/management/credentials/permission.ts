@@ -17,7 +17,7 @@ export async function mayIssueCredentials(
   refusal?: () => StatusError,
 ): Promise<boolean> {
   const { policy, user } = ctx;
-  if (policy === undefined || isSuperuser(user)) return true;
+  if (isSuperuser(user)) return true;
   const issue = { ...CREATE, subresource: 'kubeconfig', name: metadata.name };
   const isOwner = metadata.annotations?.[OWNER_ANNOTATION] === user.name;
   return policy.decide(async (bundle) => {

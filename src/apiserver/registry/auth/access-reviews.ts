@@ -170,7 +170,6 @@ function reviewAttributes(spec: JsonObject, user: UserInfo): { attributes: Attri
 }
 
 async function currentPolicy(ctx: RequestContext): Promise<RequestPolicy> {
-  if (ctx.policy === undefined) throw new TypeError('a request without a policy has no access reviews');
   await ctx.policy.confirm();
   return ctx.policy;
 }

@@ -109,7 +109,6 @@ interface Check {
 
 async function may(check: Check, bundle: PolicyBundle, verb: string, resource: string, name: string): Promise<boolean> {
   const { ctx } = check;
-  if (ctx.policy === undefined) return false;
   const attributes = {
     user: ctx.user,
     verb,
@@ -178,6 +177,5 @@ export async function checkEscalation(
     resource.group === GROUP && Object.hasOwn(checks, resource.resource) ? checks[resource.resource] : undefined;
   if (check === undefined || isSuperuser(ctx.user)) return;
   if (old !== undefined && onlyCollectionFields(object, old)) return;
-  if (ctx.policy === undefined) throw new TypeError('a request without a policy may not write RBAC objects');
   await ctx.policy.decide((bundle) => check({ ctx, object, old }, bundle));
 }

@@ -8,7 +8,6 @@ import { authenticateToken } from '../../authn/bearer.ts';
 import { TokenFault, type TokenIdentity } from '../../authn/token.ts';
 import type { Config } from '../../config/index.ts';
 import type { RequestContext } from '../../context/context.ts';
-import { unreachable } from '../../outbound/index.ts';
 
 const API_VERSION = 'authentication.k8s.io/v1';
 
@@ -45,8 +44,8 @@ async function identityOf(
   sent: string,
   audiences: string[],
 ): Promise<Required<TokenIdentity> | { error?: string }> {
-  const { tenant, now, outbound = unreachable, sleep = async () => undefined } = ctx;
-  const keyspace = layered({ ...ctx.keyspace }, ctx.policy!.bare);
+  const { tenant, now, outbound, sleep } = ctx;
+  const keyspace = layered({ ...ctx.keyspace }, ctx.policy.bare);
   const deps = { config, tenant, keyspace, now, outbound, sleep, loopbackFetch: ctx.loopbackFetch };
   const [token = ''] = sent.trimEnd().split(' ');
   try {

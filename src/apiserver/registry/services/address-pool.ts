@@ -25,7 +25,7 @@ export class AddressPool {
 
   constructor(ctx: RequestContext) {
     this.#ctx = ctx;
-    this.#configured = serviceRanges(ctx.config?.serviceClusterIPRange ?? '').map(parseRange);
+    this.#configured = serviceRanges(ctx.config.serviceClusterIPRange).map(parseRange);
   }
 
   /** The primary one first. */

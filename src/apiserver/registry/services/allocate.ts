@@ -114,7 +114,7 @@ function release(allocation: Allocation, spec: ServiceSpec, old: ServiceSpec): v
  */
 export function allocateService(scope: Scope): Allocate {
   const pool = new AddressPool(scope.ctx);
-  const portRange = parsePortRange(scope.ctx.config?.serviceNodePortRange ?? '');
+  const portRange = parsePortRange(scope.ctx.config.serviceNodePortRange);
   return async (service, previous) => {
     const spec = specOf(service);
     service.spec = spec;

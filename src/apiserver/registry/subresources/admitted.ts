@@ -1,7 +1,6 @@
 import { deepCopy, type KubeObject } from '../../../machinery/api/object.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
 import { admit, validate } from '../../admission/chain.ts';
-import { pluginsOf } from '../../admission/plugins.ts';
 import { byPolicy } from '../../policy/guard.ts';
 import { attributesOf, type Scope } from '../../resources/scope.ts';
 import { requireLiveNamespace } from '../live-namespace.ts';
@@ -22,7 +21,7 @@ export function admitAndFill<T>(
     // Whoever does this anew begins with what the client sent; `act` knows the object by its identity.
     for (const key of Object.keys(object)) delete object[key];
     Object.assign(object, deepCopy(asked));
-    const plugins = pluginsOf(scope.ctx);
+    const plugins = scope.ctx.plugins;
     const attributes = attributesOf(scope, 'CREATE', object, undefined);
     // Runs beside the reads of the plugins and of `act`, so that it adds no round trip.
     const namespace = checksNamespace ? undefined : requireLiveNamespace(scope);

@@ -268,7 +268,7 @@ export async function serveEviction(ctx: RequestContext, resource: Resource): Pr
   const deleteOptions: DeleteOptions = { ...asked, dryRun: asked.dryRun || options.dryRun };
   // the eviction is admitted, not the deletion that it is
   const scope: Scope = { ctx, resource, subresource: '', namespace, name, options: deleteOptions, deletion: 'own' };
-  await admitCall({ ...scope, subresource: 'eviction', options }, eviction, async () => ctx.policy?.confirmOnce());
+  await admitCall({ ...scope, subresource: 'eviction', options }, eviction, async () => ctx.policy.confirmOnce());
   const pdbs = builtins.get('policy/v1')!.get('poddisruptionbudgets')!;
   await attempt(scope, deleteOptions, pdbs);
   return respondObject(ctx, resource, success(201), 201);

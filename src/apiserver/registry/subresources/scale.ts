@@ -24,7 +24,6 @@ import {
 } from '../../../machinery/status/status.ts';
 import { ownValue } from '../../../util/own.ts';
 import { admit } from '../../admission/chain.ts';
-import { pluginsOf } from '../../admission/plugins.ts';
 import { readBody, readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { writeOptions } from '../../request/options.ts';
@@ -169,7 +168,7 @@ function parentTransform(scope: Scope, change: (scale: KubeObject) => KubeObject
     const owners = managedFieldsOfScale(parent!.metadata.managedFields ?? [], replicasPaths(resource));
     if (owners.length > 0) shown.metadata.managedFields = owners;
     const scale = change(shown);
-    await admit(pluginsOf(scope.ctx), attributesOf(scope, 'UPDATE', scale, shown));
+    await admit(scope.ctx.plugins, attributesOf(scope, 'UPDATE', scale, shown));
     validateScale(scope, scale, parent!);
     return withReplicas(resource, parent!, scale);
   };

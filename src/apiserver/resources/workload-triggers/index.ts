@@ -41,8 +41,7 @@ const byKind = Map.groupBy(
 
 export const wakesWorkloads = (groupKind: string): boolean => byKind.has(groupKind);
 
-export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Config | undefined): WorkItem[] {
-  if (config === undefined) return [];
+export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Config): WorkItem[] {
   if (!runsWorkloads(config)) return ingressTrigger(change, config);
   const triggers = byKind.get(groupKindOf(change.object)) ?? [];
   const items = triggers.flatMap(([, trigger]) => compact(trigger({ ...change, config })));

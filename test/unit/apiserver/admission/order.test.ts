@@ -1,12 +1,13 @@
+import * as v from 'valibot';
 import { describe, expect, it } from 'vitest';
 import { idle } from '../../../../src/apiserver/admission/idle.ts';
 import { enabledPlugins, pluginsWith } from '../../../../src/apiserver/admission/plugins.ts';
-import { settingsOf } from '../../../../src/apiserver/admission/settings.ts';
+import { settingsSchema } from '../../../../src/apiserver/config/admission/configuration.ts';
 import { absent, choiceFault, chosen, order } from '../../../../src/apiserver/config/admission/order.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 
-const plugins = pluginsWith(settingsOf(undefined));
+const plugins = pluginsWith(v.parse(settingsSchema, {}));
 const config = (admissionPlugins?: object) =>
   parseConfig(JSON.stringify({ tenant: { uid: 't', name: 't', replicas: [1] }, admissionPlugins }));
 

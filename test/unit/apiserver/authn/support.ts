@@ -1,9 +1,12 @@
 import { exportJWK, generateKeyPair } from 'jose';
+import { enabledPlugins } from '../../../../src/apiserver/admission/plugins.ts';
 import type { AuthenticationDeps } from '../../../../src/apiserver/authn/types.ts';
 import { type Config, parseConfig } from '../../../../src/apiserver/config/index.ts';
 import type { RequestContext } from '../../../../src/apiserver/context/context.ts';
+import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
 import { unreachable } from '../../../../src/apiserver/outbound/index.ts';
 import { RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
+import { createNamespace } from '../../../../src/apiserver/registry/create-namespace.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../../../../src/machinery/api/identity.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
 import type { RecordMeta } from '../../../../src/protocol/keyspace.ts';
@@ -93,10 +96,12 @@ export async function makeContext(
   keyspace: MemoryKeyspace,
   user: UserInfo,
   info: Partial<RequestInfo> = {},
-): Promise<RequestContext & { policy: RequestPolicy }> {
+): Promise<RequestContext> {
   const own = crypto.randomUUID() as TenantUid;
   const policy = await RequestPolicy.open(own, keyspace, usualChain);
   const request = new Request('https://server/');
+  const config = parseConfig(JSON.stringify({ tenant: { uid: own, name: 'default', replicas: [1] } }));
+  const metrics = new Metrics(now);
   return {
     request,
     url: new URL(request.url),
@@ -108,7 +113,18 @@ export async function makeContext(
     policy,
     warnings: [],
     now: () => now,
+    config,
+    plugins: enabledPlugins(config),
+    createNamespace,
+    outbound: unreachable,
+    admissionMetrics: metrics.admission,
+    certificateMetrics: metrics.certificateRequests,
+    observed: { queueMs: 0, mutatingMs: 0, validatingMs: 0, terminated: false, deprecated: false },
+    sleep: async () => {},
+    answered: () => {},
+    listed: () => {},
     longRunning: () => () => {},
+    watchEvents: () => {},
   };
 }
 

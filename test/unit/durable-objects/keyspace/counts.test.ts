@@ -3,6 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { countKeys, type KeyCounts } from '../../../../durable-objects/keyspace/counts.ts';
 import { ReadServer } from '../../../../durable-objects/replica/read-server.ts';
 import { countsOf } from '../../../../durable-objects/replica/stats.ts';
+import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { CountedStore, PODS, put, times } from '../../../support/counted-store.ts';
 
 const TOYS = '/registry/a.test/toys/';
@@ -75,7 +76,10 @@ it('counts again if the history is compacted between two steps', () => {
 
 it('responds when the counts cannot be stored', async () => {
   const { state } = withPods(2_000);
-  const readServer = new ReadServer({ yieldTask: async () => {} }, { state: () => state, leader: () => 0 });
+  const readServer = new ReadServer(
+    { memory: isolateMemory, yieldTask: async () => {} },
+    { state: () => state, leader: () => 0 },
+  );
   const put = vi.fn(() => {
     throw new Error('SQLITE_FULL');
   });

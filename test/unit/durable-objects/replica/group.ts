@@ -1,5 +1,4 @@
 import { Driver } from '../../../../durable-objects/replica/driver.ts';
-import type { Host } from '../../../../durable-objects/replica/host.ts';
 import { OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
 import { RaftLog } from '../../../../durable-objects/replica/raft-log.ts';
 import type { Sql } from '../../../../durable-objects/replica/sql.ts';
@@ -7,6 +6,7 @@ import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
 import { Transport } from '../../../../durable-objects/replica/transport.ts';
 import { encodeProposal, type Format, proposalId } from '../../../../src/protocol/commands.ts';
 import type { Batch, Operation } from '../../../../src/protocol/keyspace.ts';
+import { testHost } from '../../../support/replica-host.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 
 const NO_SINK = { send: () => undefined, end: () => undefined, wake: () => undefined };
@@ -41,7 +41,7 @@ export class Group {
     const sql = this.disks.get(id)!;
     this.members.delete(id);
     const member: Omit<Member, 'driver' | 'transport'> & Partial<Member> = { timer: undefined };
-    const host: Host = {
+    const host = testHost({
       id,
       now: () => this.now,
       prefers: (other) => this.prefers(other),
@@ -49,24 +49,19 @@ export class Group {
       random: () => this.#next(),
       send: (messages) => member.transport?.send(messages),
       yieldTask: turn as () => Promise<void>,
-      transaction: (write) => write(),
       setTimer: (at) => {
         member.timer = at;
       },
-      sleep: () => undefined,
-      fetchState: () => Promise.reject(new Error('not reachable')),
       forward: async (leader, proposal) => {
         const other = this.members.get(leader);
         if (other === undefined) throw new Error('not reachable');
         return OPERATIONS.get('propose')!(other.driver, proposal, 0);
       },
-      orphaned: () => undefined,
-      pokeLoops: () => undefined,
       fail: (error) => {
         this.failures.set(id, error);
         this.members.delete(id);
       },
-    };
+    });
     if (format !== undefined) host.format = format;
     const driver = new Driver(host, new RaftLog(sql, [...this.disks.keys()]), new SqlStorage(sql), NO_SINK);
     member.driver = driver;

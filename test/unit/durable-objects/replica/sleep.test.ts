@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { Driver } from '../../../../durable-objects/replica/driver.ts';
-import type { Host } from '../../../../durable-objects/replica/host.ts';
 import { RaftLog } from '../../../../durable-objects/replica/raft-log.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
 import { encodeProposal, proposalId } from '../../../../src/protocol/commands.ts';
 import type { Operation } from '../../../../src/protocol/keyspace.ts';
+import { testHost } from '../../../support/replica-host.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 
 const LIMITS = { ms: 300_000, revisions: 1_000, bytes: 1 << 20 };
@@ -30,27 +30,22 @@ class Bench {
   /** Builds the driver from what is on disk, as after an eviction. */
   load(): Driver {
     this.alarm = undefined;
-    const host: Host = {
+    const host = testHost({
       id: this.#id,
       now: () => this.now,
       random: () => 0.5,
       send: (messages) => this.sent.push(...messages.map(({ type, to }) => `${type} to ${to}`)),
       yieldTask: () => Promise.resolve(),
-      transaction: (write) => write(),
       setTimer: (at) => {
         this.timer = at;
       },
       sleep: (alarm) => {
         this.alarm = alarm;
       },
-      fetchState: () => Promise.reject(new Error('nobody there')),
-      forward: () => Promise.reject(new Error('not reachable')),
-      orphaned: () => undefined,
-      pokeLoops: () => undefined,
       fail: (error) => {
         throw error;
       },
-    };
+    });
     this.driver = new Driver(host, new RaftLog(this.sql, this.#voters), new SqlStorage(this.sql), NO_SINK, LIMITS);
     return this.driver;
   }

@@ -35,7 +35,7 @@ function proposal(serial: number): Uint8Array {
 const show = (bytes: Uint8Array): string =>
   Buffer.from(bytes)
     .toString('latin1')
-    .replace(/[^ -$&-~]/g, (byte) => `%${Buffer.from(byte, 'latin1').toString('hex')}`)
+    .replace(/[^ -$&-~]/g, (byte: string) => `%${Buffer.from(byte, 'latin1').toString('hex')}`)
     .replace(VOLATILE, '$1*');
 
 afterEach(() => {
