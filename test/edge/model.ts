@@ -82,6 +82,8 @@ export interface Rules {
   heldBytes: number;
   /** Whether `cf.clientAcceptEncoding` has the client's header, which the edge replaces in any case. */
   reportsAcceptEncoding: boolean;
+  /** What `cf.clientAcceptEncoding` says of a client that sends no such header. */
+  defaultAcceptEncoding?: string;
   /** https://developers.cloudflare.com/durable-objects/platform/spend-management/ */
   atSpendingLimit: boolean;
   /** https://developers.cloudflare.com/network/websockets/ */

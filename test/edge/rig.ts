@@ -152,9 +152,14 @@ async function start(options: RigOptions, resources: AsyncDisposableStack): Prom
   prepareDataFolder(data);
   resources.use(await lockFolder(data));
   const keys = await edgeKeys(join(data, 'pki'), options.ingressDomain);
-  // Their watches would never begin, which is not what a test of an earlier release is about.
+  // Their watches would never begin, and they compress unasked. Neither is what a test of an earlier release is about.
   const lacksPadding = Object.values(options.versions ?? {}).some((bundle) => bundle.lacksPadding);
-  const rig = new Rig(data, keys, { ...(lacksPadding && { heldBytes: 0 }), ...options }, resources);
+  const rig = new Rig(
+    data,
+    keys,
+    { ...(lacksPadding && { heldBytes: 0, defaultAcceptEncoding: 'identity' }), ...options },
+    resources,
+  );
   rig.operatorToken = await operatorToken(rig.rootKey);
   await rig.listen(options.port ?? 0);
   const { isolateClusters = Boolean(process.env.EDGE_ISOLATE_CLUSTERS) } = options;

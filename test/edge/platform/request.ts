@@ -51,7 +51,9 @@ export function cfOf(request: Http2ServerRequest, worker: Party, rules: Rules): 
   return {
     ...GEOGRAPHY[worker.region],
     httpProtocol: request.httpVersionMajor === 2 ? 'HTTP/2' : 'HTTP/1.1',
-    clientAcceptEncoding: rules.reportsAcceptEncoding ? request.headers['accept-encoding'] : undefined,
+    clientAcceptEncoding: rules.reportsAcceptEncoding
+      ? (request.headers['accept-encoding'] ?? rules.defaultAcceptEncoding)
+      : undefined,
     ...JSON.parse(cfBlob(certificate ? [certificate] : [])),
     ...JSON.parse(String(request.headers[CF_HEADER] ?? '{}')),
   };
