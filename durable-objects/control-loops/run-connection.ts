@@ -5,7 +5,8 @@ import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { RunReads } from '../../src/controllers/reads.ts';
 import type { PodOwner, Run, RunConnection } from '../../src/controllers/run.ts';
 import { type Slice, StepMeter, stepsOfBytes } from '../../src/controllers/step-meter.ts';
-import { EPOCH_HEADER, EpochEndedError, inEpoch } from '../../src/protocol/epoch.ts';
+import { wrap } from '../../src/keyspace/view.ts';
+import { proposeFenced, setFence } from '../../src/protocol/fence.ts';
 import type { Batch, Keyspace, ProposeResult, Revision } from '../../src/protocol/keyspace.ts';
 import {
   ABORTED_CALL_COST,
@@ -61,12 +62,13 @@ export class MeteredConnection implements RunConnection {
     const meter = new StepMeter((steps) => this.#computed(steps), options.slice);
     const notes = options.notes((bytes) => meter.count(stepsOfBytes(bytes)));
     this.run = { ...options.shared, notes, failed: false, reads, meter };
-    this.keyspace = reads.over({
-      get: (keys, consistency) => this.#read(base.keyspace.get(keys, consistency)),
-      list: (request) => this.#read(base.keyspace.list(request)),
-      propose: (batch, policyRevision) => this.#propose(batch, policyRevision),
-      watch: (request, signal) => base.keyspace.watch(request, signal),
-    });
+    this.keyspace = reads.over(
+      wrap(base.keyspace, {
+        get: (keys, consistency) => this.#read(base.keyspace.get(keys, consistency)),
+        list: (request) => this.#read(base.keyspace.list(request)),
+        propose: (batch, policyRevision) => this.#propose(batch, policyRevision),
+      }),
+    );
   }
 
   get config(): Config {
@@ -107,11 +109,7 @@ export class MeteredConnection implements RunConnection {
   async #propose(batch: Batch, policyRevision: Revision | undefined): Promise<ProposeResult> {
     const { account, epoch } = this.#options;
     account.charge(costOfBatch(batch));
-    const fence = epoch === undefined ? [] : [inEpoch(epoch)];
-    const conditions = [...fence, ...batch.conditions];
-    const result = await this.#base.keyspace.propose({ ...batch, conditions }, policyRevision);
-    if ('failed' in result && result.failed === fence[0]) throw new EpochEndedError();
-    return result;
+    return proposeFenced({ epoch }, this.#base.keyspace, batch, policyRevision);
   }
 
   async #send(request: Request): Promise<Response> {
@@ -123,7 +121,7 @@ export class MeteredConnection implements RunConnection {
     const bytes = Number(headers.get('content-length'));
     account.charge(isWrite ? costOfWrite(bytes) : READ_COST, method === 'POST');
     await this.run.meter.spend(STEPS_PER_CALL + PASSES_PER_WRITE * stepsOfBytes(bytes));
-    if (epoch !== undefined) headers.set(EPOCH_HEADER, String(epoch));
+    setFence(headers, { epoch });
     try {
       const response = await withQueue(peers, () => this.#base.api(request));
       this.#root.hasWritten ||= isWrite && response.ok && !EVENT_PATH.test(request.url);

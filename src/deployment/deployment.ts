@@ -63,10 +63,10 @@ export class IsolateDeployment implements Deployment {
     this.defaultRuntime = this.#newRuntime(environment.defaultRef);
     this.systemRuntime = this.#newRuntime(environment.systemRef, this);
     this.system = this.open(environment.systemRef);
-    this.directory = new Directory(this.systemRuntime.keyspace);
+    this.directory = new Directory(this.systemRuntime.view);
     if (platform.isolates !== undefined && environment.rootKey !== undefined)
       this.#gate = new IsolateGate({
-        system: this.systemRuntime.keyspace,
+        system: this.systemRuntime.view,
         directory: this.directory,
         keep: (work) => this.keep(work),
       });
@@ -88,7 +88,7 @@ export class IsolateDeployment implements Deployment {
     const [{ uid }, names] = [runtime.ref, shardNames(runtime.source.shards)];
     if ((await Promise.all(names.map((name) => this.creations.has(uid, name)))).every(Boolean)) return;
     // This read goes to every shard.
-    await runtime.creatingKeyspace().work(1);
+    await runtime.creatingView().outbox.work(1);
     await Promise.all(names.map((name) => this.creations.add(uid, name)));
   }
 
@@ -111,8 +111,8 @@ export class IsolateDeployment implements Deployment {
       create: true,
       rebuilt: true,
     })();
-    await (keyspace.outboxOf?.(MAIN) ?? keyspace).work(1);
-    await Promise.all(shards.map(({ name }) => keyspace.outboxOf?.(name)?.work(1).catch(ifShardGone)));
+    await keyspace.replicas.outboxOf(MAIN)!.work(1);
+    await Promise.all(shards.map(({ name }) => keyspace.replicas.outboxOf(name)?.work(1).catch(ifShardGone)));
     if (this.reserved(ref.uid) !== undefined) await this.creations.add(ref.uid, MAIN, ref.members);
   }
 

@@ -12,12 +12,13 @@ import type { LoopConnection } from '../controllers/connection.ts';
 import { collectWork } from '../keyspace/collect-work.ts';
 import { MAIN } from '../keyspace/shards.ts';
 import { readFrom } from '../keyspace/shared-round.ts';
-import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
+import type { KeyspaceView } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import { codeVersionOf } from '../protocol/code-version.ts';
+import { proposeFenced, setFence } from '../protocol/fence.ts';
 import { type Batch, type Outbox, PLAIN_META, type ProposeResult, type Revision } from '../protocol/keyspace.ts';
-import { GENERATION_HEADER, proposeAs, ReplacedError, readGeneration } from '../protocol/loops-generation.ts';
+import { ReplacedError, readGeneration } from '../protocol/loops-generation.ts';
 import { loopsObject } from '../protocol/loops-object.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -30,9 +31,9 @@ const findRef = async (deployment: IsolateDeployment, uid: TenantUid): Promise<T
 
 /** The policy as of the outbox that has just been read, or later. */
 async function policyOfOutbox(uid: TenantUid, keyspace: KeyspaceView): Promise<PolicyBundle> {
-  const latest = keyspace.latestRevision?.();
+  const latest = keyspace.replicas.latestRevision();
   if (!latest) return currentPolicy(uid, keyspace);
-  const { policyRevision } = await readFrom(latest, (consistency) => keyspace.get([], consistency));
+  const { policyRevision } = await readFrom(latest, (consistency) => keyspace.records.get([], consistency));
   return policyAsOf(uid, keyspace, policyRevision);
 }
 
@@ -52,19 +53,20 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
 
   /** Only a quorum can say that this generation is not the current one. */
   async function requireCurrent(policy: PolicyBundle): Promise<void> {
-    const current = policy.generation.number === generation ? generation : await readGeneration(runtime().keyspace());
+    const current =
+      policy.generation.number === generation ? generation : await readGeneration(runtime().view().records);
     if (current !== generation) throw new ReplacedError(current);
   }
 
   const propose = (batch: Batch, policyRevision?: Revision): Promise<ProposeResult> =>
-    proposeAs(generation, runtime().keyspace(), batch, policyRevision);
+    proposeFenced({ generation }, runtime().view().records, batch, policyRevision);
 
   async function readCheckpoint(): Promise<string | undefined> {
     ref ??= await findRef(deployment, uid);
     if (ref === undefined) return undefined;
     // A first object has a checkpoint only if it lost its storage, which is not worth a quorum round in every new cluster.
-    const keyspace = generation === 0 ? passiveOf(runtime().keyspace()) : runtime().keyspace();
-    const [record] = (await keyspace.get([CHECKPOINT_KEY], { type: 'linearizable' })).records;
+    const keyspace = generation === 0 ? runtime().view().passive : runtime().view();
+    const [record] = (await keyspace.records.get([CHECKPOINT_KEY], { type: 'linearizable' })).records;
     return record && new TextDecoder().decode(record.value);
   }
 
@@ -73,11 +75,11 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
     if (found === undefined) return [];
     [ref, refIsCurrent] = [found, true];
     try {
-      const keyspace = runtime().keyspace();
+      const keyspace = runtime().view();
       const [rows] = await Promise.all([
-        (keyspace.outboxOf?.(MAIN) ?? keyspace).work(...query),
+        keyspace.replicas.outboxOf(MAIN)!.work(...query),
         // The Cluster controller's work starts without `refresh`.
-        isSystem && policyOfOutbox(uid, runtime().keyspace()).then(requireCurrent),
+        isSystem && policyOfOutbox(uid, runtime().view()).then(requireCurrent),
       ]);
       return rows.length > 0 && (await isServing()) ? rows : [];
     } catch (error) {
@@ -111,7 +113,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
       const server = await runtime().server(policyOfOutbox);
       if (server === undefined || server.stored?.state !== undefined) throw runtime().notServing();
       ({ config } = server);
-      const policy = await policyFor(uid, runtime().keyspace());
+      const policy = await policyFor(uid, runtime().view());
       await requireCurrent(policy);
       return policy.epoch.revision;
     },
@@ -123,24 +125,24 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
     },
     reportMetrics: () => deployment.reportMetrics(uid),
     keyspace: {
-      get: (keys, consistency) => runtime().keyspace().get(keys, consistency),
-      list: (request) => runtime().keyspace().list(request),
+      get: (keys, consistency) => runtime().view().records.get(keys, consistency),
+      list: (request) => runtime().view().records.list(request),
       propose,
-      watch: (request, signal) => runtime().keyspace().watch(request, signal),
+      watch: (request, signal) => runtime().view().records.watch(request, signal),
     },
     outbox: { work },
     async collectWork(shard) {
       ref ??= await findRef(deployment, uid);
       if (ref === undefined || (await deployment.isIsolateStopped(ref))) return;
       const server = await runtime().server(currentPolicy);
-      if (server !== undefined && server.stored?.state === undefined) await collectWork(runtime().keyspace(), shard);
+      if (server !== undefined && server.stored?.state === undefined) await collectWork(runtime().view(), shard);
     },
     codeVersion: codeVersionOf(deployment.env),
     // An isolate of the cluster's own makes writes that this one does not see.
     latestRevision: (paths) =>
-      ref && deployment.servesHere(uid) ? runtime().keyspace().latestRevision?.(paths) : undefined,
+      ref && deployment.servesHere(uid) ? runtime().view().replicas.latestRevision(paths) : undefined,
     api(request) {
-      request.headers.set(GENERATION_HEADER, String(generation));
+      setFence(request.headers, { generation });
       return deployment.serve(runtime(), { access: 'controller', request });
     },
     succession: {
@@ -152,7 +154,7 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
       },
       async setStandby(delayMs) {
         if (ref === undefined) return;
-        const policy = generation === 0 ? undefined : await policyFor(uid, runtime().keyspace());
+        const policy = generation === 0 ? undefined : await policyFor(uid, runtime().view());
         await setStandby(deployment.env, runtime(), policy?.generation.location, delayMs);
       },
       async remindLeader() {
@@ -163,12 +165,12 @@ export function loopConnection(deployment: IsolateDeployment, uid: TenantUid, ge
         void (await loopsObject(deployment.env, uid, other)?.fetch('http://loops/poke', { method: 'POST' })),
     },
     async customResources() {
-      const { resources } = await currentPolicy(uid, runtime().keyspace());
+      const { resources } = await currentPolicy(uid, runtime().view());
       return [...resources.values()].flatMap((rows) => [...rows.values()]);
     },
-    aggregated: async () => [...(await currentPolicy(uid, runtime().keyspace())).aggregated.values()],
+    aggregated: async () => [...(await currentPolicy(uid, runtime().view())).aggregated.values()],
     now: () => deployment.now(),
-    outbound: (request) => clusterOutbound(deployment.env, config, () => runtime().keyspace())(request),
+    outbound: (request) => clusterOutbound(deployment.env, config, () => runtime().view())(request),
     ...(isSystem && { deployment }),
     isBuiltIn: traitsOf(uid).trusted,
     isServing,

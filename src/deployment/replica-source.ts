@@ -1,7 +1,7 @@
 /** A cluster as its surviving replicas have it, for when no quorum can be had. Nothing here writes. */
 
 import type { ObjectSource } from '../apiserver/management/snapshots/reader.ts';
-import { Directory } from '../apiserver/tenants/directory.ts';
+import { readRef } from '../apiserver/tenants/directory.ts';
 import { DataKeys } from '../apiserver/tenants/encryption/data-keys.ts';
 import { encryptingKeyspace } from '../apiserver/tenants/encryption/keyspace.ts';
 import { shardsOf } from '../apiserver/tenants/settings-source.ts';
@@ -14,7 +14,7 @@ import { MAIN, Placement, type ShardSpec } from '../keyspace/shards.ts';
 import { WORKER } from '../keyspace/surroundings.ts';
 import { routeOf } from '../keyspace/tenant-routes.ts';
 import { badRequest } from '../machinery/status/status.ts';
-import { type Keyspace, SETTINGS_KEY, type Store } from '../protocol/keyspace.ts';
+import { type Keyspace, SETTINGS_KEY } from '../protocol/keyspace.ts';
 import type { ShardOrigin } from '../protocol/replica-view.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
@@ -31,14 +31,11 @@ function unsupported(): never {
   throw new TypeError('a single replica can only be read');
 }
 
-const readOnly = (get: Keyspace['get'], list: Keyspace['list']): Store => ({
+const readOnly = (get: Keyspace['get'], list: Keyspace['list']): Keyspace => ({
   get,
   list,
   propose: unsupported,
   watch: unsupported,
-  policyRevision: unsupported,
-  policyChanges: unsupported,
-  work: unsupported,
 });
 
 interface Survey extends RecoveryPlan {
@@ -117,5 +114,8 @@ export async function findInSurvivor(deployment: IsolateDeployment, name: string
   const found = await survey(deployment, deployment.systemRuntime);
   requireData(deployment.system.ref, found, undefined);
   const reader = await ReplicaReader.open(found.route, found.survivor!);
-  return new Directory(() => readOnly((keys) => reader.get(keys), unsupported)).find(name);
+  return readRef(
+    readOnly((keys) => reader.get(keys), unsupported),
+    name,
+  );
 }

@@ -18,7 +18,6 @@ import { ifAbsent } from '../apiserver/tenants/settings.ts';
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shards.ts';
-import { passiveOf } from '../keyspace/view.ts';
 import type { RequestInfo } from '../machinery/api/identity.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../machinery/api/releases.ts';
 import { labelBelow } from '../machinery/meta/ingress.ts';
@@ -226,7 +225,7 @@ export class Router {
     const { defaultRef, rootKey } = this.deployment.environment;
     const tenant = this.deployment.open(defaultRef);
     const { source } = tenant;
-    if (!(await isBootstrapped(passiveOf(tenant.keyspace()))) && !(await isBootstrapped(tenant.keyspace()))) {
+    if (!(await isBootstrapped(tenant.view().passive.records)) && !(await isBootstrapped(tenant.keyspace()))) {
       await this.deployment.recordCreation(this.deployment.defaultRuntime);
       const config = source.requestedVersion;
       const first = {
@@ -267,7 +266,7 @@ export class Router {
   async #hasSystem(): Promise<boolean> {
     const { isInstalled } = await import('../apiserver/management/lifecycle/install.ts');
     const runtime = this.deployment.systemRuntime;
-    const passive = passiveOf(runtime.keyspace());
+    const passive = runtime.view().passive.records;
     const found = await Promise.all([runtime.server(), isBootstrapped(passive), isInstalled(passive)]).catch(ifAbsent);
     return found?.every(Boolean) ?? false;
   }

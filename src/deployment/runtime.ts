@@ -26,7 +26,7 @@ import { type ShardSpec, shardNames } from '../keyspace/shards.ts';
 import { TenantMemory } from '../keyspace/tenant-memory.ts';
 import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
 import { ShardDeletedError } from '../keyspace/tombstone.ts';
-import { type KeyspaceView, layered, unauthenticatedBudget } from '../keyspace/view.ts';
+import { type KeyspaceView, partsOf, unauthenticatedBudget } from '../keyspace/view.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import { EPOCH_HEADER, EpochEndedError } from '../protocol/epoch.ts';
 import { type Revision, type StoredRecord, UnavailableError } from '../protocol/keyspace.ts';
@@ -132,14 +132,14 @@ export class TenantRuntime {
     if (this.#latest !== undefined) this.#latest.revision = -1;
   }
 
-  readonly keyspace = (): KeyspaceView => {
+  readonly view = (): KeyspaceView => {
     this.#connection ??= this.#deps.platform.connect(this.shards());
     return this.#connection();
   };
 
   /** For a caller that has read the settings itself. */
-  keyspaceWith(shards: readonly ShardSpec[]): KeyspaceView {
-    return this.#isMappedBy(shards) ? this.keyspace() : this.#deps.platform.connect({ ...this.shards(), shards })();
+  viewWith(shards: readonly ShardSpec[]): KeyspaceView {
+    return this.#isMappedBy(shards) ? this.view() : this.#deps.platform.connect({ ...this.shards(), shards })();
   }
 
   #isMappedBy(shards: readonly ShardSpec[]): boolean {
@@ -147,7 +147,7 @@ export class TenantRuntime {
   }
 
   /** Creates the shards on first use. */
-  creatingKeyspace(options: Pick<ShardedTenant, 'isNew'> = {}): KeyspaceView {
+  creatingView(options: Pick<ShardedTenant, 'isNew'> = {}): KeyspaceView {
     return this.#deps.platform.connect({ ...this.shards(), shards: this.source.shards, ...options, create: true })();
   }
 
@@ -166,7 +166,7 @@ export class TenantRuntime {
     memory: this.#memory,
     decorate: (client) => {
       const store = observer.keyspace?.(this.#ref.name, client) ?? client;
-      return layered(encryptingKeyspace(store, this.#dataKeys), store);
+      return { ...partsOf(store), records: encryptingKeyspace(store, this.#dataKeys) };
     },
   });
 
@@ -207,7 +207,7 @@ export class TenantRuntime {
   async server(source: PolicySource = policyFor): Promise<Server | undefined> {
     let record: StoredRecord | undefined;
     try {
-      record = (await this.#settingsReader(source)(this.#ref.uid, this.keyspace())).settings;
+      record = (await this.#settingsReader(source)(this.#ref.uid, this.view())).settings;
       this.#dataKeys.note(record);
     } catch (error) {
       this.noteError(error);
@@ -254,7 +254,7 @@ export class TenantRuntime {
     this.#checkFailedAt = undefined;
     const restarted = this.#checked === undefined && this.source.restartsWithIsolate;
     this.#checked = source;
-    const check = resyncIfStale(this.keyspace(), config, restarted).catch((error: unknown) => {
+    const check = resyncIfStale(this.view(), config, restarted).catch((error: unknown) => {
       this.#checked = undefined;
       this.#checkFailedAt = Date.now();
       logPlatformError('checking for changed settings', error);
@@ -270,7 +270,7 @@ export class TenantRuntime {
       ...this.#instruments,
       config,
       stored,
-      keyspace: this.keyspace,
+      keyspace: this.view,
       shards: this.shards,
       settingsRevision: this.#hasKeys || revision > 0 ? revision : undefined,
       onError: this.noteError,
@@ -336,7 +336,7 @@ export class TenantRuntime {
    */
   async #requireSameEpoch({ method }: Pick<Request, 'method'>, startedAt: number): Promise<void> {
     if (method === 'GET' || method === 'HEAD' || this.#absent || this.deleted || this.suspended) return;
-    if (startedAt <= (await policyFor(this.#ref.uid, this.keyspace())).epoch.beganAt) throw new EpochEndedError();
+    if (startedAt <= (await policyFor(this.#ref.uid, this.view())).epoch.beganAt) throw new EpochEndedError();
   }
 
   #afterUnauthorized(request: ClientRequest): PolicySource {

@@ -1,14 +1,13 @@
 /** Finds out whether a tenant is suspended without compiling its policy, which may be the reason for the suspension. */
 
 import { notePolicyRevision } from '../apiserver/policy/bundle.ts';
-import { type KeyspaceView, layered, passiveOf } from '../keyspace/view.ts';
+import { type KeyspaceView, type PolicyView, wrap } from '../keyspace/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import {
   type Keyspace,
   type ListRequest,
   SETTINGS_KEY,
   SETTINGS_PREFIX,
-  type Store,
   type StoredRecord,
 } from '../protocol/keyspace.ts';
 
@@ -22,7 +21,7 @@ const CONFIRM_INTERVAL_MS = 600_000;
 
 class SuspendedError extends Error {}
 
-const readSettings: SettingsReader = async (uid, keyspace) => {
+const readSettings = async (uid: TenantUid, keyspace: Keyspace): ReturnType<SettingsReader> => {
   const { records, policyRevision } = await keyspace.get([SETTINGS_KEY], { type: 'linearizable' });
   notePolicyRevision(uid, policyRevision);
   return { settings: records[0] };
@@ -33,9 +32,9 @@ export function whileSuspended(): SettingsReader {
   let confirmAt: number | undefined;
   return (uid, keyspace) => {
     confirmAt ??= Date.now() + CONFIRM_INTERVAL_MS;
-    if (Date.now() < confirmAt) return readSettings(uid, passiveOf(keyspace));
+    if (Date.now() < confirmAt) return readSettings(uid, keyspace.passive.records);
     confirmAt = undefined;
-    return readSettings(uid, keyspace);
+    return readSettings(uid, keyspace.records);
   };
 }
 
@@ -54,25 +53,21 @@ export const unlessSuspended =
     let settings: StoredRecord | undefined;
     let checking: Promise<void> | undefined;
     const check = async (): Promise<void> => {
-      settings = (await passiveOf(keyspace).list(SETTINGS_PAGE)).records.find(({ key }) => key === SETTINGS_KEY);
+      settings = (await keyspace.passive.records.list(SETTINGS_PAGE)).records.find(({ key }) => key === SETTINGS_KEY);
       if (settings !== undefined && (await isSuspended(settings))) throw new SuspendedError();
     };
     const gate = (): Promise<void> => (checking ??= check());
     try {
-      return await source(uid, { ...gated(keyspace, gate), passive: gated(passiveOf(keyspace), gate) });
+      return await source(uid, { ...gated(keyspace, gate), passive: gated(keyspace.passive, gate) });
     } catch (error) {
       if (error instanceof SuspendedError) return { settings };
       throw error;
     }
   };
 
-const gated = (inner: Store, gate: () => Promise<void>): Store =>
-  layered<Keyspace>(
-    {
-      list: async (request) => (await Promise.all([inner.list(request), gate()]))[0],
-      get: (keys, consistency) => inner.get(keys, consistency),
-      propose: (batch, policyRevision) => inner.propose(batch, policyRevision),
-      watch: (request, signal) => inner.watch(request, signal),
-    },
-    inner,
-  );
+const gated = <View extends PolicyView>(view: View, gate: () => Promise<void>): View => ({
+  ...view,
+  records: wrap(view.records, {
+    list: async (request) => (await Promise.all([view.records.list(request), gate()]))[0],
+  }),
+});

@@ -18,23 +18,16 @@ import {
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { FirstBatch, SettingsChange, Tenant, TenantRef, UpdateOptions } from '../apiserver/tenants/tenant.ts';
-import { type Fence, fenced } from '../keyspace/fence.ts';
+import { fenced, type RunFence } from '../keyspace/fence.ts';
 import type { ShardSpec } from '../keyspace/shards.ts';
 import { SharedRound } from '../keyspace/shared-round.ts';
-import { type KeyspaceView, passiveOf } from '../keyspace/view.ts';
+import type { KeyspaceView } from '../keyspace/view.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { badRequest, conflict, StatusError, tooManyRequests } from '../machinery/status/status.ts';
 import { atRevision } from '../protocol/at-revision.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
-import {
-  type Keyspace,
-  type Operation,
-  PLAIN_META,
-  type Revision,
-  SETTINGS_KEY,
-  type Store,
-} from '../protocol/keyspace.ts';
+import { type Keyspace, type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
 import { OPERATION_KEY } from '../protocol/operation.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
@@ -88,8 +81,8 @@ interface HandleOptions {
   /** From the settings that the handle has last read or written. The isolate's may be older. */
   map: { shards: readonly ShardSpec[] | undefined; isFixed?: true };
   round?: SharedRound | undefined;
-  layer?: (store: Store) => Store;
-  fence?: Fence;
+  layer?: (records: Keyspace) => Keyspace;
+  fence?: RunFence;
 }
 
 /** Finds the runtime at each call, so that holding a handle keeps nothing in memory. */
@@ -118,25 +111,29 @@ export class TenantHandle implements Tenant {
     return this.#runtime().source;
   }
 
-  keyspace(): KeyspaceView {
+  view(): KeyspaceView {
     const { map, layer } = this.#options;
     const open = (): KeyspaceView => this.#inRound(this.#mapped());
-    const keyspace = this.#fenced(
+    const view = this.#fenced(
       map.shards ? open() : withLazyMap(open, async (read) => map.shards ?? this.settings(read)),
     );
-    return layer ? Object.assign(layer(keyspace), { outboxOf: keyspace.outboxOf?.bind(keyspace) }) : keyspace;
+    return layer ? { ...view, records: layer(view.records) } : view;
+  }
+
+  keyspace(): Keyspace {
+    return this.view().records;
   }
 
   async awaitReplicas(): Promise<number> {
     if (this.#options.map.shards === undefined) await this.settings();
-    const keyspace = this.#mapped();
-    await keyspace.enforcePolicy?.(await keyspace.policyRevision());
-    return (await keyspace.awaitReplicas?.()) ?? 0;
+    const { policy, replicas } = this.#mapped();
+    if (this.#options.map.shards?.length) await replicas.enforcePolicy(await policy.policyRevision());
+    return replicas.awaitApplied();
   }
 
   #mapped(): KeyspaceView {
     const { shards } = this.#options.map;
-    return shards ? this.#runtime().keyspaceWith(shards) : this.#runtime().keyspace();
+    return shards ? this.#runtime().viewWith(shards) : this.#runtime().view();
   }
 
   #noteMap(stored: StoredSettings | undefined): void {
@@ -145,7 +142,7 @@ export class TenantHandle implements Tenant {
   }
 
   #inRound(keyspace: KeyspaceView): KeyspaceView {
-    return this.#options.round?.overStore(keyspace) ?? keyspace;
+    return this.#options.round?.share(keyspace) ?? keyspace;
   }
 
   #fenced(keyspace: KeyspaceView): KeyspaceView {
@@ -159,15 +156,15 @@ export class TenantHandle implements Tenant {
 
   sharingRound(): Tenant {
     return this.#with({
-      round: this.#options.round ?? new SharedRound((paths) => this.#mapped().latestRevision?.(paths)),
+      round: this.#options.round ?? new SharedRound((paths) => this.#mapped().replicas.latestRevision(paths)),
     });
   }
 
-  withLayer(layer: (store: Store) => Store): Tenant {
+  withLayer(layer: (records: Keyspace) => Keyspace): Tenant {
     return this.#with({ layer });
   }
 
-  withFence(fence: Fence): Tenant {
+  withFence(fence: RunFence): Tenant {
     return this.#with({ fence });
   }
 
@@ -180,10 +177,10 @@ export class TenantHandle implements Tenant {
       const { stored, alongside } = await batchOf(await this.#creation.settings(), (each) => this.#validate(each));
       return [...(await this.#operations(stored, false)), ...alongside];
     };
-    const keyspace = this.#runtime().creatingKeyspace({ isNew: true });
-    const [isFounded, operations] = await Promise.all([keyspace.found?.(), prepare()]);
-    if (isFounded === false) return undefined;
-    const result = await this.#inRound(keyspace).propose({
+    const keyspace = this.#runtime().creatingView({ isNew: true });
+    const [isFounded, operations] = await Promise.all([keyspace.replicas.bootstrap(), prepare()]);
+    if (!isFounded) return undefined;
+    const result = await this.#inRound(keyspace).records.propose({
       conditions: [SETTINGS_KEY, OPERATION_KEY].map((key) => ({ type: 'absent', key })),
       operations,
     });
@@ -201,7 +198,7 @@ export class TenantHandle implements Tenant {
   }
 
   async settings(freshness?: 'passive'): Promise<StoredSettings | undefined> {
-    return (await this.#read(freshness && passiveOf(this.#runtime().keyspace())))?.stored;
+    return (await this.#read(freshness && this.#runtime().view().passive.records))?.stored;
   }
 
   updateSettings(change: SettingsChange, alongside?: Operation[], options?: UpdateOptions): Promise<StoredSettings> {
@@ -243,7 +240,7 @@ export class TenantHandle implements Tenant {
 
   /** False if the record has changed since it was read. */
   async #replace(existing: Existing | undefined, operations: Operation[]): Promise<boolean> {
-    const result = await (existing ? this.keyspace() : this.#fenced(this.#runtime().creatingKeyspace())).propose({
+    const result = await (existing ? this.keyspace() : this.#fenced(this.#runtime().creatingView()).records).propose({
       conditions: [atRevision(SETTINGS_KEY, existing?.revision)],
       operations,
     });

@@ -14,6 +14,7 @@ import type {
 } from '../protocol/keyspace.ts';
 import { BudgetedCache } from '../util/budgeted-cache.ts';
 import { detached } from './recent-records.ts';
+import { wrap } from './view.ts';
 
 const INPUT = /^\/registry\/(?:namespaces|serviceaccounts|priorityclasses|minions)\//;
 /** Anything else that is missing fails the request, and is often about to be created. */
@@ -45,7 +46,7 @@ export class AdmissionInputs {
   readonly #entries = new BudgetedCache<string, Entry>(MAX_BYTES, sizeOf);
 
   over(inner: Keyspace, now: () => number): Keyspace {
-    return {
+    return wrap(inner, {
       get: (keys, consistency) =>
         isCacheable(consistency, keys) ? this.#get(inner, keys, consistency, now()) : inner.get(keys, consistency),
       list: (request) =>
@@ -57,8 +58,7 @@ export class AdmissionInputs {
         for (const one of result.ok ? batch.operations : batch.conditions) if ('key' in one) this.#forget(one.key);
         return result;
       },
-      watch: (request, signal) => inner.watch(request, signal),
-    };
+    });
   }
 
   async #get(inner: Keyspace, keys: string[], consistency: Consistency, now: number): Promise<GetResult> {

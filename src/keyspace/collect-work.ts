@@ -10,8 +10,8 @@ const MAX_BATCHES = 20;
  * Moves a shard's outbox rows to `main`, at least once. The controllers read only that outbox, so no other shard can stop
  * them. The shard's leader asks again for what is left.
  */
-export async function collectWork(keyspace: KeyspaceView, shard: string): Promise<void> {
-  const outbox = keyspace.outboxOf?.(shard);
+export async function collectWork({ records: keyspace, replicas }: KeyspaceView, shard: string): Promise<void> {
+  const outbox = replicas.outboxOf(shard);
   if (outbox === undefined) return;
   const [epoch] = (await keyspace.get([EPOCH_KEY], { type: 'leader' })).records;
   for (let batch = 0; batch < MAX_BATCHES; batch++) {

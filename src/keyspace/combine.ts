@@ -1,22 +1,24 @@
-/** Makes one keyspace of a tenant's shards. */
+/** Makes one view of a tenant's shards. */
 
-import type { Revision, Store } from '../protocol/keyspace.ts';
+import type { Revision } from '../protocol/keyspace.ts';
 import type { ConfirmationOptions } from './policy-confirmation.ts';
-import { ShardedKeyspace } from './sharded.ts';
+import { type OpenShard, ShardedKeyspace } from './sharded.ts';
 import { MAIN, Placement, type ShardSpec } from './shards.ts';
-import type { Floor } from './side-shard.ts';
 import type { ShardedTenant } from './tenant-routes.ts';
 import { ShardDeletedError, ShardRetiredError } from './tombstone.ts';
-import { intercepted, type KeyspaceView, type LatestRevision } from './view.ts';
+import { intercept, type LatestRevision, partsOf, type Replicas, type ShardView } from './view.ts';
 
-export type OpenShard = (name: string) => { keyspace: Store; floor: Floor };
+type Combined = { parts: ShardView } & Pick<Replicas, 'outboxOf' | 'enforcePolicy'>;
 
 export function combineShards(
-  { shards, onRetired }: ShardedTenant,
+  { shards, onRetired }: Pick<ShardedTenant, 'shards' | 'onRetired'>,
   open: OpenShard,
   options?: ConfirmationOptions,
-): KeyspaceView {
-  if (shards.length === 0) return open(MAIN).keyspace;
+): Combined {
+  if (shards.length === 0) {
+    const parts = open(MAIN).view;
+    return { parts, outboxOf: (name) => (name === MAIN ? parts.outbox : undefined), enforcePolicy: async () => {} };
+  }
   // Only `main` can say that the cluster is deleted.
   const explain = async (error: unknown): Promise<never> => {
     if (!(error instanceof ShardDeletedError)) throw error;
@@ -24,10 +26,15 @@ export function combineShards(
     throw new ShardRetiredError();
   };
   const openExplained: OpenShard = (name) => {
-    const { keyspace, floor } = open(name);
-    return { floor, keyspace: name === MAIN ? keyspace : intercepted((call) => call(keyspace).catch(explain)) };
+    const { view, floor } = open(name);
+    return { floor, view: name === MAIN ? view : intercept(view, (call) => call().catch(explain)) };
   };
-  return new ShardedKeyspace(shards, openExplained, options);
+  const sharded = new ShardedKeyspace(shards, openExplained, options);
+  return {
+    parts: partsOf(sharded),
+    outboxOf: (name) => sharded.outboxOf(name),
+    enforcePolicy: (revision) => sharded.enforcePolicy(revision),
+  };
 }
 
 export function latestInMain(shards: readonly ShardSpec[], seen: () => Revision): LatestRevision {

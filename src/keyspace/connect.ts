@@ -1,10 +1,9 @@
 /** Assembles the layers through which an isolate reaches a tenant's shards. */
 
 import type { Bindings } from '../protocol/bindings.ts';
-import type { Keyspace, Store } from '../protocol/keyspace.ts';
 import type { ClaimSeats } from '../protocol/seats.ts';
 import { Client } from './client.ts';
-import { combineShards, latestInMain, type OpenShard } from './combine.ts';
+import { combineShards, latestInMain } from './combine.ts';
 import { InTurn, type Platform } from './in-turn.ts';
 import { LayoutStore } from './layout-store.ts';
 import { realTime } from './line.ts';
@@ -15,60 +14,63 @@ import { Remembering } from './recent-records.ts';
 import { awaitShard } from './replicated.ts';
 import type { Route } from './route.ts';
 import { claimSeats } from './seats.ts';
+import type { OpenShard } from './sharded.ts';
 import { isExpendable, MAIN, shardNames } from './shards.ts';
 import { SharedLists } from './shared-lists.ts';
 import { SharedWatches } from './shared-watches.ts';
 import { WORKER } from './surroundings.ts';
 import { routeOf, type ShardedTenant } from './tenant-routes.ts';
-import type { KeyspaceView } from './view.ts';
-import { layered } from './view.ts';
+import { type KeyspaceView, partsOf, type ShardView, wrap } from './view.ts';
 
 /** Makes a request's view of the keyspace of a tenant. `keep` is the runtime's `waitUntil`. */
 export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platform['keep']): () => KeyspaceView {
-  const clientOf = (route: Route, reads?: 'passive'): Store => {
-    const client = new Client(route, WORKER, reads);
-    return route.shard === MAIN && tenant.decorate ? tenant.decorate(client) : client;
-  };
+  const routeTo = (name: string): Route => routeOf(env, tenant, name, keep)!;
+  const clientOf = (route: Route, reads?: 'passive'): ShardView =>
+    ((route.shard === MAIN && tenant.decorate) || partsOf)(new Client(route, WORKER, reads));
   const connect = (name: string) => {
-    const route = routeOf(env, tenant, name, keep)!;
+    const route = routeTo(name);
     const platform: Platform = { keep, timeout: (ms, callback) => realTime.timeout(ms * route.timeoutScale, callback) };
     const { lines, floor, lists: memory, feeds, recent, inputs } = route.memory;
     const hasNearbyReplica = () => nearbyReplica(route, WORKER.now()) !== undefined;
-    const store = clientOf(route);
-    const client = new Remembering(store, recent, WORKER.now, hasNearbyReplica);
-    const lists = new SharedLists(client, memory, platform);
-    const watches = new SharedWatches(client, lists, feeds, WORKER);
-    const shared: Keyspace = {
-      get: (keys, consistency) => client.get(keys, consistency),
-      propose: (batch, policyRevision) => client.propose(batch, policyRevision),
-      list: (request) => lists.list(request),
-      watch: (request, signal) => watches.watch(request, signal),
+    const client = clientOf(route);
+    const cached = wrap(client.records, new Remembering(client.records, recent, WORKER.now, hasNearbyReplica));
+    const lists = wrap(cached, new SharedLists(cached, memory, platform));
+    const watches = wrap(lists, new SharedWatches(cached, lists, feeds, WORKER));
+    const shared = inputs.over(watches, WORKER.now);
+    return () => {
+      const locking = new InTurn(shared, lines, platform);
+      return { view: { ...client, records: wrap(shared, locking) }, floor, unlock: () => locking.endTurn() };
     };
-    const cached = inputs.over(shared, WORKER.now);
-    return () => ({ keyspace: layered(new InTurn(cached, lines, platform), store), floor });
   };
   const shards = new Map(shardNames(tenant.shards).map((name) => [name, connect(name)]));
   const open = (name: string) => shards.get(name)!();
-  const main = routeOf(env, tenant, MAIN, keep)!;
+  const main = routeTo(MAIN);
   const confirmation = { keep, readIdle: () => idlePolicyRevision(main) };
   const openPassive: OpenShard = (name) => {
-    const route = routeOf(env, tenant, name, keep)!;
-    return { keyspace: clientOf(route, 'passive'), floor: route.memory.floor };
+    const route = routeTo(name);
+    return { view: clientOf(route, 'passive'), floor: route.memory.floor };
   };
-  const passive = combineShards(tenant, openPassive, { isPassive: true });
-  const awaitReplicas = async (): Promise<number> => {
+  const passive = combineShards(tenant, openPassive, { isPassive: true }).parts;
+  const awaitApplied = async (): Promise<number> => {
     const names = shardNames(tenant.shards.filter((spec) => !isExpendable(spec)));
-    const waits = names.map((name) => awaitShard(routeOf(env, tenant, name, keep)!, open(name).keyspace));
+    const waits = names.map((name) => awaitShard(routeTo(name), open(name).view.records));
     return (await Promise.all(waits)).reduce((sum, count) => sum + count);
   };
-  const latestRevision = tenant.memory && latestInMain(tenant.shards, () => main.memory.seen);
-  return () =>
-    Object.assign(combineShards(tenant, open, confirmation), {
-      passive,
-      awaitReplicas,
+  const latestRevision = tenant.memory ? latestInMain(tenant.shards, () => main.memory.seen) : () => undefined;
+  return () => {
+    const home = open(MAIN);
+    const openOnce: OpenShard = (name) => (name === MAIN ? home : open(name));
+    const { parts, outboxOf, enforcePolicy } = combineShards(tenant, openOnce, confirmation);
+    const replicas = {
       latestRevision,
-      found: main.join,
-    });
+      outboxOf,
+      enforcePolicy,
+      awaitApplied,
+      bootstrap: main.join,
+      unlock: home.unlock,
+    };
+    return { ...parts, passive, replicas };
+  };
 }
 
 /** The members of a tenant's shard, to be changed; undefined where there is no such shard. */

@@ -10,9 +10,9 @@ import {
   type Revision,
 } from '../protocol/keyspace.ts';
 import { OPERATION_KEY, runNumberOf, SupersededError } from '../protocol/operation.ts';
-import { intercepted, type KeyspaceView, passiveOf } from './view.ts';
+import { intercept, type ShardView, wrap } from './view.ts';
 
-export interface Fence {
+export interface RunFence {
   /** Precedes each call, except passive reads. Throws {@link SupersededError}. */
   open(): Promise<void>;
   /** The number on which the next write is conditional. 0: the record must be absent. */
@@ -24,7 +24,7 @@ type Propose = (batch: Batch) => Promise<ProposeResult>;
 export const isFence = ({ key }: Condition): boolean => key === OPERATION_KEY;
 
 /** Throws {@link SupersededError} if the fence has moved. */
-async function proposeBehind(fence: Fence, batch: Batch, propose: Propose): Promise<ProposeResult> {
+async function proposeBehind(fence: RunFence, batch: Batch, propose: Propose): Promise<ProposeResult> {
   const condition = atRevision(OPERATION_KEY, (await fence.number()) || undefined);
   const result = await propose({ ...batch, conditions: [condition, ...batch.conditions] });
   if ('failed' in result && result.failed === condition) throw new SupersededError();
@@ -32,20 +32,17 @@ async function proposeBehind(fence: Fence, batch: Batch, propose: Propose): Prom
 }
 
 /** For a whole cluster, or `main` alone. */
-export function fenced(view: KeyspaceView, fence: Fence): KeyspaceView {
-  return {
-    ...intercepted((call) => fence.open().then(() => call(view))),
-    propose: (batch, policyRevision) => proposeBehind(fence, batch, (each) => view.propose(each, policyRevision)),
-    passive: passiveOf(view),
-    latestRevision: view.latestRevision,
-    outboxOf: (shard) => view.outboxOf?.(shard),
-  };
+export function fenced<View extends ShardView>(view: View, fence: RunFence): View {
+  const opened = intercept(view, (call) => fence.open().then(call));
+  const propose: Keyspace['propose'] = (batch, policyRevision) =>
+    proposeBehind(fence, batch, (each) => view.records.propose(each, policyRevision));
+  return { ...view, ...opened, records: wrap(opened.records, { propose }) };
 }
 
 /** For the client of one shard beside `main`. */
-export function fencedShard(shard: KeyspaceView, main: Keyspace, fence: Fence): KeyspaceView {
-  const propose: Propose = (batch) => proposeInShard(main, batch, (each) => shard.propose(each));
-  return { ...fenced(shard, fence), propose: (batch) => proposeBehind(fence, batch, propose) };
+export function fencedShard(shard: ShardView, main: Keyspace, fence: RunFence): ShardView {
+  const propose: Propose = (batch) => proposeInShard(main, batch, (each) => shard.records.propose(each));
+  return fenced({ ...shard, records: wrap(shard.records, { propose }) }, fence);
 }
 
 /**

@@ -5,14 +5,10 @@ import {
   type GetResult,
   isPolicyKey,
   type Keyspace,
-  type ListPage,
-  type ListRequest,
   OutcomeUnknownError,
   type ProposeResult,
   type Revision,
   type StoredRecord,
-  type WatchRequest,
-  type WatchStream,
 } from '../protocol/keyspace.ts';
 import { type Basis, type Clock, type Group, Line, notCommitted, revisionOf, type Send } from './line.ts';
 
@@ -32,7 +28,7 @@ export type Lines = Map<string, Line>;
  * on the record that the one before made, committed or not, and all that come together commit as one batch. Every change
  * is conditioned on the one before it, so what is answered was committed, and nothing is decided on what was not.
  */
-export class InTurn implements Keyspace {
+export class InTurn implements Partial<Keyspace> {
   readonly #inner: Keyspace;
   readonly #lines: Lines;
   readonly #platform: Platform;
@@ -67,14 +63,6 @@ export class InTurn implements Keyspace {
     } finally {
       this.endTurn();
     }
-  }
-
-  list(request: ListRequest): Promise<ListPage> {
-    return this.#inner.list(request);
-  }
-
-  watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
-    return this.#inner.watch(request, signal);
   }
 
   async #turn(key: string, consistency: Consistency): Promise<GetResult> {

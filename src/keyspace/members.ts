@@ -3,7 +3,7 @@ import type { JoinAnswer } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
 import type { Location } from '../protocol/placement.ts';
-import type { Fence } from './fence.ts';
+import type { RunFence } from './fence.ts';
 import { joinStep } from './join.ts';
 import type { LayoutStore } from './layout-store.ts';
 import { measureRoundTrip } from './nearest.ts';
@@ -54,13 +54,13 @@ export class ShardMembers {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
   readonly #layouts: LayoutStore | undefined;
-  readonly #fence: Fence | undefined;
+  readonly #fence: RunFence | undefined;
   /** A replica that did not serve. Its followers replace it, or forward calls to it. */
   #suspect = 0;
   /** The follower that forwarded the last call, or 0. */
   #relay = 0;
 
-  constructor(route: Route, surroundings: Surroundings, layouts?: LayoutStore, fence?: Fence) {
+  constructor(route: Route, surroundings: Surroundings, layouts?: LayoutStore, fence?: RunFence) {
     this.#fence = fence;
     this.#layouts = layouts;
     this.#route = route;

@@ -4,7 +4,7 @@ import { firstLayout, type Layout } from '../protocol/layout.ts';
 import type { Members } from '../protocol/members.ts';
 import { type Placement, replicaLocations } from '../protocol/placement.ts';
 import { Client } from './client.ts';
-import { type Fence, fenced, fencedShard } from './fence.ts';
+import { fenced, fencedShard, type RunFence } from './fence.ts';
 import { LayoutStore } from './layout-store.ts';
 import { ShardMembers } from './members.ts';
 import { isHealthy, planMove } from './move-plan.ts';
@@ -12,6 +12,7 @@ import { purgeFormerMembers } from './purge.ts';
 import type { Route } from './route.ts';
 import { MAIN } from './shards.ts';
 import type { Surroundings } from './surroundings.ts';
+import { partsOf } from './view.ts';
 
 const POLL_MS = 100;
 /** How long one step waits for a leader. */
@@ -27,7 +28,7 @@ export interface MoveProgress {
 
 export interface MoveOptions {
   /** Every change is conditional on it. `main` is the keyspace that holds it. */
-  run?: { fence: Fence; main: Keyspace };
+  run?: { fence: RunFence; main: Keyspace };
   /** Called for each new replica. */
   onAdded?: () => void;
 }
@@ -49,12 +50,15 @@ export class ShardMove {
   readonly #onAdded: (() => void) | undefined;
 
   constructor(route: Route, surroundings: Surroundings, { run, onAdded }: MoveOptions = {}) {
-    const client = new Client(route, surroundings);
+    const client = partsOf(new Client(route, surroundings));
     this.#onAdded = onAdded;
     this.#route = route;
     this.#surroundings = surroundings;
-    if (run === undefined) this.#shard = client;
-    else this.#shard = route.shard === MAIN ? fenced(client, run.fence) : fencedShard(client, run.main, run.fence);
+    if (run === undefined) this.#shard = client.records;
+    else
+      this.#shard = (
+        route.shard === MAIN ? fenced(client, run.fence) : fencedShard(client, run.main, run.fence)
+      ).records;
     this.#layouts = new LayoutStore(this.#shard);
     this.#members = new ShardMembers(route, surroundings, this.#layouts, run?.fence);
   }

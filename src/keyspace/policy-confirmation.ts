@@ -4,8 +4,9 @@
  */
 
 import type { Keep } from '../protocol/channel.ts';
-import type { Consistency, Revision, Store } from '../protocol/keyspace.ts';
+import type { Consistency, PolicyReader, Revision } from '../protocol/keyspace.ts';
 import { elapsedSince } from '../util/elapsed.ts';
+import { type ShardView, wrap } from './view.ts';
 
 /** How long after its commit a change of policy can be unknown to a request for leases. */
 const VALID_MS = 5_000;
@@ -33,11 +34,11 @@ export interface ConfirmationOptions {
 
 export class PolicyConfirmation {
   /** `main`. Its linearizable reads and its commits count as confirmations, so a busy isolate needs no other. */
-  readonly main: Store;
+  readonly main: ShardView;
   readonly #confirmed: Confirmed;
   readonly #options: ConfirmationOptions;
 
-  constructor(main: Store, confirmed: Confirmed, options: ConfirmationOptions) {
+  constructor(main: ShardView, confirmed: Confirmed, options: ConfirmationOptions) {
     this.#confirmed = confirmed;
     this.#options = options;
     this.main = options.isPassive ? main : this.#observed(main);
@@ -53,7 +54,7 @@ export class PolicyConfirmation {
   /** The same for a read. One that may be stale itself is content with a replica of `main`. */
   async forRead({ type }: Consistency): Promise<Revision> {
     if (type === 'linearizable' || this.#isValid()) return this.recent();
-    return (await this.main.get([], { type: 'any' })).policyRevision;
+    return (await this.main.records.get([], { type: 'any' })).policyRevision;
   }
 
   #isValid(): boolean {
@@ -72,7 +73,7 @@ export class PolicyConfirmation {
   async #confirm(): Promise<void> {
     const startedAt = Date.now();
     const policy = await this.#options.readIdle?.();
-    if (policy === undefined) await this.main.policyRevision();
+    if (policy === undefined) await this.main.policy.policyRevision();
     else this.#note(policy, startedAt);
   }
 
@@ -83,7 +84,7 @@ export class PolicyConfirmation {
     if (elapsedSince(startedAt) < elapsedSince(confirmed.at)) confirmed.at = startedAt;
   }
 
-  #observed(main: Store): Store {
+  #observed(main: ShardView): ShardView {
     const observe = async <T>(call: () => Promise<T>, policyOf: (result: T) => Revision | undefined): Promise<T> => {
       const startedAt = Date.now();
       const result = await call();
@@ -91,26 +92,22 @@ export class PolicyConfirmation {
       if (policy !== undefined) this.#note(policy, startedAt);
       return result;
     };
-    return {
+    const records = wrap(main.records, {
       get: (keys, consistency) =>
         observe(
-          () => main.get(keys, consistency),
+          () => main.records.get(keys, consistency),
           ({ policyRevision }) => (consistency.type === 'linearizable' ? policyRevision : undefined),
         ),
       propose: (batch, policyRevision) =>
         observe(
-          () => main.propose(batch, policyRevision),
+          () => main.records.propose(batch, policyRevision),
           (result) => (result.ok && batch.operations.length > 0 ? result.policyRevision : undefined),
         ),
-      policyRevision: () =>
-        observe(
-          () => main.policyRevision(),
-          (policy) => policy,
-        ),
-      list: (request) => main.list(request),
-      watch: (request, signal) => main.watch(request, signal),
-      policyChanges: (after) => main.policyChanges(after),
-      work: (...query) => main.work(...query),
+    });
+    const policy: PolicyReader = {
+      policyRevision: () => observe(() => main.policy.policyRevision(), Number),
+      policyChanges: (after) => main.policy.policyChanges(after),
     };
+    return { ...main, records, policy };
   }
 }

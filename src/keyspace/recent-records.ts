@@ -3,13 +3,9 @@ import type {
   Consistency,
   GetResult,
   Keyspace,
-  ListPage,
-  ListRequest,
   ProposeResult,
   Revision,
   StoredRecord,
-  WatchRequest,
-  WatchStream,
 } from '../protocol/keyspace.ts';
 import { decodeRecord, encodeBody, stampRecord } from '../protocol/records.ts';
 import { BudgetedCache } from '../util/budgeted-cache.ts';
@@ -81,7 +77,7 @@ export function detached({ key, meta, value, createRevision, modRevision }: Stor
 }
 
 /** A shard's keyspace that answers reads of a `remembered` record from memory where it can, and takes note of the rest. */
-export class Remembering implements Keyspace {
+export class Remembering implements Partial<Keyspace> {
   readonly #inner: Keyspace;
   readonly #recent: RecentRecords;
   readonly #now: () => number;
@@ -121,14 +117,6 @@ export class Remembering implements Keyspace {
       for (const operation of batch.operations) if (operation.type !== 'done') this.#recent.forget(operation.key);
       throw error;
     }
-  }
-
-  list(request: ListRequest): Promise<ListPage> {
-    return this.#inner.list(request);
-  }
-
-  watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
-    return this.#inner.watch(request, signal);
   }
 
   #wrote({ conditions, operations }: Batch, revisions: readonly Revision[]): void {

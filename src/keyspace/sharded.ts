@@ -4,6 +4,7 @@ import {
   type Consistency,
   type GetResult,
   isPolicyKey,
+  type Keyspace,
   keysOf,
   type ListPage,
   type ListRequest,
@@ -29,7 +30,7 @@ import { MAIN, Placement, type ShardSpec } from './shards.ts';
 import { atLeader, type Floor, openNamespace, SideShard } from './side-shard.ts';
 import { isEmpty } from './single-page.ts';
 import { ifShardGone } from './tombstone.ts';
-import type { KeyspaceView } from './view.ts';
+import type { ShardView } from './view.ts';
 
 const NAMESPACES = '/registry/namespaces/';
 /** Index of `main` among a tenant's shards. */
@@ -39,6 +40,9 @@ const ATTEMPTS = 10;
 const ROW_IDS = 2 ** 48;
 /** How long a change of settings waits to tell an expendable shard. Its next write tells it too. */
 const EXPENDABLE_MS = 2_000;
+
+/** Gives a shard's client, with what the isolate knows of its floor. */
+export type OpenShard = (name: string) => { view: ShardView; floor: Floor };
 
 type Refused = Extract<ProposeResult, { ok: false }>;
 type Committed = Extract<ProposeResult, { ok: true }>;
@@ -64,24 +68,19 @@ interface Part {
  *   many, until the next recount.
  */
 export class ShardedKeyspace implements Store {
-  readonly #main: Store;
-  readonly #bareMain: KeyspaceView;
+  readonly #home: ShardView;
+  readonly #main: Keyspace;
   readonly #sides: readonly SideShard[];
   readonly #placement: Placement;
 
-  /** `open` gives the client of a shard with the isolate's memory of its floor. */
-  constructor(
-    shards: readonly ShardSpec[],
-    open: (name: string) => { keyspace: Store; floor: Floor },
-    options: ConfirmationOptions = {},
-  ) {
+  constructor(shards: readonly ShardSpec[], open: OpenShard, options: ConfirmationOptions = {}) {
     const main = open(MAIN);
-    const confirmation = new PolicyConfirmation(main.keyspace, main.floor.confirmed, options);
-    this.#bareMain = main.keyspace;
-    this.#main = confirmation.main;
+    const confirmation = new PolicyConfirmation(main.view, main.floor.confirmed, options);
+    this.#home = confirmation.main;
+    this.#main = confirmation.main.records;
     this.#sides = shards.map((spec) => {
-      const { keyspace, floor } = open(spec.name);
-      return new SideShard(spec, confirmation, keyspace, floor);
+      const { view, floor } = open(spec.name);
+      return new SideShard(spec, confirmation, view, floor);
     });
     this.#placement = new Placement(shards);
   }
@@ -139,19 +138,15 @@ export class ShardedKeyspace implements Store {
   watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
     const [shard, other] = this.#placement.below(request.prefix);
     if (other !== undefined) throw new TypeError(`${request.prefix} spans shards`);
-    return (shard === HOME ? this.#main : this.#side(shard!).bare).watch(request, signal);
-  }
-
-  endTurn(): void {
-    this.#bareMain.endTurn?.();
+    return (shard === HOME ? this.#main : this.#side(shard!).bare.records).watch(request, signal);
   }
 
   policyRevision(): Promise<Revision> {
-    return this.#main.policyRevision();
+    return this.#home.policy.policyRevision();
   }
 
   policyChanges(after: Revision): Promise<PolicyChanges> {
-    return this.#main.policyChanges(after);
+    return this.#home.policy.policyChanges(after);
   }
 
   async enforcePolicy(revision: Revision): Promise<void> {
@@ -160,15 +155,17 @@ export class ShardedKeyspace implements Store {
 
   async work(limit: number, notOlderThan?: Revision): ReturnType<Outbox['work']> {
     const others = this.#sides.map(({ name }) => this.outboxOf(name)!.work(limit));
-    return (await Promise.all([this.#main.work(limit, notOlderThan), ...others])).flat();
+    return (await Promise.all([this.#home.outbox.work(limit, notOlderThan), ...others])).flat();
   }
 
   outboxOf(name: string): Outbox | undefined {
-    if (name === MAIN) return this.#main;
+    if (name === MAIN) return this.#home.outbox;
     const shard = 1 + this.#sides.findIndex((side) => side.name === name);
     if (shard === HOME) return undefined;
-    const { bare } = this.#side(shard);
-    return { work: async (limit) => (await bare.work(limit)).map((row) => ({ ...row, id: shard * ROW_IDS + row.id })) };
+    const { outbox } = this.#side(shard).bare;
+    return {
+      work: async (limit) => (await outbox.work(limit)).map((row) => ({ ...row, id: shard * ROW_IDS + row.id })),
+    };
   }
 
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
@@ -191,7 +188,7 @@ export class ShardedKeyspace implements Store {
   }
 
   async #proposeAtFloor(batch: Batch, parts: Part[]): Promise<ProposeResult> {
-    let policyRevision = await this.#main.policyRevision();
+    let policyRevision = await this.#home.policy.policyRevision();
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const result = await this.#proposeParts(batch, parts, policyRevision);
       if (!('policyMoved' in result)) return result;

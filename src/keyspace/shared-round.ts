@@ -5,10 +5,9 @@ import {
   keysOf,
   LEASES_PREFIX,
   type Revision,
-  type Store,
 } from '../protocol/keyspace.ts';
 import { mayLeaveMain } from './shards.ts';
-import { type LatestRevision, layered } from './view.ts';
+import { type KeyspaceView, type LatestRevision, wrap } from './view.ts';
 
 const LINEARIZABLE: Consistency = { type: 'linearizable' };
 
@@ -55,7 +54,7 @@ export class SharedRound {
   }
 
   over(keyspace: Keyspace): Keyspace {
-    return {
+    return wrap(keyspace, {
       get: (keys, consistency) => this.#read(keys, consistency, (fresh) => keyspace.get(keys, fresh)),
       list: (request) =>
         this.#read([request.prefix], request.consistency, (consistency) => keyspace.list({ ...request, consistency })),
@@ -65,16 +64,13 @@ export class SharedRound {
         if (result.ok && expiries === this.#expiries) this.#floor ??= this.#latest(keysOf(batch)) || undefined;
         return result;
       },
-      watch: (request, signal) => keyspace.watch(request, signal),
-    };
+    });
   }
 
   /** As {@link over}. Reads of the outbox share the round too. */
-  overStore(store: Store): Store {
-    return {
-      ...layered(this.over(store), store),
-      work: (limit) => store.work(limit, this.#latest() && this.#required),
-    };
+  share(view: KeyspaceView): KeyspaceView {
+    const work = (limit: number) => view.outbox.work(limit, this.#latest() && this.#required);
+    return { ...view, records: this.over(view.records), outbox: { work } };
   }
 
   get #required(): Revision | undefined {

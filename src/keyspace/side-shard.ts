@@ -1,11 +1,11 @@
 import type {
   Batch,
   Condition,
+  Keyspace,
   ListRequest,
   Operation,
   ProposeResult,
   Revision,
-  Store,
   StoredRecord,
 } from '../protocol/keyspace.ts';
 import {
@@ -23,6 +23,7 @@ import { SUSPENDED_KEY } from '../protocol/suspension.ts';
 import { type Confirmed, type PolicyConfirmation, unconfirmed } from './policy-confirmation.ts';
 import { isExpendable, prefixesOf, type ShardSpec } from './shards.ts';
 import { readFrom } from './shared-round.ts';
+import type { ShardView } from './view.ts';
 
 /** Below it lie the uids of namespaces that take nothing more. */
 const CLOSED = '/shard/closed-namespaces/';
@@ -88,26 +89,24 @@ export class SideShard {
    * `main` instead, and the floor only fences calls that are under way.
    */
   readonly isExpendable: boolean;
-  readonly #main: Store;
+  readonly #main: Keyspace;
   readonly #confirmation: PolicyConfirmation;
-  readonly #inner: Store;
+  /** The shard itself, whose responses carry its own policy revision. */
+  readonly bare: ShardView;
+  readonly #inner: Keyspace;
   readonly #floor: Floor;
   readonly #prefixes: readonly string[];
 
   /** `floor` is the isolate's memory. */
-  constructor(spec: ShardSpec, confirmation: PolicyConfirmation, inner: Store, floor: Floor) {
+  constructor(spec: ShardSpec, confirmation: PolicyConfirmation, bare: ShardView, floor: Floor) {
     this.name = spec.name;
     this.isExpendable = isExpendable(spec);
-    this.#main = confirmation.main;
+    this.#main = confirmation.main.records;
     this.#confirmation = confirmation;
-    this.#inner = inner;
+    this.bare = bare;
+    this.#inner = bare.records;
     this.#floor = floor;
     this.#prefixes = prefixesOf(spec);
-  }
-
-  /** The shard itself, whose answers carry its own policy revision. */
-  get bare(): Store {
-    return this.#inner;
   }
 
   /** An answer of the shard with the policy revision of `main` in place of its own. */

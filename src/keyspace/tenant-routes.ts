@@ -1,4 +1,5 @@
 /** From the description of a tenant to the routes of its shards. */
+
 import type { Bindings } from '../protocol/bindings.ts';
 import type { Keep } from '../protocol/channel.ts';
 import type { Store } from '../protocol/keyspace.ts';
@@ -6,6 +7,7 @@ import type { Placement } from '../protocol/placement.ts';
 import { type Route, routeTo } from './route.ts';
 import { MAIN, type ShardSpec } from './shards.ts';
 import type { TenantMemory } from './tenant-memory.ts';
+import type { ShardView } from './view.ts';
 
 /** A tenant's shards; `replicas` are the first members of `main`. */
 export interface ShardedTenant {
@@ -25,7 +27,7 @@ export interface ShardedTenant {
   /** Loads the current settings, after a call has met a shard that is purged. */
   onRetired?: () => Promise<unknown>;
   /** Wraps the client of `main`, below the isolate's caches. */
-  decorate?: (client: Store) => Store;
+  decorate?: (client: Store) => ShardView;
 }
 
 /** The route to a tenant's shard; undefined where it has none of that name. */

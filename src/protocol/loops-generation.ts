@@ -2,16 +2,7 @@
  * Which ControlLoops object runs a cluster's controllers. The record is policy, so every check of the policy revision also
  * fences the earlier generations.
  */
-import {
-  type Batch,
-  type Condition,
-  type Keyspace,
-  type Operation,
-  PLAIN_META,
-  type ProposeResult,
-  type Revision,
-  type StoredRecord,
-} from './keyspace.ts';
+import { type Condition, type Keyspace, type Operation, PLAIN_META, type StoredRecord } from './keyspace.ts';
 import type { Location } from './placement.ts';
 
 export const GENERATION_KEY = '/gunwale/settings/controllers';
@@ -55,17 +46,4 @@ export class ReplacedError extends Error {
     super(`the controllers have moved to generation ${current}`);
     this.current = current;
   }
-}
-
-/** Throws {@link ReplacedError} unless the generation is in force when the batch is applied. */
-export async function proposeAs(
-  generation: number,
-  keyspace: Keyspace,
-  batch: Batch,
-  policyRevision?: Revision,
-): Promise<ProposeResult> {
-  const fence = inGeneration(generation);
-  const result = await keyspace.propose({ ...batch, conditions: [fence, ...batch.conditions] }, policyRevision);
-  if ('failed' in result && result.failed === fence) throw new ReplacedError(await readGeneration(keyspace));
-  return result;
 }

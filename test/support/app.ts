@@ -10,6 +10,7 @@ import type { AppDeps } from '../../src/apiserver/routes/deps.ts';
 import type { TenantUid, UserInfo } from '../../src/machinery/api/identity.ts';
 import type { Store } from '../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from './memory-keyspace.ts';
+import { viewOf } from './view.ts';
 
 /** Who a test acts as unless it says otherwise: an administrator. */
 export const ADMIN: UserInfo = {
@@ -49,7 +50,7 @@ export async function testApp(
   forgetPolicy(uid as TenantUid);
   const all: AppDeps = {
     config,
-    keyspace: () => keyspace,
+    keyspace: () => viewOf(keyspace),
     metrics: new Metrics(new Date()),
     flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
     now: () => new Date(),

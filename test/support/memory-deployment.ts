@@ -5,15 +5,18 @@ import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { IsolateDeployment } from '../../src/deployment/deployment.ts';
 import type { Isolates } from '../../src/deployment/environment.ts';
 import { errorResponse, Router } from '../../src/deployment/router.ts';
-import { combineShards, latestInMain, type OpenShard } from '../../src/keyspace/combine.ts';
+import { latestInMain } from '../../src/keyspace/combine.ts';
 import { PurgeError } from '../../src/keyspace/purge.ts';
+import type { OpenShard } from '../../src/keyspace/sharded.ts';
 import { TenantMemory } from '../../src/keyspace/tenant-memory.ts';
 import { ShardDeletedError } from '../../src/keyspace/tombstone.ts';
+import { partsOf } from '../../src/keyspace/view.ts';
 import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
 import { ShardAbsentError, StorageLostError, type Store } from '../../src/protocol/keyspace.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
 import { type MemoryKeyspace, memoryKeyspace } from './memory-keyspace.ts';
+import { unreplicatedView } from './view.ts';
 
 const METHODS = ['get', 'list', 'propose', 'watch', 'policyRevision', 'policyChanges', 'work'] as const;
 
@@ -75,12 +78,12 @@ export class MemoryDeployment extends IsolateDeployment {
             isNew ? undefined : existed,
           );
           return {
-            keyspace: name === 'main' && decorate ? decorate(keyspace) : keyspace,
+            view: ((name === 'main' && decorate) || partsOf)(keyspace),
             floor: memory.shard(name).floor,
           };
         };
         const latestRevision = latestInMain(tenant.shards, () => storage.shards.get(uid)?.latestRevision() ?? 0);
-        return () => Object.assign(combineShards(tenant, open), { latestRevision });
+        return () => unreplicatedView(tenant, open, latestRevision);
       },
       sideGroups: {
         async look({ uid, shard }) {

@@ -1,4 +1,4 @@
-import { passiveOf, unauthenticatedBudget } from '../../keyspace/view.ts';
+import { unauthenticatedBudget } from '../../keyspace/view.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { parseRfc3339 } from '../../machinery/api/time.ts';
 import type { ListPage, Selector } from '../../protocol/keyspace.ts';
@@ -32,7 +32,7 @@ const caches = new WeakMap<Config, { budget: TokenBucket; page?: ListPage; accep
 async function cachedSecret(key: string, deps: TokenDeps): Promise<KubeObject | undefined> {
   const cache = caches.get(deps.config) ?? { budget: unauthenticatedBudget() };
   caches.set(deps.config, cache);
-  const keyspace = passiveOf(deps.keyspace);
+  const keyspace = deps.keyspace.passive.records;
   const consistency = { type: 'linearizable' } as const;
   // Only failures use up the budget.
   if (cache.accepted || cache.budget.take(deps.now().getTime()) || cache.page === undefined) {
@@ -60,7 +60,7 @@ export async function bootstrapToken(
   const key = keys.secret('kube-system', `bootstrap-token-${id}`);
   const identityBy = (secret: KubeObject | undefined) => identityOf(id, secretPart, secret, deps);
   if (deps.untrusted && !identityBy(await cachedSecret(key, deps))) return undefined;
-  const identity = identityBy((await readStored(deps.keyspace, [key]))[0]);
+  const identity = identityBy((await readStored(deps.keyspace.records, [key]))[0]);
   if (deps.untrusted && identity !== undefined) caches.get(deps.config)!.accepted = true;
   return identity;
 }

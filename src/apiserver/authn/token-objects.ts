@@ -1,6 +1,5 @@
 /** Checks the stored objects on which a service account token depends. */
 
-import { passiveOf } from '../../keyspace/view.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { unauthorized } from '../../machinery/status/status.ts';
 import type { Consistency, StoredRecord } from '../../protocol/keyspace.ts';
@@ -38,7 +37,7 @@ export async function checkObjects(deps: TokenDeps, token: Dependencies): Promis
   const [id, now] = [JSON.stringify([deps.tenant, token.keys, token.uids]), deps.now().getTime()];
   // One key per read, since only those pass through the isolate's record cache.
   const read = (consistency: Consistency): Promise<Records> =>
-    Promise.all(token.keys.map(async (key) => (await deps.keyspace.get([key], consistency)).records[0]));
+    Promise.all(token.keys.map(async (key) => (await deps.keyspace.records.get([key], consistency)).records[0]));
   const isValid = (records: Records): boolean => token.faultOf(records.map(parseRecord)) === undefined;
   const rejectIfRevoked = (): void => {
     const fault = deps.untrusted && revoked.get(id, now);
@@ -58,7 +57,7 @@ export async function checkObjects(deps: TokenDeps, token: Dependencies): Promis
   rejectIfRevoked();
   // A replica or a cache can lag, so only a quorum rejects a token.
   if (deps.passive) {
-    const { records } = await passiveOf(deps.keyspace).get(token.keys, { type: 'leader' });
+    const { records } = await deps.keyspace.passive.records.get(token.keys, { type: 'leader' });
     return isValid(records) ? records : confirm();
   }
   if (deps.defer === undefined) return confirm();

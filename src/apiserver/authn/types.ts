@@ -1,5 +1,5 @@
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid, UserInfo } from '../../machinery/api/identity.ts';
-import type { Store } from '../../protocol/keyspace.ts';
 import type { Config } from '../config/index.ts';
 import type { Outbound } from '../outbound/index.ts';
 import type { UnverifiedCredential } from '../policy/credential.ts';
@@ -11,7 +11,7 @@ export interface TokenDeps {
   config: Config;
   tenant: TenantUid;
   /** The bare keyspace: bound objects of tokens are read from it. */
-  keyspace: Store;
+  keyspace: KeyspaceView;
   now: () => Date;
   /** Reaches providers of tokens and webhooks. */
   outbound: Outbound;

@@ -1,8 +1,7 @@
 import { unauthenticatedBudget } from '../../keyspace/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
 import { INGRESS_LINKS_PATH } from '../../machinery/meta/ingress.ts';
-import { EPOCH_HEADER } from '../../protocol/epoch.ts';
-import { GENERATION_HEADER } from '../../protocol/loops-generation.ts';
+import { fenceOf } from '../../protocol/fence.ts';
 import { isAgentPath } from '../../protocol/tunnel.ts';
 import { type Filter, timed } from '../audit/filter.ts';
 import { policySizeCheck } from '../flowcontrol/limits/policy-size.ts';
@@ -48,10 +47,7 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
       keep,
     };
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
-    const epoch = loopback && c.req.raw.headers.get(EPOCH_HEADER);
-    if (epoch) c.get('policy').pinEpoch(Number(epoch));
-    const generation = loopback && c.req.raw.headers.get(GENERATION_HEADER);
-    if (generation) c.get('policy').pinGeneration(Number(generation));
+    if (loopback) c.get('policy').pinFence(fenceOf(c.req.raw.headers));
     if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();
   };

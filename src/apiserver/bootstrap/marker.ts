@@ -1,6 +1,6 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
 
-import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import { type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
@@ -90,7 +90,7 @@ export function markerOperation(synced: Synced | undefined): Operation {
 
 /** Requests a resync if the settings changed without a write, or in any case after a restart. The check wakes no replica. */
 export async function resyncIfStale(keyspace: KeyspaceView, config: Config, restarted: boolean): Promise<void> {
-  const marker = parseMarker((await passiveOf(keyspace).get([MARKER], { type: 'linearizable' })).records[0]);
+  const marker = parseMarker((await keyspace.passive.records.get([MARKER], { type: 'linearizable' })).records[0]);
   if (marker === undefined || (!restarted && isSynced(marker.synced, config))) return;
-  await keyspace.propose({ conditions: [], operations: [resyncOperation()] });
+  await keyspace.records.propose({ conditions: [], operations: [resyncOperation()] });
 }

@@ -1,5 +1,5 @@
 /** Serves a visitor's request for one of a cluster's Ingresses. It passes none of the API's stages. See docs/ingress.md. */
-import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { labelBelow } from '../../machinery/meta/ingress.ts';
 import { isIdempotent } from '../../protocol/tunnel.ts';
@@ -60,7 +60,7 @@ export class IngressProxy {
     const { config, keep } = deps;
     this.#deps = deps;
     this.#uid = config.tenant.uid as TenantUid;
-    this.#routes = new Routes({ config, keep, keyspace: () => passiveOf(deps.keyspace(this.#uid)) });
+    this.#routes = new Routes({ config, keep, keyspace: () => deps.keyspace(this.#uid).passive.records });
     this.#requests = bucketFor(config.limits?.ingressRequestsPerSecond);
     this.#webSockets = bucketFor(config.limits && config.limits.requestsPerSecond * WEBSOCKET_SHARE);
   }

@@ -3,7 +3,7 @@
  * time, beside its successor. So each of its writes is conditional on its number, which the successor replaces.
  */
 
-import type { Fence } from '../../keyspace/fence.ts';
+import type { RunFence } from '../../keyspace/fence.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
 import { atRevision } from '../../protocol/at-revision.ts';
 import type { Revision, StoredRecord } from '../../protocol/keyspace.ts';
@@ -32,7 +32,7 @@ export interface RunSpec {
  * A run that only makes passive reads leaves the cluster asleep. The first run for a new spec takes its number before it
  * reads, so that no write for an earlier spec can follow. Any other takes it before its first write or operation.
  */
-export class Run implements Fence {
+export class Run implements RunFence {
   /** Its calls pass the fence. */
   readonly tenant: Tenant;
   readonly #unfenced: Tenant;

@@ -1,9 +1,9 @@
 /** Sends calls to kubelets, pods and Services through the agents of a cluster's nodes, where it has any. */
 
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { serviceUnavailable } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Store } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { type AgentIdentity, type CallOptions, callPath, NOT_CONNECTED } from '../../protocol/tunnel.ts';
 import type { Config } from '../config/index.ts';
@@ -18,7 +18,7 @@ import { Tunnels, tunnelFailure } from './tunnel.ts';
 interface RoutingDeps {
   config: Config;
   tunnels: Tunnels;
-  keyspace: () => Store;
+  keyspace: () => KeyspaceView;
   /** The egress service, or the platform's `fetch`. */
   direct: Outbound;
 }
@@ -27,7 +27,7 @@ interface RoutingDeps {
 export class TunnelError extends OutboundError {}
 
 /** The way out for all of a cluster's calls. */
-export function clusterOutbound(env: Bindings, config: Config, keyspace: () => Store): Outbound {
+export function clusterOutbound(env: Bindings, config: Config, keyspace: () => KeyspaceView): Outbound {
   if (config.offline) return (request) => Promise.reject(new OutboundError(request, OFFLINE));
   const deps = {
     config,

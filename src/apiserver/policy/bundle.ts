@@ -1,5 +1,5 @@
 import { PAGE_BYTES, requestAfter } from '../../keyspace/pages.ts';
-import { passiveOf } from '../../keyspace/view.ts';
+import type { KeyspaceView, PolicyView } from '../../keyspace/view.ts';
 import {
   type AggregatedVersion,
   aggregatedVersion,
@@ -14,6 +14,7 @@ import { parseTree } from '../../machinery/codec/json.ts';
 import { EPOCH_KEY, type Epoch, FIRST_EPOCH, parseEpoch } from '../../protocol/epoch.ts';
 import {
   isPolicyKey,
+  type Keyspace,
   type ListRequest,
   type Operation,
   PLAIN_META,
@@ -21,7 +22,6 @@ import {
   type ProposeResult,
   type Revision,
   SETTINGS_KEY,
-  type Store,
   type StoredRecord,
 } from '../../protocol/keyspace.ts';
 import { FIRST_GENERATION, GENERATION_KEY, type Generation, parseGeneration } from '../../protocol/loops-generation.ts';
@@ -206,7 +206,7 @@ async function shareOf(record: StoredRecord): Promise<Share> {
  * Compiles one prefix page by page; the policy revision is the first page's, so never too new. It does not queue for memory,
  * because requests wait for the policy while they hold pages.
  */
-async function compileAll(keyspace: Store, prefix: string, previous: PolicyBundle | undefined) {
+async function compileAll(keyspace: Keyspace, prefix: string, previous: PolicyBundle | undefined) {
   const entries: [string, Compiled][] = [];
   let request: ListRequest | undefined = {
     prefix,
@@ -228,15 +228,15 @@ async function compileAll(keyspace: Store, prefix: string, previous: PolicyBundl
 }
 
 /** Reads the whole policy. What is known from `previous` is not compiled again. */
-async function loadAll(keyspace: Store, previous: PolicyBundle | undefined): Promise<PolicyBundle> {
-  const lists = await Promise.all(POLICY_PREFIXES.map((prefix) => compileAll(keyspace, prefix, previous)));
+async function loadAll(keyspace: PolicyView, previous: PolicyBundle | undefined): Promise<PolicyBundle> {
+  const lists = await Promise.all(POLICY_PREFIXES.map((prefix) => compileAll(keyspace.records, prefix, previous)));
   const compiled = new Map(lists.flatMap(({ entries }) => entries));
   return build(Math.min(...lists.map(({ policyRevision }) => policyRevision)), compiled);
 }
 
 /** Reads what changed since `previous`, and makes the parts anew that it belongs to. */
-async function load(keyspace: Store, previous: PolicyBundle): Promise<PolicyBundle> {
-  let changes = await keyspace.policyChanges(previous.revision);
+async function load(keyspace: PolicyView, previous: PolicyBundle): Promise<PolicyBundle> {
+  let changes = await keyspace.policy.policyChanges(previous.revision);
   if (changes.revision <= previous.revision) return previous;
   const compiled = new Map(previous.compiled);
   const touched = new Set<Part>();
@@ -244,7 +244,7 @@ async function load(keyspace: Store, previous: PolicyBundle): Promise<PolicyBund
     if (changes.changed === undefined) return loadAll(keyspace, previous);
     await applyChanges(compiled, touched, changes.changed);
     if (!changes.more) return build(changes.revision, inOrder(compiled), previous, touched);
-    changes = await keyspace.policyChanges(changes.revision);
+    changes = await keyspace.policy.policyChanges(changes.revision);
   }
 }
 
@@ -341,14 +341,14 @@ function build(
  * The tenant's bundle, at least as new as every policy revision that this isolate has seen; costs a round trip only on
  * the first use and after the policy moved. Another isolate may have moved it since: see {@link RequestPolicy}.
  */
-export async function policyFor(tenant: TenantUid, keyspace: Store): Promise<PolicyBundle> {
+export async function policyFor(tenant: TenantUid, keyspace: KeyspaceView): Promise<PolicyBundle> {
   const cached = cache.get(tenant);
   if (cached !== undefined && cached.seen <= cached.bundle.revision) return cached.bundle;
   return policyAsOf(tenant, keyspace, cached?.seen ?? 0);
 }
 
 /** The tenant's bundle at `revision` or later, reloaded where the cached one is older. */
-export async function policyAsOf(tenant: TenantUid, keyspace: Store, revision: Revision): Promise<PolicyBundle> {
+export async function policyAsOf(tenant: TenantUid, keyspace: KeyspaceView, revision: Revision): Promise<PolicyBundle> {
   const cached = (): PolicyBundle | undefined => {
     const bundle = cache.get(tenant)?.bundle;
     return bundle !== undefined && bundle.revision >= revision ? bundle : undefined;
@@ -360,7 +360,7 @@ export async function policyAsOf(tenant: TenantUid, keyspace: Store, revision: R
 }
 
 /** Needs no quorum as a rule: every later response says whether the bundle is still in force. */
-async function loadShared(tenant: TenantUid, keyspace: Store, revision: Revision): Promise<PolicyBundle> {
+async function loadShared(tenant: TenantUid, keyspace: KeyspaceView, revision: Revision): Promise<PolicyBundle> {
   const done = new Settlement();
   loading.set(tenant, done);
   try {
@@ -373,12 +373,12 @@ async function loadShared(tenant: TenantUid, keyspace: Store, revision: Revision
 }
 
 /** The bundle that one replica has applied, normally the leader. Does not wake an idle cluster. */
-export function passivePolicy(tenant: TenantUid, keyspace: Store): Promise<PolicyBundle> {
-  return currentPolicy(tenant, passiveOf(keyspace));
+export function passivePolicy(tenant: TenantUid, keyspace: KeyspaceView): Promise<PolicyBundle> {
+  return currentPolicy(tenant, keyspace.passive);
 }
 
 /** The tenant's bundle as a quorum confirms it to be in force: always a round trip, which brings what has changed. */
-export async function currentPolicy(tenant: TenantUid, keyspace: Store): Promise<PolicyBundle> {
+export async function currentPolicy(tenant: TenantUid, keyspace: PolicyView): Promise<PolicyBundle> {
   const cached = cache.get(tenant);
   const loaded = await (cached === undefined ? loadAll(keyspace, undefined) : load(keyspace, cached.bundle));
   return store(tenant, loaded);

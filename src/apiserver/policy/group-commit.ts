@@ -5,9 +5,10 @@
  */
 
 import { holds } from '../../keyspace/sharded.ts';
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
-import { type Batch, OutcomeUnknownError, type ProposeResult, type Store } from '../../protocol/keyspace.ts';
+import { type Batch, OutcomeUnknownError, type ProposeResult } from '../../protocol/keyspace.ts';
 import { within } from '../../protocol/within.ts';
 import { Settlement } from '../../util/settled-elsewhere.ts';
 import { noteCommitted, notePolicyRevision, type PolicyBundle, policyFor, withOperations } from './bundle.ts';
@@ -21,7 +22,7 @@ const ROUND_MS = 30_000;
 
 export interface PolicyWrite {
   batch: Batch;
-  keyspace: Store;
+  keyspace: KeyspaceView;
   /** Whether the request's decisions hold under a bundle. */
   allowedBy(bundle: PolicyBundle): Promise<boolean>;
 }
@@ -81,7 +82,7 @@ async function runRound(tenant: TenantUid, entries: Entry[]): Promise<void> {
   if (first === undefined) return;
   const conditions = group.flatMap(({ batch }) => batch.conditions);
   const operations = group.flatMap(({ batch }) => batch.operations);
-  const result = await first.keyspace.propose({ conditions, operations }, bundle.revision);
+  const result = await first.keyspace.records.propose({ conditions, operations }, bundle.revision);
   if (result.ok) {
     distribute(group, result);
     await noteCommitted(tenant, bundle, operations, result);
@@ -133,7 +134,7 @@ function distribute(group: Entry[], result: Extract<ProposeResult, { ok: true }>
 /** A proposal reports only its first unmet condition; one read finds them all. */
 async function rejectUnmet(group: Entry[], bundle: PolicyBundle): Promise<void> {
   const keys = [...new Set(group.flatMap(({ batch }) => conditionKeys(batch)))];
-  const { records, policyRevision } = await group[0]!.keyspace.get(keys, { type: 'linearizable' });
+  const { records, policyRevision } = await group[0]!.keyspace.records.get(keys, { type: 'linearizable' });
   if (policyRevision > bundle.revision) return;
   const byKey = new Map(keys.map((key, i) => [key, records[i]]));
   for (const entry of group) {

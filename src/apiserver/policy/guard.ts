@@ -3,7 +3,7 @@ import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
 import { StatusError, tooManyRequests, unauthorized } from '../../machinery/status/status.ts';
-import { EpochEndedError } from '../../protocol/epoch.ts';
+import { checkFence, type Fence } from '../../protocol/fence.ts';
 import {
   type Batch,
   type Consistency,
@@ -13,7 +13,6 @@ import {
   type ProposeResult,
   type Revision,
 } from '../../protocol/keyspace.ts';
-import { ReplacedError } from '../../protocol/loops-generation.ts';
 import type { TokenBucket } from '../../util/token-bucket.ts';
 import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
 import {
@@ -113,8 +112,7 @@ export class RequestPolicy {
   readonly #checks = new Map<unknown, (bundle: PolicyBundle) => unknown>();
   readonly #followed = new Set<string>();
   #settingsRevision: Revision | undefined;
-  #epoch: Revision | undefined;
-  #generation: number | undefined;
+  #fence: Fence = {};
   readonly #options: GuardOptions;
   /** The bundle under which all checks last passed. */
   #checkedUnder: PolicyBundle;
@@ -144,8 +142,8 @@ export class RequestPolicy {
     this.#requireIssued(bundle);
     if (options.issued) this.#checks.set(options.issued, (newer) => this.#requireIssued(newer));
     this.#records = options.sharesRound
-      ? new SharedRound((paths) => keyspace.latestRevision?.(paths), { nearby: true }).over(keyspace)
-      : keyspace;
+      ? new SharedRound(keyspace.replicas.latestRevision, { nearby: true }).over(keyspace.records)
+      : keyspace.records;
     this.nearbyReads = new NearbyReads(this.#records);
     const reads = this.nearbyReads.keyspace;
     this.keyspace = {
@@ -153,7 +151,7 @@ export class RequestPolicy {
       list: (request) => this.#checked(reads.list(request), request.consistency),
       propose: (batch, policyRevision) => this.#propose(batch, policyRevision),
       watch: async (request, signal) => {
-        const opening = keyspace.watch(request, signal);
+        const opening = keyspace.records.watch(request, signal);
         opening.catch(() => undefined);
         await this.confirmOnce().catch((error: unknown) => {
           opening.then((stream) => stream.close()).catch(() => undefined);
@@ -183,27 +181,22 @@ export class RequestPolicy {
     this.#requireSettings(this.#bundle);
   }
 
-  /** A later epoch cancels the request. Without this call, its first write ties it to the epoch of that write. */
-  pinEpoch(revision: Revision): void {
-    this.#epoch = revision;
+  /** For a call of the controllers. Without an epoch, the first write ties the request to the epoch of that write. */
+  pinFence(fence: Fence): void {
+    this.#fence = fence;
     this.#requireSettings(this.#bundle);
   }
 
-  /** For a call of the controllers. A later generation of them cancels it. */
-  pinGeneration(number: number): void {
-    this.#generation = number;
-    this.#requireSettings(this.#bundle);
-  }
-
-  #requireSettings({ settings, epoch, generation }: PolicyBundle): void {
-    if (generation.number > (this.#generation ?? Infinity)) throw new ReplacedError(generation.number);
-    if (this.#epoch !== undefined && epoch.revision > this.#epoch) throw new EpochEndedError();
-    if (this.#settingsRevision !== undefined && (settings?.modRevision ?? 0) !== this.#settingsRevision)
+  #requireSettings(bundle: PolicyBundle): void {
+    checkFence(this.#fence, bundle);
+    if (this.#settingsRevision !== undefined && (bundle.settings?.modRevision ?? 0) !== this.#settingsRevision)
       throw tooManyRequests('the settings of the cluster changed, please try again', 1);
   }
 
   get #dependsOnPolicy(): boolean {
-    return this.#checks.size > 0 || (this.#settingsRevision ?? this.#epoch ?? this.#generation) !== undefined;
+    return (
+      this.#checks.size > 0 || (this.#settingsRevision ?? this.#fence.epoch ?? this.#fence.generation) !== undefined
+    );
   }
 
   /** Whether the request has written something, and so must not be served again. */
@@ -310,7 +303,7 @@ export class RequestPolicy {
 
   /** For a change of policy that finds itself made already. The request that made it may not have reached every shard. */
   async enforce(): Promise<void> {
-    if (!this.#committed) await this.bare.enforcePolicy?.(Math.max(this.#seen, this.#bundle.revision));
+    if (!this.#committed) await this.bare.replicas.enforcePolicy(Math.max(this.#seen, this.#bundle.revision));
   }
 
   #noteRevision(revision: Revision): void {
@@ -404,17 +397,17 @@ export class RequestPolicy {
     this.nearbyReads.end();
     this.#confirmed = true;
     this.#credential = undefined;
-    if (this.#dependsOnPolicy) this.#epoch ??= this.#bundle.epoch.revision;
+    if (this.#dependsOnPolicy) this.#fence.epoch ??= this.#bundle.epoch.revision;
     this.#settingsRevision = undefined;
   }
 
   async #send(batch: Batch, policyRevision: Revision | undefined): Promise<ProposeResult> {
     const grouped = writesPolicy(batch);
     if (policyRevision !== undefined || !(grouped || this.#dependsOnPolicy))
-      return this.bare.propose(batch, policyRevision);
+      return this.bare.records.propose(batch, policyRevision);
     this.#take(await policyFor(this.tenant, this.bare));
     await this.#recheck();
-    if (!grouped) return this.bare.propose(batch, this.#checkedUnder.revision);
+    if (!grouped) return this.bare.records.propose(batch, this.#checkedUnder.revision);
     const { checkPolicyWrite } = this.#options;
     await checkPolicyWrite?.(this.#bundle, batch).catch(async () => {
       await this.confirm();
@@ -426,7 +419,7 @@ export class RequestPolicy {
         () => false,
       );
     const work = commitPolicyWrite(this.tenant, { batch, keyspace: this.bare, allowedBy }).finally(() =>
-      this.bare.endTurn?.(),
+      this.bare.replicas.unlock(),
     );
     this.#options.keep?.(work.catch(() => undefined));
     return work;

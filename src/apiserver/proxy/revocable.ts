@@ -22,7 +22,7 @@ export function revocableOutbound({ outbound, policy, now, request }: RequestCon
   const { issued, bare } = policy;
   return async (sent) => {
     const backend = new AbortController();
-    const lifetime = lifetimeOf(issued, bare, now());
+    const lifetime = lifetimeOf(issued, bare.records, now());
     const end = (): void => lifetime.abort();
     const disconnect = (): void => backend.abort();
     lifetime.signal.addEventListener('abort', disconnect);

@@ -17,7 +17,7 @@ export async function definitionChange(
 ): Promise<number | undefined> {
   const definitions = builtins.get('apiextensions.k8s.io/v1')!.get('customresourcedefinitions')!;
   const prefix = keyOf(definitions, '', `${resource.resource}.${resource.group}`);
-  const keyspace = ctx.policy.bare;
+  const keyspace = ctx.policy.bare.records;
   const stream = await keyspace.watch(
     { prefix, start: { type: 'initial', consistency: { type: 'linearizable' } } },
     signal,

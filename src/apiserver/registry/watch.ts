@@ -72,8 +72,8 @@ export async function serveWatch(ctx: RequestContext, resource: Resource): Promi
   });
   if (resource.custom !== undefined) pump.endAt((signal) => definitionChange(ctx, resource, signal));
   const { issued, bare } = ctx.policy;
-  if (isOptional(resource)) pump.endAt((signal) => apiChange(bare, ctx.config, signal));
-  if (issued) pump.endOn((signal) => revocationOf(issued, bare, signal));
+  if (isOptional(resource)) pump.endAt((signal) => apiChange(bare.records, ctx.config, signal));
+  if (issued) pump.endOn((signal) => revocationOf(issued, bare.records, signal));
   return isWebSocket(ctx.request)
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
     : pump.toStream(form.contentType, { shared: ctx.fanOut?.answerTo(ctx.request), compress, padding });

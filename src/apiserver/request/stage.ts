@@ -1,7 +1,7 @@
 import type { MiddlewareHandler } from 'hono';
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../../machinery/api/identity.ts';
 import { ofFilter } from '../../machinery/status/status.ts';
-import type { Store } from '../../protocol/keyspace.ts';
 import { deadlineOf, endsWithin, tooLate } from './deadline.ts';
 import { isLasting, requestInfo } from './info.ts';
 import { StreamedResponse } from './streamed-response.ts';
@@ -32,7 +32,7 @@ export interface RequestVariables {
   tenant: TenantUid;
   info: RequestInfo;
   observed: Observed;
-  keyspace: Store;
+  keyspace: KeyspaceView;
   user: UserInfo;
   /** Bytes of the body of the answer; absent where it is a stream or an error. */
   bytes?: number;

@@ -1,6 +1,6 @@
 import type { ShardMembers } from '../../keyspace/members.ts';
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid, UserInfo } from '../../machinery/api/identity.ts';
-import type { Store } from '../../protocol/keyspace.ts';
 import type { DocumentCache } from '../aggregation/documents.ts';
 import type { FilterDeps } from '../audit/filter.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -17,7 +17,7 @@ import type { Deployment } from '../tenants/tenant.ts';
 export interface AppDeps extends FilterDeps, Reporters {
   /** Revision of the stored settings that `config` was read from; 0 if none are stored, absent if none can be. */
   settingsRevision?: number;
-  keyspace: (tenant: TenantUid) => Store;
+  keyspace: (tenant: TenantUid) => KeyspaceView;
   /** The replicas of a tenant's shard, for its operator; absent where there are none. */
   members?: (tenant: TenantUid, shard: string) => ShardMembers | undefined;
   metrics: Metrics;

@@ -1,4 +1,4 @@
-import { passiveOf, UNAUTHENTICATED_STALE_MS } from '../../keyspace/view.ts';
+import { UNAUTHENTICATED_STALE_MS } from '../../keyspace/view.ts';
 import { ANONYMOUS } from '../../machinery/api/identity.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -11,7 +11,7 @@ const passed = new ExpiringCache<true>(400, UNAUTHENTICATED_STALE_MS);
 /** Authenticated probes make quorum reads. Anonymous ones read passively, and their successes are cached. */
 export function healthProbes(ctx: RequestContext, policy: RequestPolicy): HealthProbes {
   const anonymous = ctx.user.name === ANONYMOUS;
-  const keyspace = anonymous ? passiveOf(policy.bare) : policy.bare;
+  const keyspace = anonymous ? policy.bare.passive : policy.bare;
   const probe = (name: string, run: () => Promise<unknown>) => async (): Promise<void> => {
     const [key, now] = [`${ctx.tenant}/${name}`, ctx.now().getTime()];
     if (anonymous && passed.get(key, now)) return;
@@ -19,10 +19,10 @@ export function healthProbes(ctx: RequestContext, policy: RequestPolicy): Health
     passed.set(key, true, now);
   };
   return {
-    storage: probe('storage', () => keyspace.policyRevision()),
+    storage: probe('storage', () => keyspace.policy.policyRevision()),
     policy: probe('policy', () => currentPolicy(ctx.tenant, keyspace)),
     bootstrap: probe('bootstrap', async () => {
-      const { records } = await keyspace.get(['/registry/namespaces/default'], { type: 'linearizable' });
+      const { records } = await keyspace.records.get(['/registry/namespaces/default'], { type: 'linearizable' });
       if (records[0] === undefined) throw new Error('the bootstrap objects are not there yet');
     }),
   };

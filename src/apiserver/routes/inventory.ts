@@ -4,7 +4,6 @@ import type { ShardMembers } from '../../keyspace/members.ts';
 import { recordsOf } from '../../keyspace/pages.ts';
 import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
 import { Placement, shardNames } from '../../keyspace/shards.ts';
-import { passiveOf } from '../../keyspace/view.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
@@ -28,7 +27,7 @@ export function inspectShards({ tenant, bare, bundle }: RequestPolicy, deps: App
   const inspect = async (shard: string, index: number): Promise<ShardReport> => {
     const [members, rows = []] = [deps.members?.(tenant, shard), byShard.get(index)];
     const replicas = (await members?.reports()) ?? [];
-    const found = await countKeys(members, replicas, passiveOf(bare), rows.map(prefixOf));
+    const found = await countKeys(members, replicas, bare.passive.records, rows.map(prefixOf));
     const counts = rows.map(({ group, resource }, i) => ({ group, resource, count: found?.[i] ?? -1 }));
     return { shard, replicas, counts };
   };
@@ -69,7 +68,7 @@ const namesByBundle = new WeakMap<PolicyBundle, string[]>();
 
 /** Empty if they cannot be read. */
 export async function apiServiceNames({ bare, bundle }: RequestPolicy): Promise<string[]> {
-  const names = namesByBundle.get(bundle) ?? (await attempt(listApiServices(passiveOf(bare))));
+  const names = namesByBundle.get(bundle) ?? (await attempt(listApiServices(bare.passive.records)));
   if (names !== undefined) namesByBundle.set(bundle, names);
   return names ?? [];
 }

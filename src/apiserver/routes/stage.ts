@@ -1,4 +1,5 @@
 import type { Context } from 'hono';
+import { wrap } from '../../keyspace/view.ts';
 import { type Keyspace, OutcomeUnknownError, OverloadedError } from '../../protocol/keyspace.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import { enabledPlugins } from '../admission/plugins.ts';
@@ -43,12 +44,12 @@ export const dispatch: Filter<AppDeps> = (deps) => {
   };
 };
 
-const timedKeyspace = (keyspace: Keyspace, record: AuditRecord): Keyspace => ({
-  ...keyspace,
-  get: (keys, consistency) => timed(record, 'etcd', keyspace.get(keys, consistency)),
-  list: (request) => timed(record, 'etcd', keyspace.list(request)),
-  propose: (batch, policyRevision) => timed(record, 'etcd', keyspace.propose(batch, policyRevision)),
-});
+const timedKeyspace = (keyspace: Keyspace, record: AuditRecord): Keyspace =>
+  wrap(keyspace, {
+    get: (keys, consistency) => timed(record, 'etcd', keyspace.get(keys, consistency)),
+    list: (request) => timed(record, 'etcd', keyspace.list(request)),
+    propose: (batch, policyRevision) => timed(record, 'etcd', keyspace.propose(batch, policyRevision)),
+  });
 
 /** Apart from `contextOf`: a watch keeps these closures, and with them everything in their scope. */
 function streamMetrics(

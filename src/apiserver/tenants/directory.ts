@@ -1,7 +1,7 @@
 /** Maps cluster names and uids to their storage: plain records in the shard of `system`, and an isolate's cache of them. */
 import { LRUCache } from 'lru-cache';
 import { readFrom } from '../../keyspace/shared-round.ts';
-import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import {
   type Batch,
@@ -53,6 +53,9 @@ export const successorBatch = (originalUid: string, ref: TenantRef): Batch => ({
 });
 
 /** The entries of these uids, or of their successors. */
+export const readRef = async (keyspace: Keyspace, name: string, from?: Revision): Promise<TenantRef | undefined> =>
+  (await readRefs(keyspace, [nameKey(name)], from))[0];
+
 async function readByUids(keyspace: Keyspace, uids: TenantUid[]): Promise<(TenantRef | undefined)[]> {
   const read = await readRefs(keyspace, [...uids.map(uidKey), ...uids.map(successorKey)]);
   const successors = read.slice(uids.length);
@@ -70,7 +73,7 @@ export class Directory {
   readonly #reads = new PacedReads((names: string[]) => this.#readPassively(names));
   /** The tenant that a uid has led to. A uid never changes its name. */
   readonly #names = new LRUCache<string, Pick<TenantRef, 'name' | 'uid'>>({ max: MAX_ENTRIES });
-  readonly #readsByUid = new PacedReads((uids: TenantUid[]) => readByUids(passiveOf(this.#keyspace()), uids));
+  readonly #readsByUid = new PacedReads((uids: TenantUid[]) => readByUids(this.#keyspace().passive.records, uids));
   /** A quorum read wakes `system`, so misses cause one only rarely. */
   readonly #confirmations = new TokenBucket(2, CONFIRM_INTERVAL_MS);
   /** The error of the last such read, which stands for further misses until it is repeated. */
@@ -111,7 +114,7 @@ export class Directory {
 
   /** A nearby follower may lag, so it neither denies a cluster nor confirms an entry that is in doubt. */
   async #readPassively(names: string[]): Promise<(TenantRef | undefined)[]> {
-    const [passive, keys] = [passiveOf(this.#keyspace()), names.map(nameKey)];
+    const [passive, keys] = [this.#keyspace().passive.records, names.map(nameKey)];
     if (names.some((name) => this.#entries.has(name))) return readRefs(passive, keys);
     const result = await passive.get(keys, { type: 'leader', nearby: true }).catch(ifAbsent);
     return result?.nearby && result.records.includes(undefined) ? readRefs(passive, keys) : refsIn(result);
@@ -136,13 +139,13 @@ export class Directory {
   /** See `Deployment.find`. */
   async find(name: string, freshness?: 'asLastRead'): Promise<TenantRef | undefined> {
     const keyspace = this.#keyspace();
-    return (await readRefs(keyspace, [nameKey(name)], freshness && keyspace.latestRevision?.()))[0];
+    return readRef(keyspace.records, name, freshness && keyspace.replicas.latestRevision());
   }
 
   /** Only a miss needs a quorum. */
   async findByUid(uid: TenantUid): Promise<TenantRef | undefined> {
-    const [ref] = await readRefs(passiveOf(this.#keyspace()), [uidKey(uid)]);
-    return ref ?? (await readRefs(this.#keyspace(), [uidKey(uid)]))[0];
+    const [ref] = await readRefs(this.#keyspace().passive.records, [uidKey(uid)]);
+    return ref ?? (await readRefs(this.#keyspace().records, [uidKey(uid)]))[0];
   }
 
   async publish({ name, uid, placement, members }: TenantRef, conditions: Condition[] = []): Promise<boolean> {
@@ -150,18 +153,18 @@ export class Directory {
     const value = new TextEncoder().encode(JSON.stringify(ref));
     const meta = { ...PLAIN_META, fields: { uid } };
     const operations = [nameKey(name), uidKey(uid)].map((key): Operation => ({ type: 'put', key, value, meta }));
-    const { ok } = await this.#keyspace().propose({ conditions, operations });
+    const { ok } = await this.#keyspace().records.propose({ conditions, operations });
     if (ok) this.#entries.set(name, ref);
     return ok;
   }
 
   async unpublish({ name, uid }: TenantRef): Promise<void> {
     const byUid: Operation = { type: 'delete', key: uidKey(uid) };
-    const { ok } = await this.#keyspace().propose({
+    const { ok } = await this.#keyspace().records.propose({
       conditions: [{ type: 'field', key: nameKey(name), field: 'uid', value: uid }],
       operations: [byUid, { type: 'delete', key: nameKey(name) }],
     });
-    if (!ok) await this.#keyspace().propose({ conditions: [], operations: [byUid] });
+    if (!ok) await this.#keyspace().records.propose({ conditions: [], operations: [byUid] });
     if (this.cached(name)?.uid === uid) this.#entries.delete(name);
   }
 }

@@ -1,11 +1,11 @@
 /** What cluster management needs of a deployment and its tenants. `src/deployment` implements it. */
 
-import type { Fence } from '../../keyspace/fence.ts';
+import type { RunFence } from '../../keyspace/fence.ts';
 import type { ShardSpec } from '../../keyspace/shards.ts';
 import type { SideGroups } from '../../keyspace/side-groups.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Batch, Revision, Store } from '../../protocol/keyspace.ts';
+import type { Batch, Keyspace, Revision } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import type { Steps } from '../../util/steps.ts';
 import type { Config } from '../config/index.ts';
@@ -40,7 +40,9 @@ export interface Tenant {
   readonly ref: TenantRef;
   readonly source: TenantSource;
   /** Encrypts and decrypts values with the current keys. */
-  keyspace(): KeyspaceView;
+  view(): KeyspaceView;
+  /** The records of {@link view}. */
+  keyspace(): Keyspace;
   /** Read with a quorum. */
   config(): Promise<Config>;
   /** Read with a quorum, or `passive`: without waking the replicas. Undefined if none are stored. */
@@ -67,9 +69,9 @@ export interface Tenant {
   /** A handle for one task, whose reads share a quorum round (`SharedRound`). */
   sharingRound(): Tenant;
   /** A handle whose storage calls pass through `layer`, instead of any earlier one. */
-  withLayer(layer: (store: Store) => Store): Tenant;
+  withLayer(layer: (records: Keyspace) => Keyspace): Tenant;
   /** A handle whose writes are conditional on `fence`, instead of any earlier one. */
-  withFence(fence: Fence): Tenant;
+  withFence(fence: RunFence): Tenant;
   /** A handle that places keys by this map, whatever the settings say. */
   withShards(shards: readonly ShardSpec[]): Tenant;
   /** Calls the tenant's Kubernetes API as the server itself. */

@@ -8,7 +8,7 @@ import type { Directory } from '../../apiserver/tenants/directory.ts';
 import { PacedReads } from '../../apiserver/tenants/paced-reads.ts';
 import { ifAbsent } from '../../apiserver/tenants/settings.ts';
 import type { TenantRef } from '../../apiserver/tenants/tenant.ts';
-import { type KeyspaceView, passiveOf } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/view.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
@@ -83,13 +83,13 @@ export class IsolateGate {
     const { system, directory } = this.#deps;
     const readAt = Date.now();
     const store = (stopped: Stopped): unknown => readAt >= entry.readAt && Object.assign(entry, { stopped, readAt });
-    const seen = await stateIn(passiveOf(system()), cluster);
+    const seen = await stateIn(system().passive.records, cluster);
     const isConfirmed = seen === entry.stopped && readAt < entry.confirmAt;
     // The replica may not have heard of a new cluster yet.
     if (seen !== 'deleted') store(seen);
     if (seen === undefined || isConfirmed) return;
     entry.confirmAt = readAt + CONFIRM_INTERVAL_MS;
-    const current = await stateIn(system(), cluster);
+    const current = await stateIn(system().records, cluster);
     // A restore from a backup can publish a cluster before its object.
     store(current === 'deleted' && (await directory.find(cluster.name))?.uid === cluster.uid ? undefined : current);
   }

@@ -1,9 +1,12 @@
 /** A deployment with real replicas, the management API and the Cluster controller. No other control loops run. */
+
 import type { RunTarget } from '../../../src/apiserver/management/lifecycle/run-target.ts';
 import type { RunResult } from '../../../src/apiserver/management/operations.ts';
+import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import type { IsolateDeployment } from '../../../src/deployment/deployment.ts';
 import type { Router } from '../../../src/deployment/router.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
+import type { Outbox } from '../../../src/protocol/keyspace.ts';
 import type { Answer } from '../../support/app.ts';
 import { cancel, currentTask, HARNESS, now, sleep, Task } from './clock.ts';
 import { type Code, type Modules, ROLES, type Role } from './code.ts';
@@ -176,7 +179,10 @@ export class Site {
 
   async #pollOutbox(): Promise<void> {
     this.#poll = 'running';
-    const rows = this.deployment.system.keyspace().work(10_000);
+    const { system } = this.deployment;
+    // In 0.3.0 the keyspace is the whole view.
+    const outbox = 'view' in system ? system.view().outbox : ((system as Tenant).keyspace() as unknown as Outbox);
+    const rows = outbox.work(10_000);
     await this.#scheduler.poll(rows.then((all) => all.filter(({ loop }) => loop === 'cluster')));
     const isNotified = this.#poll !== 'running';
     this.#poll = 'idle';

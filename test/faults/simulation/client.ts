@@ -19,6 +19,7 @@ import {
   type Operation as Write,
 } from '../../../src/protocol/keyspace.ts';
 import type { Listing, Outcome, Precondition, Request, Shown } from '../../support/history/index.ts';
+import { storeOf } from '../../support/view.ts';
 import type { History } from './history.ts';
 import type { Isolate } from './isolate.ts';
 import { isRefusal } from './refusals.ts';
@@ -108,7 +109,7 @@ export class SimulatedClient {
 
   /** The view of a new request. */
   get keyspace(): Store {
-    return this.isolate.open();
+    return storeOf(this.isolate.open());
   }
 
   actor(): Actor {
@@ -186,11 +187,11 @@ export class SimulatedClient {
     if (known !== undefined && this.world.chance(0.3))
       return this.propose([{ type: 'revision', key, revision: known }], [this.#write(key)]);
     const [view, start] = [this.isolate.open(), this.world.now];
-    const found = await this.#answered(view.get([key], consistency));
+    const found = await this.#answered(view.records.get([key], consistency));
     const record = shown(found?.records[0]);
     if (found !== undefined && consistency.type === 'linearizable')
       this.#note(key, start, { type: 'get' }, { type: 'read', record });
-    if (record === undefined) return view.endTurn?.();
+    if (record === undefined) return view.replicas.unlock();
     if (found?.revision === 0 && record.revision < UNCOMMITTED) {
       this.world.count('isolate: record from the cache');
       this.#record.remembered.push({ key, ...record });
@@ -199,7 +200,7 @@ export class SimulatedClient {
     if (key === HOT_KEY) await this.sleep(this.world.between(0, 5));
     const write = this.#write(key);
     this.#record.decidedOn.set(decoder.decode(write.value), record.value);
-    await this.propose([{ type: 'revision', key, revision: record.revision }], [write], view);
+    await this.propose([{ type: 'revision', key, revision: record.revision }], [write], storeOf(view));
   }
 
   /** A write that depends on other records, as a pod does on its namespace and the priority classes. */

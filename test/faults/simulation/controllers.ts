@@ -1,3 +1,4 @@
+import { proposeFenced } from '../../../src/protocol/fence.ts';
 import {
   NoSpaceError,
   OutcomeUnknownError,
@@ -5,7 +6,7 @@ import {
   PLAIN_META,
   UnavailableError,
 } from '../../../src/protocol/keyspace.ts';
-import { GENERATION_KEY, proposeAs, ReplacedError } from '../../../src/protocol/loops-generation.ts';
+import { GENERATION_KEY, ReplacedError } from '../../../src/protocol/loops-generation.ts';
 import { generationOfName } from '../../../src/protocol/loops-object.ts';
 import type { Truth } from '../../support/history/index.ts';
 import type { Isolate } from './isolate.ts';
@@ -71,7 +72,7 @@ export class Controllers {
     const batch = { conditions: [], operations: [{ type: 'put' as const, key: KEY, value, meta: PLAIN_META }] };
     world.after(ms, isolate.actor(), () => {
       if (this.#isResting) return;
-      proposeAs(number, isolate.open(), batch).catch((error: unknown) => {
+      proposeFenced({ generation: number }, isolate.open().records, batch).catch((error: unknown) => {
         if (error instanceof ReplacedError) world.count('controllers: fenced');
         else if (!isRefusal(error, [OverloadedError, UnavailableError, NoSpaceError, OutcomeUnknownError]))
           world.fail(error);

@@ -3,6 +3,7 @@ import { keyspaceClient } from '../../../src/keyspace/connect.ts';
 import type { Route } from '../../../src/keyspace/route.ts';
 import { WORKER } from '../../../src/keyspace/surroundings.ts';
 import type { KeyspaceView } from '../../../src/keyspace/view.ts';
+import { partsOf } from '../../../src/keyspace/view.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
 import type { Store } from '../../../src/protocol/keyspace.ts';
 import { encodeGet } from '../../../src/protocol/messages.ts';
@@ -37,7 +38,7 @@ export class Isolate implements Place {
 
   /** One request's view of the keyspace. */
   open(): KeyspaceView {
-    const decorate = (client: Store) => counted(client, this.#world);
+    const decorate = (client: Store) => partsOf(counted(client, this.#world));
     this.#open ??= keyspaceClient(this.#env, { ...tenantOf(this.#shard), decorate }, this.#keep);
     return this.#open();
   }

@@ -88,7 +88,7 @@ export class Watching {
         ? { type: 'initial', consistency: { type: 'linearizable' } }
         : { type: 'after', revision: this.#position };
     this.#request = new AbortController();
-    const stream = await isolate.open().watch({ ...asked(prefix, color), start }, this.#request.signal);
+    const stream = await isolate.open().records.watch({ ...asked(prefix, color), start }, this.#request.signal);
     this.#stream = stream;
     for (let events = await stream.next(); events !== undefined; events = await stream.next()) {
       for (const event of events) this.#see(event);

@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import type { Release } from '../../../src/machinery/api/releases.ts';
 import type { TestApp } from '../../support/app.ts';
+import { viewOf } from '../../support/view.ts';
 
 const CRDS = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 const TEMPLATES = '/api/v1/namespaces/default/podtemplates';
@@ -95,7 +96,12 @@ describe('two releases in one isolate', { timeout: 120_000 }, () => {
     const object = { apiVersion: 'storagemigration.k8s.io/v1', kind: crd.spec.names.kind, metadata: { name: 'a' } };
     expect((await older.call('POST', path, object)).status).toBe(201);
 
-    const newer = await testApp([], undefined, { kubernetesVersion: '1.37' }, { keyspace: () => older.keyspace });
+    const newer = await testApp(
+      [],
+      undefined,
+      { kubernetesVersion: '1.37' },
+      { keyspace: () => viewOf(older.keyspace) },
+    );
     expect((await newer.call('GET', path)).body.items).toEqual([]);
     expect((await older.call('GET', path)).body.items).toHaveLength(1);
   });

@@ -18,12 +18,13 @@ import type { TenantUid, UserInfo } from '../../../src/machinery/api/identity.ts
 import { resyncOperation } from '../../../src/protocol/controller-work.ts';
 import type { Operation } from '../../../src/protocol/keyspace.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../support/memory-keyspace.ts';
+import { viewOf } from '../../support/view.ts';
 
 const server: UserInfo = { name: 'system:apiserver', groups: ['system:masters', 'system:authenticated'], extra: {} };
 
 /** The loops' way into a server over a keyspace in memory. */
 function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outbound: Outbound): LoopConnection {
-  const keyspace = () => memory;
+  const keyspace = () => viewOf(memory);
   const app = createLoopbackApp(
     {
       config,
@@ -61,9 +62,11 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
     now,
     outbound,
     api: async (request) => app.fetch(request),
-    aggregated: async () => [...(await currentPolicy(config.tenant.uid as TenantUid, memory)).aggregated.values()],
+    aggregated: async () => [
+      ...(await currentPolicy(config.tenant.uid as TenantUid, viewOf(memory))).aggregated.values(),
+    ],
     customResources: async () => {
-      const { resources } = await currentPolicy(config.tenant.uid as TenantUid, memory);
+      const { resources } = await currentPolicy(config.tenant.uid as TenantUid, viewOf(memory));
       return [...resources.values()].flatMap((rows) => [...rows.values()]);
     },
   };

@@ -24,7 +24,7 @@ async function use(deployment: MemoryDeployment, ref: TenantRef): Promise<WeakRe
     expect(response.status, await response.text()).toBe(200);
   }
   const runtime = deployment.runtimeOf(ref);
-  const held = [runtime, (await runtime.server())!.config, await policyFor(ref.uid, runtime.keyspace())];
+  const held = [runtime, (await runtime.server())!.config, await policyFor(ref.uid, runtime.view())];
   return held.map((object) => new WeakRef(object));
 }
 

@@ -26,7 +26,7 @@ beforeEach(async () => {
   deployment = await memoryDeployment();
   background = [];
   const { systemRuntime, directory } = deployment;
-  gate = new IsolateGate({ system: systemRuntime.keyspace, directory, keep: (work) => background.push(work) });
+  gate = new IsolateGate({ system: systemRuntime.view, directory, keep: (work) => background.push(work) });
   team = await create();
   expect(await gate.stopped(team)).toBeUndefined();
 });

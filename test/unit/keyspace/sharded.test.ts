@@ -3,12 +3,14 @@ import { RequestPolicy } from '../../../src/apiserver/policy/guard.ts';
 import { ShardedKeyspace } from '../../../src/keyspace/sharded.ts';
 import { SHARDABLE, shardsFault } from '../../../src/keyspace/shards.ts';
 import { unknownFloor } from '../../../src/keyspace/side-shard.ts';
+import { partsOf } from '../../../src/keyspace/view.ts';
 import type { TenantUid } from '../../../src/machinery/api/identity.ts';
 import { builtins } from '../../../src/machinery/api/resource.ts';
 import { forbidden, StatusError } from '../../../src/machinery/status/status.ts';
 import type { Batch, Operation, WorkItem } from '../../../src/protocol/keyspace.ts';
 import { usualChain } from '../../support/authorizers.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
+import { viewOf } from '../../support/view.ts';
 
 const SHARDS = [{ name: 'volatile', resources: ['events', 'leases'], replicas: [1] }];
 const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 };
@@ -36,7 +38,7 @@ function tenant() {
   const stores = { main: memoryKeyspace(), volatile: memoryKeyspace() };
   const isolate = () => {
     const floor = unknownFloor();
-    return new ShardedKeyspace(SHARDS, (name) => ({ keyspace: stores[name as keyof typeof stores], floor }));
+    return new ShardedKeyspace(SHARDS, (name) => ({ view: partsOf(stores[name as keyof typeof stores]), floor }));
   };
   return { ...stores, isolate };
 }
@@ -128,7 +130,7 @@ describe('namespaces', () => {
       // The write looks at the namespace; before it goes on, the namespace ends.
       const late = new ShardedKeyspace(SHARDS, (name) => ({
         floor: unknownFloor(),
-        keyspace:
+        view: partsOf(
           name === 'main'
             ? main
             : {
@@ -141,6 +143,7 @@ describe('namespaces', () => {
                   return volatile.propose(batch, policy);
                 },
               },
+        ),
       }));
       const result = await late.propose(inNamespace('a', put('/registry/events/a/late')));
       expect(result).toMatchObject({ ok: false, failed: { key: '/registry/namespaces/a' } });
@@ -213,7 +216,7 @@ describe('policy floor', () => {
 
   /** A request in an isolate of its own, whose right to write events rests on the binding. */
   async function request(keyspace: ShardedKeyspace) {
-    const policy = await RequestPolicy.open(`isolate-${isolates++}` as TenantUid, keyspace, usualChain);
+    const policy = await RequestPolicy.open(`isolate-${isolates++}` as TenantUid, viewOf(keyspace), usualChain);
     const decide = () =>
       policy.decide((bundle) => {
         if (!bundle.compiled.has(BINDING)) throw forbidden({ group: '', name: 'events' }, 'e', 'no binding');

@@ -4,9 +4,9 @@
  */
 
 import type { JWK } from 'jose';
-import { passiveOf } from '../../../keyspace/view.ts';
+import type { KeyspaceView } from '../../../keyspace/view.ts';
 import { atRevision } from '../../../protocol/at-revision.ts';
-import { PLAIN_META, type Revision, type Store } from '../../../protocol/keyspace.ts';
+import { PLAIN_META, type Revision } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { digest } from '../static-token.ts';
 
@@ -49,7 +49,7 @@ export class StoredKeys {
     this.#source = JSON.stringify(source);
   }
 
-  async load(keyspace: Store, now: number): Promise<PublishedKeys | undefined> {
+  async load(keyspace: KeyspaceView, now: number): Promise<PublishedKeys | undefined> {
     try {
       const { copy } = await this.#read(keyspace);
       return copy && now - copy.readAt < LIFETIME_MS ? { jwks: JSON.parse(copy.text), readAt: copy.readAt } : undefined;
@@ -60,7 +60,7 @@ export class StoredKeys {
   }
 
   /** Writes when the keys have changed, and once a day. */
-  async save(keyspace: Store, { jwks, readAt }: PublishedKeys): Promise<void> {
+  async save(keyspace: KeyspaceView, { jwks, readAt }: PublishedKeys): Promise<void> {
     const wanted = { text: textOf(jwks), readAt };
     if (covers(this.#known, wanted)) return;
     try {
@@ -69,15 +69,15 @@ export class StoredKeys {
       if (covers(copy, wanted)) return;
       const value = new TextEncoder().encode(JSON.stringify(wanted));
       const put = { type: 'put', key, value, meta: PLAIN_META, ttlSeconds: LIFETIME_MS / 1000 } as const;
-      await keyspace.propose({ conditions: [atRevision(key, revision)], operations: [put] });
+      await keyspace.records.propose({ conditions: [atRevision(key, revision)], operations: [put] });
     } catch (error) {
       logPlatformError("storing a provider's keys", error);
     }
   }
 
-  async #read(keyspace: Store): Promise<{ key: string; copy?: Copy; revision?: Revision }> {
+  async #read(keyspace: KeyspaceView): Promise<{ key: string; copy?: Copy; revision?: Revision }> {
     const key = PREFIX + (await digest(this.#source));
-    const [record] = (await passiveOf(keyspace).get([key], { type: 'any' })).records;
+    const [record] = (await keyspace.passive.records.get([key], { type: 'any' })).records;
     return {
       key,
       ...(record && { copy: JSON.parse(new TextDecoder().decode(record.value)), revision: record.modRevision }),

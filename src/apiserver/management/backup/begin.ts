@@ -309,10 +309,10 @@ async function storeSettings(
 }
 
 async function clear(deployment: Deployment, progress: Progress): Promise<void> {
-  const keyspace = progress.tenant.keyspace();
+  const view = progress.tenant.view();
   const advance = progress.advance(deployment.now(), 'everyShard');
   await commitTo(progress.tenant)(advance);
-  for await (const _ of clearObjects(keyspace, (operations) => commitTo(progress.tenant)([...operations, ...advance])));
+  for await (const _ of clearObjects(view, (operations) => commitTo(progress.tenant)([...operations, ...advance])));
 }
 
 async function clearCredentials(progress: Progress): Promise<void> {

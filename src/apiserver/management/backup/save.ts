@@ -1,7 +1,6 @@
 /** Reads a cluster's section of a backup. */
 import type { Buffer } from 'node:buffer';
 import { type Query, visitPage } from '../../../keyspace/single-page.ts';
-import { passiveOf } from '../../../keyspace/view.ts';
 import { traitsOf } from '../../../protocol/cluster-traits.ts';
 import type { Consistency, ListRequest, StoredRecord } from '../../../protocol/keyspace.ts';
 import { tenantUidParts } from '../../../protocol/placement.ts';
@@ -55,7 +54,7 @@ export async function openSection(
 
 /** For a backup while `system` has no quorum. */
 export async function clusterNames({ system }: Deployment, after: string): Promise<ClusterNames> {
-  const { records, more } = await passiveOf(system.keyspace()).list({
+  const { records, more } = await system.view().passive.records.list({
     prefix: NAMES_PREFIX,
     after: NAMES_PREFIX + after,
     limit: 0,

@@ -70,7 +70,7 @@ export const login: Subresource = {
       issuedBy: issuerName(user.name),
       login: true,
     };
-    const { id, token } = await addCredential({ config, keyspace: tenant.keyspace(), now }, info);
+    const { id, token } = await addCredential({ config, keyspace: tenant.view(), now }, info);
     return respondJson({ id, ...info, token }, 201);
   },
 };

@@ -58,7 +58,7 @@ export async function updatePolicy(
   const tenant = config.tenant.uid as TenantUid;
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const bundle = await currentPolicy(tenant, keyspace);
-    const result = await keyspace.propose({ conditions: [], operations: await plan(bundle) }, bundle.revision);
+    const result = await keyspace.records.propose({ conditions: [], operations: await plan(bundle) }, bundle.revision);
     notePolicyRevision(tenant, result.policyRevision);
     if (result.ok) return bundle;
   }
@@ -95,7 +95,7 @@ export async function addCredential(
 
 /** Oldest first. */
 export async function listCredentials(tenant: Tenant, now: Date): Promise<CredentialInfo[]> {
-  return unexpired(await currentPolicy(tenant.ref.uid, tenant.keyspace()), now);
+  return unexpired(await currentPolicy(tenant.ref.uid, tenant.view()), now);
 }
 
 /** As {@link addCredential}, for an issuer. While there is room, concurrent calls commit together. */
@@ -105,7 +105,7 @@ export async function issueCredential(
   now: Date,
 ): Promise<KubeconfigResponse> {
   const { uid } = tenant.ref;
-  const keyspace = tenant.keyspace();
+  const keyspace = tenant.view();
   const [config, current] = await Promise.all([tenant.config(), currentPolicy(uid, keyspace)]);
   const { id, token, operation } = await newCredential(config, info);
   const operations = [...expired(current, now).map(deletion), operation];
@@ -142,7 +142,7 @@ export async function revokeCredentials(
   now: Date,
   tunnels: Tunnels,
 ): Promise<Revocation> {
-  const keyspace = tenant.keyspace();
+  const keyspace = tenant.view();
   const { uid } = tenant.ref;
   let bundle = await currentPolicy(uid, keyspace);
   let selected = unexpired(bundle, now).filter(selects);
@@ -158,7 +158,7 @@ export async function revokeCredentials(
       items.push(...selected);
       const operations = [...selected, ...expired(bundle, now)].map(deletion);
       if (operations.length > 0)
-        notePolicyRevision(uid, (await keyspace.propose({ conditions: [], operations })).policyRevision);
+        notePolicyRevision(uid, (await keyspace.records.propose({ conditions: [], operations })).policyRevision);
       if (selected.length === 0) break;
       bundle = await currentPolicy(uid, keyspace);
       selected = relatedTo(items, nodes, unexpired(bundle, now));

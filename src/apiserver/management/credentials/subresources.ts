@@ -83,7 +83,7 @@ export const kubeconfig: Subresource = {
 export const consoleLink: Subresource = {
   async POST({ request, tenant, deployment, user }) {
     const wanted = await readJson(request, linkSchema);
-    const store = { config: await tenant.config(), keyspace: tenant.keyspace(), now: deployment.now() };
+    const store = { config: await tenant.config(), keyspace: tenant.view(), now: deployment.now() };
     return respondJson(await createLink(store, { ...wanted, ...identityOf(wanted), issuedBy: user.name }), 201);
   },
 };

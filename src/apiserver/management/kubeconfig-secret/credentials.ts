@@ -23,7 +23,7 @@ export async function issue({ deployment, tenant }: ManagedCluster): Promise<New
   const info = { user: USER, groups: ['system:masters'], issuedBy: ISSUER, ...validity(now, LIFETIME_MS) };
   return {
     ...info,
-    ...(await addCredential({ config: await tenant.config(), keyspace: tenant.keyspace(), now }, info)),
+    ...(await addCredential({ config: await tenant.config(), keyspace: tenant.view(), now }, info)),
   };
 }
 

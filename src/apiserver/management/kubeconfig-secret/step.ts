@@ -1,6 +1,5 @@
 /** Keeps a working kubeconfig in the Secret that `spec.kubeconfigSecret` names. */
 
-import { passiveOf } from '../../../keyspace/view.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
 import { StorageLostError } from '../../../protocol/keyspace.ts';
 import { SupersededError } from '../../../protocol/operation.ts';
@@ -89,7 +88,7 @@ const isFresh = ({ deployment }: ManagedCluster, credential: NewCredential): boo
 async function unchanged(managed: ManagedCluster, current: Secret | undefined): Promise<NewCredential | undefined> {
   const { cluster, tenant } = managed;
   if (!isSettled(cluster)) return undefined;
-  const credential = await credentialIn(tokenTextIn(current), managed, passiveOf(tenant.keyspace()));
+  const credential = await credentialIn(tokenTextIn(current), managed, tenant.view().passive.records);
   if (credential === undefined || !isFresh(managed, credential)) return undefined;
   const { serverCA } = tenant.source.load(tenant.ref, await tenant.settings('passive'));
   return hasContents(current, await contentsOf(managed, serverCA, credential.token)) ? credential : undefined;

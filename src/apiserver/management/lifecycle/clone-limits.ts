@@ -52,7 +52,7 @@ export async function privilegedClone(deployment: Deployment, clone: ClusterObje
   const source = await findSource(deployment, clone);
   const limit = Math.max(limitsOf({}, false).policySize, limitsOf(clone.spec, false).policySize);
   if (source === undefined || ((await source.config()).limits?.policySize ?? Infinity) <= limit) return undefined;
-  const { compiled } = await currentPolicy(source.ref.uid, source.keyspace());
+  const { compiled } = await currentPolicy(source.ref.uid, source.view());
   const size = [...compiled].reduce((sum, [key, { bytes }]) => sum + (key.startsWith(REGISTRY_PREFIX) ? bytes : 0), 0);
   return size > limit ? 'cloning more policy than the default of spec.limits.policySize' : undefined;
 }

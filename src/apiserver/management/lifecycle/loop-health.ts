@@ -1,6 +1,5 @@
 /** The conditions in which a cluster's control loops say what holds them back, and the step that lets them try again. */
 
-import { passiveOf } from '../../../keyspace/view.ts';
 import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
 import { readGeneration } from '../../../protocol/loops-generation.ts';
 import { loopsObject } from '../../../protocol/loops-object.ts';
@@ -60,7 +59,7 @@ export const retryLoops: ReconcileStep = async ({ deployment: { env }, cluster, 
     .filter((condition) => condition?.status === 'True');
   const isChanged = [cluster.status, ...held].some((seen) => seen?.observedGeneration !== generation);
   if (isNew || !isChanged || cluster.spec.suspended) return {};
-  const loops = env.LOOPS && loopsObject(env, tenant.ref.uid, await readGeneration(passiveOf(tenant.keyspace())));
+  const loops = env.LOOPS && loopsObject(env, tenant.ref.uid, await readGeneration(tenant.view().passive.records));
   if (loops === undefined) return {};
   try {
     const { ok, status } = await within(

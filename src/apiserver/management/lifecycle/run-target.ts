@@ -1,6 +1,5 @@
 /** What `system` needs to know of a Cluster to dispatch a run. It keeps this in memory while the run waits. */
 import { readFrom } from '../../../keyspace/shared-round.ts';
-import type { KeyspaceView } from '../../../keyspace/view.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
 import type { Location } from '../../../protocol/placement.ts';
 import { type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';
@@ -62,8 +61,8 @@ async function targetOf(deployment: Deployment, cluster: ClusterObject): Promise
 
 /** As of the last read of the outbox, or later. Undefined for a cluster that is gone. */
 export async function readTargets(deployment: Deployment, names: string[]): Promise<(RunTarget | undefined)[]> {
-  const keyspace: KeyspaceView = deployment.system.keyspace();
-  const { records } = await readFrom(keyspace.latestRevision?.(), (consistency) =>
+  const { records: keyspace, replicas } = deployment.system.view();
+  const { records } = await readFrom(replicas.latestRevision(), (consistency) =>
     keyspace.get(names.map(clusterKey), consistency),
   );
   return Promise.all(

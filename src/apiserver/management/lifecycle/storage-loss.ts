@@ -29,8 +29,8 @@ async function probe(owner: ShardOwner): Promise<Condition | undefined> {
     const responses = shards.map((spec) =>
       tenant
         .withShards([spec])
-        .keyspace()
-        .work(1)
+        .view()
+        .outbox.work(1)
         .catch((error: unknown) =>
           error instanceof StorageLostError ? Promise.reject(error) : ifGivenUp(owner, spec)(error),
         ),

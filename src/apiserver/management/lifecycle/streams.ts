@@ -1,5 +1,3 @@
-/** Ends the streams that the runtime carries after the Worker's code is done with their requests. */
-import { passiveOf } from '../../../keyspace/view.ts';
 import { Tunnels } from '../../nodes/tunnel.ts';
 import { closeEgressCalls } from '../../outbound/index.ts';
 import { AGENTS_PREFIX, type NodeAgent, parseAgent } from '../../policy/node-agents.ts';
@@ -10,8 +8,14 @@ import type { Deployment, Tenant } from '../../tenants/tenant.ts';
 async function agentsOf(tenant: Tenant): Promise<NodeAgent[]> {
   const agents: NodeAgent[] = [];
   for (let after: string | undefined, more = true; more; ) {
-    const page = await passiveOf(tenant.keyspace())
-      .list({ prefix: AGENTS_PREFIX, limit: 0, consistency: { type: 'linearizable' }, ...(after && { after }) })
+    const page = await tenant
+      .view()
+      .passive.records.list({
+        prefix: AGENTS_PREFIX,
+        limit: 0,
+        consistency: { type: 'linearizable' },
+        ...(after && { after }),
+      })
       .catch(ifAbsent);
     agents.push(...(page?.records.map(parseAgent) ?? []));
     [after, more] = [page?.records.at(-1)?.key, page?.more === true];

@@ -61,7 +61,7 @@ async function waitOrLift({ ctx, old, dryRun }: Attributes, deployment: Deployme
   if (isSuperuser(ctx.user)) return (recentConflicts.get(uid) ?? 0) >= CONFLICTS ? lift : undefined;
   if (!(await isHeld(deployment, uid))) return undefined;
   if (await mayEscalate(ctx, name)) return lift;
-  ctx.policy.bare.endTurn?.();
+  ctx.policy.bare.replicas.unlock();
   for (const waitMs of WAITS_MS) {
     await pause(waitMs);
     if (!(await isHeld(deployment, uid))) return undefined;

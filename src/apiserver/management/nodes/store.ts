@@ -69,7 +69,7 @@ export async function join(
     if (!bundle.credentials.has(token.id)) throw unauthorized();
     const previous = nodeCredentials(bundle.credentials, name, now);
     const lapsed = [...bundle.agents.keys()].filter((other) => !nodeCredentials(bundle.credentials, other, now).length);
-    const { records } = await keyspace.get([name, ...lapsed].map(keys.node), { type: 'linearizable' });
+    const { records } = await keyspace.records.get([name, ...lapsed].map(keys.node), { type: 'linearizable' });
     if (grant.node === undefined && (records[0] !== undefined || previous.length > 0))
       throw conflict(
         NODES,

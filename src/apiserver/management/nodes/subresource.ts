@@ -70,7 +70,7 @@ function selectedNode({ searchParams }: URL): string {
 
 export const nodes: Subresource = {
   async GET({ tenant, deployment }) {
-    const bundle = await currentPolicy(tenant.ref.uid, tenant.keyspace());
+    const bundle = await currentPolicy(tenant.ref.uid, tenant.view());
     return respondJson(await listNodes(bundle, new Tunnels(deployment.env, tenant.ref.uid), deployment.now()));
   },
   POST: async (request) => respondJson(await createToken(request), 201),
@@ -78,7 +78,7 @@ export const nodes: Subresource = {
     const name = selectedNode(url);
     const { serviceTraffic } = await readJson(request, v.strictObject({ serviceTraffic: v.boolean() }));
     const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
-    const store = { config: await tenant.config(), keyspace: tenant.keyspace(), tunnels, now: deployment.now() };
+    const store = { config: await tenant.config(), keyspace: tenant.view(), tunnels, now: deployment.now() };
     await markForServiceTraffic(store, name, serviceTraffic);
     return respondJson({ name, serviceTraffic });
   },
@@ -90,7 +90,7 @@ export const nodes: Subresource = {
       deployment.now(),
       new Tunnels(deployment.env, tenant.ref.uid),
     );
-    if (revocation.items.length > 0 || (await currentPolicy(tenant.ref.uid, tenant.keyspace())).agents.has(name))
+    if (revocation.items.length > 0 || (await currentPolicy(tenant.ref.uid, tenant.view())).agents.has(name))
       return respondJson(revocation);
     throw notFound({ group: '', name: 'nodes' }, name);
   },

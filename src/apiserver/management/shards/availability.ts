@@ -18,8 +18,8 @@ export const lostIn = ({ cluster }: Pick<ShardOwner, 'cluster'>, { name }: Pick<
 
 /** Undefined if the shard responds. If `main` fails at the same time, the fault is more likely on the way to them. */
 async function faultOf({ tenant }: ShardOwner, spec: ShardSpec): Promise<unknown> {
-  const keyspace = tenant.withShards([spec]).keyspace();
-  const [shard, main] = await Promise.allSettled([keyspace.outboxOf?.(spec.name)?.work(1), keyspace.policyRevision()]);
+  const { replicas, policy } = tenant.withShards([spec]).view();
+  const [shard, main] = await Promise.allSettled([replicas.outboxOf(spec.name)?.work(1), policy.policyRevision()]);
   return shard.status === 'rejected' && main.status === 'fulfilled' ? shard.reason : undefined;
 }
 

@@ -93,9 +93,9 @@ export async function* checkRoom(job: Resharding, change: MapChange): Steps<bool
 
 /** Returns the shard's revision, once no write that was under way can commit there. */
 export async function closeShard(source: Tenant, prefix: string): Promise<Revision> {
-  const keyspace = source.keyspace();
+  const { records: keyspace, policy } = source.view();
   const operations: Operation[] = [{ type: 'compact', key: prefix, advanceTo: 1 }];
-  const { ok } = await keyspace.propose({ conditions: [], operations }, await keyspace.policyRevision());
+  const { ok } = await keyspace.propose({ conditions: [], operations }, await policy.policyRevision());
   return ok ? revisionAt(keyspace, prefix) : closeShard(source, prefix);
 }
 

@@ -101,7 +101,7 @@ async function* copy(
   await stop?.();
   yield* copyResources(job, { from, to }, eventsHaveRoom);
   for (const spec of without(from, to))
-    await unlessGivenUp(job, spec, () => collectWork(tenant.withShards([spec]).keyspace(), spec.name));
+    await unlessGivenUp(job, spec, () => collectWork(tenant.withShards([spec]).view(), spec.name));
   await change(job, read, (current) => ({ ...withMap(tenant, current, to), resharding: {} }), [
     FORGET_POSITION,
     beginEpoch(Date.now()),

@@ -94,7 +94,7 @@ async function* copy({ deployment, cluster }: ManagedCluster, target: Tenant, so
   ]);
   const [marker] = records;
   // An earlier attempt may have copied a part of another revision.
-  yield* clearObjects(target.keyspace(), commit);
+  yield* clearObjects(target.view(), commit);
   const reader = await ObjectReader.open(source, deployment);
   const inherited = await inheritedSettings(source);
   await target.updateSettings((current) => {
@@ -159,13 +159,13 @@ async function* copyObjects(
       yield* clearPrefix(target, EVENTS_PREFIX);
     }
     if (fitsQuota(size, limits)) continue;
-    yield* clearObjects(target.keyspace(), commit);
+    yield* clearObjects(target.view(), commit);
     throw new PermanentError(
       `the source's objects do not fit the storage limit of ${formatBytes(limits.storageQuotaBytes)}: raise spec.limits.storage, or delete this cluster`,
     );
   }
   if (blockers.count === 0) return;
-  yield* clearObjects(target.keyspace(), commit);
+  yield* clearObjects(target.view(), commit);
   throw new PermanentError(
     `the source's objects do not fit Kubernetes ${config.kubernetesVersion}; change spec.version, or delete this cluster: ${messagesOf(blockers).join('; ')}`,
   );

@@ -1,7 +1,7 @@
 /** Long work that the controller runs in slices. A job that fails or is lost with its isolate starts again. */
 
 import { LRUCache } from 'lru-cache';
-import type { Fence } from '../../../keyspace/fence.ts';
+import type { RunFence } from '../../../keyspace/fence.ts';
 import { type OperationKind, waitMessage } from '../operation-state.ts';
 import type { ClusterRun, ManagedCluster, StepResult } from '../operations.ts';
 import type { Run } from '../run.ts';
@@ -53,7 +53,7 @@ export function runOperationJob(managed: ClusterRun, activity: string, start: St
     return runSlice(managed, activity, earlier);
   }
   const owner = { run };
-  const fence: Fence = { open: () => owner.run.open(), number: () => owner.run.number() };
+  const fence: RunFence = { open: () => owner.run.open(), number: () => owner.run.number() };
   return runSlice(managed, activity, { ...started({ ...managed, tenant: tenant.withFence(fence) }, start), owner });
 }
 

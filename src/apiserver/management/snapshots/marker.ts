@@ -11,7 +11,7 @@ export async function markRestore(deployment: Deployment, tenant: Tenant): Promi
   const work: WorkItem[] = [{ loop: 'cluster', item: tenant.ref.name }];
   await deployment.system.keyspace().propose({ conditions: [], operations: [{ ...put, work }] });
   try {
-    await tenant.keyspace().policyRevision();
+    await tenant.view().policy.policyRevision();
   } catch (error) {
     // A deletion removes the marker after its purge, and may have passed that step.
     if (error instanceof ShardDeletedError) await forgetRestore(deployment, tenant.ref);

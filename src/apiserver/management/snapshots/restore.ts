@@ -141,7 +141,7 @@ async function* rollForward(managed: ManagedCluster, record: RestoreRecord): Job
   // Also fences the earlier runs in every shard.
   await enter('restoring', advance());
   if (record.value.phase === 'Clearing') {
-    yield* clearObjects(tenant.keyspace(), commit);
+    yield* clearObjects(tenant.view(), commit);
     await record.update({ phase: 'Writing' });
   }
   // The version and the keys cannot change from here on.

@@ -1,7 +1,6 @@
 /** The controller step for `spec.snapshots`. */
 
 import { prefixesOf } from '../../../keyspace/shards.ts';
-import { passiveOf } from '../../../keyspace/view.ts';
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
 import { REGISTRY_PREFIX } from '../../../protocol/keyspace.ts';
 import { isFromFuture } from '../../../util/elapsed.ts';
@@ -150,7 +149,7 @@ async function planPruning(
 async function passiveRevision(managed: ManagedCluster): Promise<number> {
   const { tenant } = managed;
   const shards = shardsOf(tenant.source, await tenant.settings('passive'));
-  const keyspace = passiveOf(tenant.keyspace());
+  const keyspace = tenant.view().passive.records;
   const revisions = await Promise.all([
     revisionAt(keyspace, REGISTRY_PREFIX),
     ...shards.map((spec) => revisionAt(keyspace, prefixesOf(spec)[0]!).catch(ifGivenUp(managed, spec))),

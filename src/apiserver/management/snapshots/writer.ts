@@ -2,14 +2,13 @@
 
 import { decodeProtectedHeader } from 'jose';
 import { visitPage } from '../../../keyspace/single-page.ts';
+import type { ShardView } from '../../../keyspace/view.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { ENCRYPTION_OVERHEAD } from '../../../protocol/encrypted-value.ts';
 import {
   compactEveryShard,
-  type Keyspace,
   type Operation,
-  type Outbox,
   PLAIN_META,
   REGISTRY_PREFIX,
   type StoredRecord,
@@ -159,7 +158,10 @@ export async function* clearPrefix(tenant: Tenant, prefix: string): Steps<void> 
 }
 
 /** Deletes all objects and pending work, yielding between batches. */
-export async function* clearObjects(keyspace: Keyspace & Outbox, commit: Commit): AsyncGenerator<void, void> {
+export async function* clearObjects(
+  { records: keyspace, outbox }: ShardView,
+  commit: Commit,
+): AsyncGenerator<void, void> {
   const remove = (records: StoredRecord[]) =>
     records.length > 0 && commit(deletesOf(records.filter((record) => !isBootstrapToken(record))));
   // Reading the values bounds the response to the deletes, which carries them.
@@ -167,7 +169,7 @@ export async function* clearObjects(keyspace: Keyspace & Outbox, commit: Commit)
     after = await visitPage(keyspace, { prefix: REGISTRY_PREFIX, after }, remove);
   for (let kept = 0; ; yield) {
     const limit = kept + BATCH.operations;
-    const rows = await keyspace.work(limit);
+    const rows = await outbox.work(limit);
     const obsolete = rows.filter(({ loop }) => loop !== 'bootstraptoken');
     if (obsolete.length > 0) await commit(obsolete.map(({ id }) => ({ type: 'done', id })));
     if (rows.length < limit) return;

@@ -4,8 +4,8 @@
  */
 import { prefixesOf, type ShardSpec } from '../../../keyspace/shards.ts';
 import { shardSize } from '../../../keyspace/size.ts';
-import { layered } from '../../../keyspace/view.ts';
-import { type Keyspace, type ListPage, REGISTRY_PREFIX, type Store } from '../../../protocol/keyspace.ts';
+import { wrap } from '../../../keyspace/view.ts';
+import { type Keyspace, type ListPage, REGISTRY_PREFIX } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { ledgerClient, type Transfer } from '../../../protocol/usage.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
@@ -50,7 +50,7 @@ export class TransferMeter {
 
   /** A handle whose lists and writes of API objects are counted. */
   over(tenant: Tenant): Tenant {
-    return tenant.withLayer((store: Store) => layered(this.#counting(store), store));
+    return tenant.withLayer((records) => this.#counting(records));
   }
 
   /** Counts a file as it is read. */
@@ -66,9 +66,7 @@ export class TransferMeter {
       const objects = all.filter(({ key }) => key.startsWith(REGISTRY_PREFIX));
       this.add({ records: objects.length, bytes: objects.reduce((sum, { value }) => sum + (value?.length ?? 0), 0) });
     };
-    return {
-      get: (keys, consistency) => keyspace.get(keys, consistency),
-      watch: (request, signal) => keyspace.watch(request, signal),
+    return wrap(keyspace, {
       async list(request) {
         const page = await keyspace.list(request);
         count(page.records);
@@ -78,7 +76,7 @@ export class TransferMeter {
         count(batch.operations.filter((operation) => operation.type === 'put' || operation.type === 'delete'));
         return keyspace.propose(batch, policyRevision);
       },
-    };
+    });
   }
 }
 

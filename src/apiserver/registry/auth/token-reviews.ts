@@ -1,4 +1,3 @@
-import { layered } from '../../../keyspace/view.ts';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { badRequest, StatusError } from '../../../machinery/status/status.ts';
@@ -45,7 +44,9 @@ async function identityOf(
   audiences: string[],
 ): Promise<Required<TokenIdentity> | { error?: string }> {
   const { tenant, now, outbound, sleep } = ctx;
-  const keyspace = layered({ ...ctx.keyspace }, ctx.policy.bare);
+  // A review reads nothing passively, and all of it under the policy that allowed it.
+  const guarded = { records: ctx.keyspace, policy: ctx.policy.bare.policy };
+  const keyspace = { ...ctx.policy.bare, ...guarded, passive: guarded };
   const deps = { config, tenant, keyspace, now, outbound, sleep, loopbackFetch: ctx.loopbackFetch };
   const [token = ''] = sent.trimEnd().split(' ');
   try {

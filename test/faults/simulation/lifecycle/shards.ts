@@ -57,7 +57,7 @@ export const changeShards: Operation = (stage) => {
           ...entryFor(kind, 'a', key, round, contentOf(kind, 10)),
         })),
       );
-      const policy = await tenant.keyspace().policyRevision();
+      const policy = await tenant.view().policy.policyRevision();
       for (const operation of operations) {
         const { key } = operation;
         const revision = (await tenant.keyspace().get([key], { type: 'linearizable' })).records[0]?.modRevision;

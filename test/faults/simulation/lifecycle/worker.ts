@@ -5,7 +5,7 @@ import { ifAbsent, type StoredSettings } from '../../../../src/apiserver/tenants
 import { storedTenantSource } from '../../../../src/apiserver/tenants/stored-source.ts';
 import type { Deployment, SettingsChange, Tenant, TenantRef } from '../../../../src/apiserver/tenants/tenant.ts';
 import { keyspaceClient } from '../../../../src/keyspace/connect.ts';
-import { type Fence, fenced } from '../../../../src/keyspace/fence.ts';
+import { fenced, type RunFence } from '../../../../src/keyspace/fence.ts';
 import type { Route } from '../../../../src/keyspace/route.ts';
 import type { ShardSpec } from '../../../../src/keyspace/shards.ts';
 import { SharedRound } from '../../../../src/keyspace/shared-round.ts';
@@ -14,7 +14,7 @@ import { TenantMemory } from '../../../../src/keyspace/tenant-memory.ts';
 import { routeOf, type ShardedTenant } from '../../../../src/keyspace/tenant-routes.ts';
 import type { KeyspaceView } from '../../../../src/keyspace/view.ts';
 import type { Bindings } from '../../../../src/protocol/bindings.ts';
-import { type Operation, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
+import { type Keyspace, type Operation, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../../../../src/protocol/replica-settings.ts';
 import type { Place } from '../network.ts';
 import { stubOf } from '../stub.ts';
@@ -127,20 +127,22 @@ type Open = (shards: readonly ShardSpec[]) => KeyspaceView;
 class PlainTenant implements Tenant {
   readonly ref: TenantRef;
   readonly source: Tenant['source'];
-  readonly #fence: Fence | undefined;
+  readonly #fence: RunFence | undefined;
   readonly #fixed: readonly ShardSpec[] | undefined;
   readonly #cluster: Cluster;
   readonly #config: Config;
   readonly #open: Open;
   readonly #map: Pick<Cluster, 'shards'>;
 
-  constructor(cluster: Cluster, open: Open, map: Pick<Cluster, 'shards'>, fence?: Fence, isFixed = false) {
+  constructor(cluster: Cluster, open: Open, map: Pick<Cluster, 'shards'>, fence?: RunFence, isFixed = false) {
     [this.#fence, this.#fixed] = [fence, isFixed ? map.shards : undefined];
     [this.ref, this.#cluster, this.#config, this.#open, this.#map] = [cluster.ref, cluster, cluster.config, open, map];
     this.source = { ...storedTenantSource(), shards: [...cluster.shards] };
   }
 
-  readonly keyspace = (): KeyspaceView => {
+  readonly keyspace = (): Keyspace => this.view().records;
+
+  readonly view = (): KeyspaceView => {
     const view = this.#open(this.#fixed ?? this.#map.shards);
     return this.#fence ? fenced(view, this.#fence) : view;
   };
@@ -176,16 +178,19 @@ class PlainTenant implements Tenant {
   }
 
   sharingRound(): Tenant {
-    const round = new SharedRound((paths) => this.keyspace().latestRevision?.(paths));
-    return this.withLayer((store) => round.overStore(store));
+    const round = new SharedRound((paths) => this.view().replicas.latestRevision(paths));
+    return this.#overlaid((view) => round.share(view));
   }
 
-  withLayer(layer: (store: KeyspaceView) => KeyspaceView): Tenant {
-    const overlay = (view: KeyspaceView) => Object.assign(layer(view), { outboxOf: view.outboxOf?.bind(view) });
+  withLayer(layer: (records: Keyspace) => Keyspace): Tenant {
+    return this.#overlaid((view) => ({ ...view, records: layer(view.records) }));
+  }
+
+  #overlaid(overlay: (view: KeyspaceView) => KeyspaceView): Tenant {
     return new PlainTenant(this.#cluster, (shards) => overlay(this.#open(shards)), this.#map, this.#fence);
   }
 
-  withFence(fence: Fence): Tenant {
+  withFence(fence: RunFence): Tenant {
     return new PlainTenant(this.#cluster, this.#open, this.#map, fence);
   }
 

@@ -6,6 +6,7 @@ import { FlowControl } from '../../../../src/apiserver/flowcontrol/index.ts';
 import { FlowMetrics } from '../../../../src/apiserver/metrics/flow-metrics.ts';
 import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
 import { ADMIN, testApp } from '../../../support/app.ts';
+import { viewOf } from '../../../support/view.ts';
 
 it('runs its stages in this order', () => {
   expect(stages.map(([name]) => name)).toEqual([
@@ -126,7 +127,7 @@ it('authenticates clients even if their app is given a loopback identity', async
   const { keyspace } = await testApp();
   const app = createApp({
     config: parseConfig(JSON.stringify({ tenant: { uid: 'clients', name: 'default', replicas: [1] } })),
-    keyspace: () => keyspace,
+    keyspace: () => viewOf(keyspace),
     metrics: new Metrics(new Date()),
     flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
     now: () => new Date(),

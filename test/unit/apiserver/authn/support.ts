@@ -12,6 +12,7 @@ import { StatusError } from '../../../../src/machinery/status/status.ts';
 import type { RecordMeta } from '../../../../src/protocol/keyspace.ts';
 import { usualChain } from '../../../support/authorizers.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../support/view.ts';
 
 const tenant = 'tenant-1' as TenantUid;
 export const now = new Date('2026-11-29T12:00:00Z');
@@ -57,7 +58,7 @@ export function makeDeps(
   return {
     config,
     tenant,
-    keyspace,
+    keyspace: viewOf(keyspace),
     now: () => at,
     outbound: unreachable,
     sleep: async () => {},
@@ -98,7 +99,7 @@ export async function makeContext(
   info: Partial<RequestInfo> = {},
 ): Promise<RequestContext> {
   const own = crypto.randomUUID() as TenantUid;
-  const policy = await RequestPolicy.open(own, keyspace, usualChain);
+  const policy = await RequestPolicy.open(own, viewOf(keyspace), usualChain);
   const request = new Request('https://server/');
   const config = parseConfig(JSON.stringify({ tenant: { uid: own, name: 'default', replicas: [1] } }));
   const metrics = new Metrics(now);

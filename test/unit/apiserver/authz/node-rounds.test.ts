@@ -2,13 +2,14 @@ import { expect, test, vi } from 'vitest';
 import { makeServiceAccountKey } from '../../../../src/apiserver/tenants/pki.ts';
 import { testApp } from '../../../support/app.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../support/view.ts';
 
 const CORE = '/api/v1/namespaces/default';
 const AS_NODE = { authorization: 'Bearer node' };
 
 test("a kubelet's get and its token request each take one quorum round", async () => {
   const keyspace = memoryKeyspace();
-  const admin = await testApp(['default'], undefined, {}, { keyspace: () => keyspace });
+  const admin = await testApp(['default'], undefined, {}, { keyspace: () => viewOf(keyspace) });
   await admin.call('POST', `${CORE}/serviceaccounts`, { metadata: { name: 'default' } });
   const spec = { nodeName: 'n', containers: [{ name: 'c', image: 'i' }] };
   const { uid } = (await admin.call('POST', `${CORE}/pods`, { metadata: { name: 'p' }, spec })).body.metadata;
@@ -16,7 +17,7 @@ test("a kubelet's get and its token request each take one quorum round", async (
     staticTokens: 'node,system:node:n,1,system:nodes',
     serviceAccountKeys: [await makeServiceAccountKey('ES256')],
   };
-  const node = await testApp([], undefined, settings, { keyspace: () => keyspace, loopback: undefined });
+  const node = await testApp([], undefined, settings, { keyspace: () => viewOf(keyspace), loopback: undefined });
   await node.call('GET', `${CORE}/pods/p`, undefined, AS_NODE);
   const reads = [vi.spyOn(keyspace, 'get'), vi.spyOn(keyspace, 'list')];
   const rounds = async (method: string, path: string, body?: object) => {

@@ -10,6 +10,7 @@ import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { testApp } from '../../../support/app.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../support/view.ts';
 import { infoOf } from '../authn/support.ts';
 import { attributes, statusOf, userOf } from './support.ts';
 
@@ -44,7 +45,7 @@ async function cluster(authorizers: object[], answer: (spec: JsonObject, request
     pauses.push(milliseconds);
   };
   const chain = authorizerChain(config.authorization, { outbound, sleep }, () => new Date(clock.at));
-  const policy = await RequestPolicy.open(crypto.randomUUID() as TenantUid, memoryKeyspace(), chain);
+  const policy = await RequestPolicy.open(crypto.randomUUID() as TenantUid, viewOf(memoryKeyspace()), chain);
   const ask = (of: Parameters<typeof attributes>[0] = {}) => authorize(attributes(of), policy.data());
   return { ask, asked, pauses, clock, policy };
 }

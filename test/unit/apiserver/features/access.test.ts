@@ -1,4 +1,4 @@
-/** Gates that change who may do what. */
+import { viewOf } from '../../../support/view.ts';
 import 'reflect-metadata';
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509';
 import { expect, test } from 'vitest';
@@ -81,7 +81,7 @@ test.each([true, false])('ConstrainedImpersonation=%s', async (value) => {
     { apiGroups: ['authentication.k8s.io'], resources: ['users'], verbs: ['impersonate:user-info'] },
   );
   const app = await appWith([`--feature-gates=ConstrainedImpersonation=${value}`], {
-    keyspace: () => admin.keyspace,
+    keyspace: () => viewOf(admin.keyspace),
     loopback: { name: 'ann', groups: [], extra: {} },
   });
   expect((await app.call('GET', `${CORE}/pods`, undefined, { 'impersonate-user': 'bob' })).status).toBe(

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { bootstrapTable } from '../../../../src/apiserver/config/bootstrap-table.ts';
 import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
 import type { TestApp } from '../../../support/app.ts';
+import { viewOf } from '../../../support/view.ts';
 import { CA, container, workload } from './enabled.ts';
 import { AGGREGATED } from './steps.ts';
 import { appWith } from './support.ts';
@@ -13,7 +14,8 @@ const PROTOBUF = 'application/vnd.kubernetes.protobuf';
 const NODE = { 'impersonate-user': 'system:node:a', 'impersonate-group': 'system:nodes' };
 
 /** The same stored objects under other flags. */
-const restarted = (app: TestApp, flags: string[]): Promise<TestApp> => appWith(flags, { keyspace: () => app.keyspace });
+const restarted = (app: TestApp, flags: string[]): Promise<TestApp> =>
+  appWith(flags, { keyspace: () => viewOf(app.keyspace) });
 
 test("one cluster's APIs do not show in another's cached documents", async () => {
   const apps = [await appWith([]), await appWith(['--runtime-config=batch/v1/cronjobs=false']), await appWith([])];

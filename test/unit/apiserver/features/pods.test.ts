@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { testApp } from '../../../support/app.ts';
+import { viewOf } from '../../../support/view.ts';
 
 const PODS = '/api/v1/namespaces/default/pods';
 const TEMPLATES = '/api/v1/namespaces/default/podtemplates';
@@ -75,7 +76,12 @@ it('a template stored without an image reference stays updatable in 1.37', async
   const before = await cluster('1.36');
   const template = { spec: { containers, volumes: [{ name: 'v', image: {} }] } };
   await before.call('POST', TEMPLATES, { metadata: { name: 'old' }, template });
-  const { call } = await testApp([], undefined, { kubernetesVersion: '1.37' }, { keyspace: () => before.keyspace });
+  const { call } = await testApp(
+    [],
+    undefined,
+    { kubernetesVersion: '1.37' },
+    { keyspace: () => viewOf(before.keyspace) },
+  );
   expect((await call('PATCH', `${TEMPLATES}/old`, { metadata: { labels: { a: 'b' } } }, merge)).status).toBe(200);
   expect((await call('POST', TEMPLATES, { metadata: { name: 'new' }, template })).status).toBe(422);
 });

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { testApp } from '../../../support/app.ts';
+import { viewOf } from '../../../support/view.ts';
 
 const CSI_NODES = '/apis/storage.k8s.io/v1/csinodes';
 const SETS = '/apis/apps/v1/namespaces/default/statefulsets';
@@ -15,7 +16,7 @@ const statefulSet = {
 /** Two servers of one store. */
 async function servers(first: object, second: object) {
   const before = await testApp(['default'], undefined, first);
-  return [before, await testApp([], undefined, second, { keyspace: () => before.keyspace })] as const;
+  return [before, await testApp([], undefined, second, { keyspace: () => viewOf(before.keyspace) })] as const;
 }
 
 const [OLD, NEW] = [{ kubernetesVersion: '1.36' }, { kubernetesVersion: '1.37' }];

@@ -159,7 +159,7 @@ test('unknown and revoked tokens cause bounded reads and do not delay a new one'
   const [fresh, old] = [await api.issue(), await api.issue()];
   const record = (await stored()).find(({ key }) => key.endsWith(fresh.id))!;
   await revoke('all=true');
-  await currentPolicy(tenant.ref.uid, tenant.keyspace());
+  await currentPolicy(tenant.ref.uid, tenant.view());
   const retry = async () => {
     for (let i = 10; i < 20; i++)
       for (const token of [old.token, old.token.replace(old.id, `${i}`.repeat(8))])

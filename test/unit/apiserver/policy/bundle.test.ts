@@ -4,6 +4,7 @@ import { currentPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import type { Operation } from '../../../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../support/view.ts';
 
 const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
 const names = ['a', 'b', 'c'];
@@ -56,7 +57,7 @@ const change: fc.Arbitrary<Operation> = fc
 
 /** A bundle without what tells apart how it was made. */
 const plain = async (tenant: string, keyspace: ReturnType<typeof memoryKeyspace>) => {
-  const bundle = await currentPolicy(tenant as TenantUid, keyspace);
+  const bundle = await currentPolicy(tenant as TenantUid, viewOf(keyspace));
   const ann = { name: 'ann', groups: [], extra: {} };
   return {
     ...bundle,

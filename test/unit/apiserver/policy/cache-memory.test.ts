@@ -8,6 +8,7 @@ import { ExpiringCache } from '../../../../src/util/cache.ts';
 import { heapSize } from '../../../../src/util/heap-size.ts';
 import { isolateMemory, MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../support/view.ts';
 
 afterEach(() => vi.useRealTimers());
 
@@ -60,7 +61,7 @@ test('compiled policy counts in the budget until it is dropped', async () => {
   const role = { kind: 'ClusterRole', metadata: { name: 'a' }, rules: [{ verbs: ['x'.repeat(100_000)] }] };
   const record = recordOf('/registry/clusterroles/a', new TextEncoder().encode(JSON.stringify(role)));
   await keyspace.propose({ conditions: [], operations: [{ type: 'put', ...record }] });
-  await currentPolicy(tenant, keyspace);
+  await currentPolicy(tenant, viewOf(keyspace));
   const loaded = isolateMemory.usage.cached;
   forgetPolicy(tenant);
   expect(loaded - isolateMemory.usage.cached).toBeGreaterThan(100_000);

@@ -3,6 +3,7 @@ import { RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import { usualChain } from '../../../support/authorizers.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../support/view.ts';
 import { store } from '../authz/support.ts';
 
 const KEY = '/registry/apiextensions.k8s.io/customresourcedefinitions/rockets.acme.io';
@@ -33,7 +34,7 @@ const definition = (established: boolean, versions: object[]) => ({
 const open = async (object: object) => {
   const keyspace = memoryKeyspace();
   await store(keyspace, { [KEY]: object });
-  return { keyspace, policy: await RequestPolicy.open(crypto.randomUUID() as TenantUid, keyspace, usualChain) };
+  return { keyspace, policy: await RequestPolicy.open(crypto.randomUUID() as TenantUid, viewOf(keyspace), usualChain) };
 };
 
 describe('custom resources', () => {

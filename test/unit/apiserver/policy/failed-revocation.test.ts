@@ -31,7 +31,7 @@ const read = (path: string) => (token: string) => call('GET', LEASES + path, und
 const pass = (ms: number): unknown => vi.setSystemTime(Date.now() + ms);
 
 async function issue(fields: Partial<CredentialFields> = {}): Promise<{ id: string; token: string }> {
-  const store = { config: await tenant.config(), keyspace: tenant.keyspace(), now: new Date() };
+  const store = { config: await tenant.config(), keyspace: tenant.view(), now: new Date() };
   const info = { user: 'jane', groups: [], issuedBy: 'admin', ...validity(new Date(), 3_600_000) };
   return addCredential(store, { ...info, ...fields });
 }
@@ -119,7 +119,7 @@ describe('a repeated request puts the change in force in the shard', () => {
     ['PATCH', '/jane', { subjects: [] }, 200],
     ['POST', '', { ...BINDING, metadata: { name: 'other' } }, 409],
   ])('%s %s', async (method, path, body, status) => {
-    const before = await tenant.keyspace().policyRevision();
+    const before = await tenant.view().policy.policyRevision();
     expect(await withoutLeasesShard(() => call(method, BINDINGS + path, body))).toBe(504);
     expect(await withoutLeasesShard(() => call(method, BINDINGS + path, body))).toBeGreaterThanOrEqual(500);
     expect(await accepts(before)).toBe(true);
@@ -133,7 +133,7 @@ describe('a repeated request puts the change in force in the shard', () => {
     const sibling = await issue({ node: 'n' });
     await issue({ derivedFrom: [sibling.id] });
     const kept = await issue();
-    const before = await tenant.keyspace().policyRevision();
+    const before = await tenant.view().policy.policyRevision();
     const revoke = async () => (await management.call('DELETE', `${CLUSTERS}/a/credentials?id=${id}`)).status;
     expect(await withoutLeasesShard(revoke)).toBe(504);
     expect(await listCredentials(tenant, new Date())).toMatchObject([{ id: kept.id }]);

@@ -7,6 +7,7 @@ import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import type { Batch, Store } from '../../../../src/protocol/keyspace.ts';
 import { usualChain } from '../../../support/authorizers.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../support/view.ts';
 import { infoOf } from '../authn/support.ts';
 import { binding, byKey, role, statusOf, store, userOf } from '../authz/support.ts';
 
@@ -56,7 +57,7 @@ describe('a request under the policy', () => {
       ...byKey(role('Role', 'web', 'reader', [{ verbs: ['get', 'create'], apiGroups: [''], resources: ['pods'] }])),
       ...bound,
     });
-    await policyFor(tenant, keyspace);
+    await policyFor(tenant, viewOf(keyspace));
     calls = [];
   });
 
@@ -66,7 +67,7 @@ describe('a request under the policy', () => {
     bind: () => store(memory, bound),
     bindMore: () => store(memory, byKey(role('Role', 'web', 'other', []))),
   };
-  const open = () => RequestPolicy.open(tenant, keyspace, usualChain);
+  const open = () => RequestPolicy.open(tenant, viewOf(keyspace), usualChain);
   const authorize = (policy: RequestPolicy, name = 'ann', groups?: string[]) =>
     requireAllowed(attributesOf(userOf(name, groups), infoOf({ namespace: 'web' })), policy);
 
@@ -141,7 +142,7 @@ describe('a request under the policy', () => {
         linearizable,
       );
       expect(results).toMatchObject(records.map((record) => ({ ok: true, revisions: [record!.modRevision] })));
-      expect((await policyFor(tenant, keyspace)).revision).toBe(await memory.policyRevision());
+      expect((await policyFor(tenant, viewOf(keyspace))).revision).toBe(await memory.policyRevision());
     });
 
     test('is denied when an earlier write of the same group revokes its access', async () => {
@@ -185,7 +186,7 @@ describe('a request under the policy', () => {
   });
 
   test('learns in one round trip what changed, and keeps the rest', async () => {
-    const before = await policyFor(tenant, keyspace);
+    const before = await policyFor(tenant, viewOf(keyspace));
     await elsewhere.bindMore();
     const policy = await open();
     await policy.confirm();
@@ -202,7 +203,7 @@ describe('what is done by a part of the policy', () => {
   async function setUp() {
     const memory = memoryKeyspace();
     await store(memory, bound);
-    const policy = await RequestPolicy.open(crypto.randomUUID() as TenantUid, memory, usualChain);
+    const policy = await RequestPolicy.open(crypto.randomUUID() as TenantUid, viewOf(memory), usualChain);
     let changes = 0;
     return {
       ctx: { warnings: ['before'], policy },

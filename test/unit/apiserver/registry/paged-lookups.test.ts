@@ -1,4 +1,3 @@
-/** Decisions that rest on a collection, with the deciding object beyond the first page. */
 import { beforeEach, expect, test } from 'vitest';
 import { isRelated } from '../../../../src/apiserver/authz/node-relations.ts';
 import { resolveService } from '../../../../src/apiserver/outbound/service.ts';
@@ -7,6 +6,7 @@ import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { type Answer, type TestApp, testApp } from '../../../support/app.ts';
 import { type ReadLog, useTinyPages } from '../../../support/tiny-pages.ts';
+import { viewOf } from '../../../support/view.ts';
 
 const CORE = '/api/v1/namespaces/default';
 const MERGE = { 'content-type': 'application/merge-patch+json' };
@@ -108,6 +108,6 @@ test('the node ports that are taken', async () => {
 
 test('the policy of a new isolate', async () => {
   for (const name of 'abc') await create('/apis/rbac.authorization.k8s.io/v1/clusterroles', name);
-  const { compiled } = await currentPolicy('not-cached' as TenantUid, app.keyspace);
+  const { compiled } = await currentPolicy('not-cached' as TenantUid, viewOf(app.keyspace));
   expect([...compiled.keys()]).toEqual([...'abc'].map((name) => `/registry/clusterroles/${name}`));
 });

@@ -37,8 +37,8 @@ async function cluster(settings: Record<string, unknown> = {}, name = 'team') {
     else if (path.startsWith('disconnect')) closed.add(id);
     return Response.json({ connected: !disconnected.includes(name), calls: 0 });
   };
-  const store = async (now: Date) => ({ config: await tenant.config(), keyspace: tenant.keyspace(), tunnels, now });
-  const policy = () => currentPolicy(tenant.ref.uid, tenant.keyspace());
+  const store = async (now: Date) => ({ config: await tenant.config(), keyspace: tenant.view(), tunnels, now });
+  const policy = () => currentPolicy(tenant.ref.uid, tenant.view());
   const credentialsOf = async (node: string) =>
     [...(await policy()).credentials.values()]
       .filter((one) => one.node === node)
@@ -102,7 +102,7 @@ test('a join removes the records of nodes that have neither a credential nor a N
 
 test('without an agent or an egress service, a call to a kubelet gets 503 with the name of the node', async () => {
   const { tenant } = await cluster();
-  const outbound = clusterOutbound({}, await tenant.config(), () => tenant.keyspace());
+  const outbound = clusterOutbound({}, await tenant.config(), () => tenant.view());
   const call = outbound({
     url: 'https://bare:10250/',
     method: 'GET',
@@ -125,7 +125,7 @@ test('a client key from the settings never goes to an agent', async () => {
   const env = { TUNNEL: { getByName: () => ({ fetch }) } } as unknown as Bindings;
   const config = await tenant.config();
   const call = (identity: typeof config.proxyClient) =>
-    clusterOutbound(env, config, () => tenant.keyspace())({
+    clusterOutbound(env, config, () => tenant.view())({
       url: 'https://hook.default.svc/',
       method: 'GET',
       via: 'service',

@@ -3,7 +3,6 @@ import { expect, test } from 'vitest';
 import { ShardMembers } from '../../../../src/keyspace/members.ts';
 import { routeTo } from '../../../../src/keyspace/route.ts';
 import { WORKER } from '../../../../src/keyspace/surroundings.ts';
-import { passiveOf } from '../../../../src/keyspace/view.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';
@@ -86,7 +85,7 @@ test.each(['lost', 'out of reach'])('the members are shown while their leader is
 
 test('passive reads leave a leader that was deposed in its sleep within 30 s', async () => {
   const regions = await Regions.create();
-  const passive = passiveOf(regions.apps.get(1)!.keyspace);
+  const passive = regions.apps.get(1)!.passive.records;
   await run(sleep(10_000));
   regions.objects.reaches = (from, to) => from !== 1 && to !== 1;
   regions.objects.get(1)!.unreachable = true;

@@ -34,7 +34,7 @@ function start(behaviorOf: (name: string) => Behavior, telemetry = async (_name:
     LOOPS: { getByName } as never,
   });
   const tenant = { uid: 'default', replicas: [1, 2, 3], together: false, shards: [] };
-  const keyspace = keyspaceClient(objects.env(), tenant, () => undefined)();
+  const keyspace = keyspaceClient(objects.env(), tenant, () => undefined)().records;
   const generationAfter = async (seconds: number) => {
     await run(keyspace.propose({ conditions: [], operations: [enqueue(WAKE_LOOPS)] }));
     await run(sleep(seconds * 1_000));

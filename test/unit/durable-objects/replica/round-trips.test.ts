@@ -255,16 +255,15 @@ describe('right after a follower has acknowledged a write', () => {
 
   it("the leader's lists and passive reads see it", async () => {
     const { regions, ok } = await start();
-    const { keyspace } = regions.apps.get(1)!;
-    const { passive } = keyspace as typeof keyspace & { passive: typeof keyspace };
+    const { keyspace, passive } = regions.apps.get(1)!;
     const [prefix, consistency] = ['/registry/roles/default/', { type: 'leader' }] as const;
     const after = await run(keyspace.policyRevision());
     const read = () =>
       Promise.all([
         keyspace.list({ prefix, limit: 0, consistency }).then(({ records }) => records[0]?.key),
-        passive.list({ prefix, limit: 0, consistency }).then(({ records }) => records[0]?.key),
-        passive.get([`${prefix}a`], consistency).then(({ records }) => records[0]?.key),
-        passive.policyChanges(after).then(({ changed }) => [...changed!.keys()][0]),
+        passive.records.list({ prefix, limit: 0, consistency }).then(({ records }) => records[0]?.key),
+        passive.records.get([`${prefix}a`], consistency).then(({ records }) => records[0]?.key),
+        passive.policy.policyChanges(after).then(({ changed }) => [...changed!.keys()][0]),
       ]);
     expect(await run(ok(3, 'POST', ROLES, named('a')).then(read))).toEqual(Array(4).fill(`${prefix}a`));
   });

@@ -148,7 +148,7 @@ test('a clone may not bring more policy than the default limit', async () => {
   await give('roomy', { limits: { policySize: '48Mi' } });
   expect(await tryCreate({ from: 'roomy' })).toBe('allowed');
   const source = (await m.deployment.find('roomy'))!;
-  const { compiled } = await currentPolicy(source.ref.uid, source.keyspace());
+  const { compiled } = await currentPolicy(source.ref.uid, source.view());
   const [key, role] = [...compiled].find(([name]) => name.startsWith('/registry/clusterroles/'))!;
   (compiled as Map<string, unknown>).set(key, { ...role, bytes: 47 << 20 });
   expect(await tryCreate({ from: 'roomy' })).toContain('spec.limits.policySize');

@@ -7,6 +7,7 @@ import { CLUSTER_PATH } from '../../../../../src/apiserver/tenants/management.ts
 import { StorageLostError } from '../../../../../src/protocol/keyspace.ts';
 import { MemoryDeployment, MemoryStorage, memoryDeployment } from '../../../../support/memory-deployment.ts';
 import { memoryKeyspace } from '../../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../../support/view.ts';
 import { adminToken, CLUSTERS, Management } from './support.ts';
 
 const MISSING = expect.stringContaining('the storage of replicas 1, 2, 3 is missing');
@@ -54,7 +55,7 @@ it('does not take a miss in a survivor of `system` for an unknown cluster', asyn
   const loss = new StorageLostError({ shard: 'main', missing: [1, 2], survivors: [3], unreachable: [] });
   const quorum = memoryKeyspace();
   const get = vi.spyOn(quorum, 'get').mockRejectedValue(loss);
-  const directory = new Directory(() => Object.assign(quorum, { passive: memoryKeyspace() }));
+  const directory = new Directory(() => ({ ...viewOf(quorum), passive: viewOf(memoryKeyspace()) }));
   for (let request = 0; request < 4; request++) await expect(directory.lookUp('a', true)).rejects.toBe(loss);
   expect(get).toHaveBeenCalledTimes(1);
   get.mockRestore();

@@ -6,6 +6,7 @@ import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { parseControllerWork } from '../../../../../src/protocol/controller-work.ts';
 import { PLAIN_META } from '../../../../../src/protocol/keyspace.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
+import { viewOf } from '../../../../support/view.ts';
 import { adminToken, CLUSTERS, Management, manifest } from './support.ts';
 
 vi.mock('../../../../../src/apiserver/policy/custom-resources.ts', { spy: true });
@@ -56,7 +57,7 @@ test('suspension refuses requests and ends watches, and resuming serves the same
   expect(m.scheduler.nextDue).toBe(Infinity);
 
   const resyncs = async (): Promise<number> =>
-    (await tenant.keyspace().work(1000)).filter((row) => parseControllerWork(row)?.controller === 'resync').length;
+    (await tenant.view().outbox.work(1000)).filter((row) => parseControllerWork(row)?.controller === 'resync').length;
   const queued = await resyncs();
   await m.update('a', { suspended: null });
   expect((await read()).body).toEqual(before.body);
@@ -88,7 +89,7 @@ test('requests to a suspended cluster cause a few passive reads, and one quorum 
   const { storage } = isolate;
   const [quorum, passive] = [storage.keyspace(tenant.ref.uid), storage.keyspace(tenant.ref.uid)];
   const reads = [vi.spyOn(quorum, 'get'), vi.spyOn(passive, 'get')];
-  vi.spyOn(runtime, 'keyspace').mockReturnValue({ ...quorum, passive });
+  vi.spyOn(runtime, 'view').mockReturnValue({ ...viewOf(quorum), passive: viewOf(passive) });
   const flood = (): Promise<Response[]> =>
     Promise.all(
       Array.from({ length: 100 }, () =>

@@ -9,11 +9,13 @@ import { ApiClient } from '../../../../../src/controllers/connection.ts';
 import { loopConnection } from '../../../../../src/deployment/objects.ts';
 import { ShardedKeyspace } from '../../../../../src/keyspace/sharded.ts';
 import { unknownFloor } from '../../../../../src/keyspace/side-shard.ts';
+import { partsOf } from '../../../../../src/keyspace/view.ts';
 import { EpochEndedError } from '../../../../../src/protocol/epoch.ts';
 import { PLAIN_META, type Store } from '../../../../../src/protocol/keyspace.ts';
 import { isolateMemory } from '../../../../../src/util/memory-budget.ts';
 import { MemoryStorage, memoryDeployment } from '../../../../support/memory-deployment.ts';
 import { CORE, hold, TestCluster } from '../../../../support/snapshots.ts';
+import { viewOf } from '../../../../support/view.ts';
 import { Host } from '../../../controllers/hosted.ts';
 import { adminToken } from '../lifecycle/support.ts';
 
@@ -91,12 +93,12 @@ describe("a client's request", () => {
   it('is served if it only began with the cached settings of an earlier epoch', async () => {
     const { cluster, file, storage } = await start();
     const { uid } = cluster.tenant.ref;
-    const stale = await currentPolicy(uid, cluster.tenant.keyspace());
+    const stale = await currentPolicy(uid, cluster.tenant.view());
     const bundle = await import('../../../../../src/apiserver/policy/bundle.ts');
     const note = vi.spyOn(bundle, 'notePolicyRevision').mockReturnValue();
     await cluster.restore(file);
     note.mockRestore();
-    expect(await bundle.policyFor(uid, storage.keyspace(uid))).toBe(stale);
+    expect(await bundle.policyFor(uid, viewOf(storage.keyspace(uid)))).toBe(stale);
     vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 1 });
     expect((await send(cluster, 'POST', `${CORE}/configmaps`, named('new'))).status).toBe(201);
   });
@@ -137,7 +139,7 @@ class TwoShards extends MemoryStorage {
   override keyspace(uid: string, create?: boolean): Store {
     if (uid !== 'two') return super.keyspace(uid, create);
     const open = (name: string): Store => super.keyspace(name === 'main' ? uid : SIDE, true);
-    return new ShardedKeyspace(SHARDS, (name) => ({ keyspace: open(name), floor: this.#floor }));
+    return new ShardedKeyspace(SHARDS, (name) => ({ view: partsOf(open(name)), floor: this.#floor }));
   }
 }
 

@@ -2,12 +2,15 @@
  * The API server in three regions, each beside a real replica. On the fake clock only a hop between regions takes time, so
  * the clock counts the hops that a request makes in sequence.
  */
+
 import { vi } from 'vitest';
 import { keyspaceClient } from '../../../../../src/keyspace/connect.ts';
 import { TenantMemory } from '../../../../../src/keyspace/tenant-memory.ts';
+import type { KeyspaceView } from '../../../../../src/keyspace/view.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import { firstMembers } from '../../../../../src/protocol/placement.ts';
 import { type TestApp, testApp } from '../../../../support/app.ts';
+import { storeOf } from '../../../../support/view.ts';
 import { Objects, run, sleep } from './objects.ts';
 import { at } from './tenant-shard.ts';
 
@@ -20,7 +23,7 @@ export class Regions {
   /** Replicas that the others' calls do not reach. Workers still do. */
   readonly lagging = new Set<number>();
   /** By the id of the replica beside it. */
-  readonly apps = new Map<number, TestApp>();
+  readonly apps = new Map<number, TestApp & Pick<KeyspaceView, 'passive'>>();
   /** Lets a test play a replica with other code. */
   rewrite: (operation: string, to: number) => string = (operation) => operation;
   readonly #env: Bindings;
@@ -82,13 +85,14 @@ export class Regions {
     const keyspace = () => {
       const view = open();
       // There are no sockets. A replica starts a watch after the same confirmation as a read.
-      view.watch = async ({ start }) => {
-        if (start.type !== 'after') await view.get([], start.consistency);
+      view.records.watch = async ({ start }) => {
+        if (start.type !== 'after') await view.records.get([], start.consistency);
         return { next: () => new Promise(() => undefined), progress: () => undefined, close: () => undefined };
       };
       return view;
     };
     const app = await testApp(namespaces, undefined, {}, { keyspace });
-    this.apps.set(region, { ...app, keyspace: keyspace() });
+    const view = keyspace();
+    this.apps.set(region, { ...app, keyspace: storeOf(view), passive: view.passive });
   }
 }
