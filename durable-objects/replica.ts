@@ -6,12 +6,14 @@ import { traitsOf } from '../src/protocol/cluster-traits.ts';
 import { codeVersionOf } from '../src/protocol/code-version.ts';
 import { FORMAT } from '../src/protocol/commands.ts';
 import { epochOf, isFenced, parseTag, tagOf } from '../src/protocol/group.ts';
-import type { Forwarding, Identity, JoinRequest, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
+import type { Forwarding, Identity, JoinAnswer, JoinRequest, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
 import { recordedIds } from '../src/protocol/layout.ts';
-import { answerWriter, decodeAnswer, encodeFailure } from '../src/protocol/messages.ts';
+import { encodeFailure } from '../src/protocol/messages.ts';
+import { call, OPERATIONS, operationNamed } from '../src/protocol/operations.ts';
 import { deployedPlacement, isInFirstLocation, isSpread } from '../src/protocol/placement.ts';
 import { logPlatformError } from '../src/protocol/platform-errors.ts';
 import type { RecoverRequest } from '../src/protocol/recovery.ts';
+import type { ReplicaStats } from '../src/protocol/stats.ts';
 import { faultCodeOf } from '../src/protocol/storage-fault.ts';
 import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/version.ts';
 import { isolateMemory } from '../src/util/memory-budget.ts';
@@ -19,6 +21,12 @@ import { Alarm } from './replica/alarm.ts';
 import { CallDepth } from './replica/call-depth.ts';
 import { DamagedError, damage, noteDamage } from './replica/damage.ts';
 import { DatabaseSize } from './replica/database-size.ts';
+import {
+  dispatchTable,
+  type GroupOperation,
+  type LifecycleOperation,
+  type ReportOperation,
+} from './replica/dispatch.ts';
 import { Driver } from './replica/driver.ts';
 import { mayPurge, rejectStranger } from './replica/fence.ts';
 import type { Host } from './replica/host.ts';
@@ -27,7 +35,7 @@ import { LastFault } from './replica/last-fault.ts';
 import { LoopNotifier } from './replica/loop-notifier.ts';
 import { generationIn, LoopsLink } from './replica/loops-link.ts';
 import { MIGRATIONS } from './replica/migrations.ts';
-import { OPERATIONS } from './replica/operations.ts';
+import { DRIVER_OPERATIONS } from './replica/operations.ts';
 import { PatientTimer } from './replica/patient-timer.ts';
 import { repairFromPeers } from './replica/peer-repair.ts';
 import { type Life, peerTransport } from './replica/peer-transport.ts';
@@ -67,12 +75,11 @@ interface Running {
   loops: LoopsLink;
 }
 
-const fromJson = <T>(body: Uint8Array): T => JSON.parse(new TextDecoder().decode(body)) as T;
+const leaderOf = ({ driver }: Running): number => driver.leader;
 
-function jsonResponse(value: unknown, leader = 0): Uint8Array {
-  const text = JSON.stringify(value);
-  return answerWriter(leader).raw(new TextEncoder().encode(text)).finish();
-}
+/** The object's own rejections name no leader. The Raft transport tells them from frames by that. */
+const ownRejection = (error: unknown): Uint8Array | Promise<never> =>
+  error instanceof Refusal ? encodeFailure(error.status, 0) : Promise.reject(error);
 
 /**
  * One replica of one shard. It comes to life on whatever address is first called, and stays nothing until a `join` gives
@@ -107,6 +114,28 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   /** Not to be started: its disk has just failed. */
   #isResting = false;
   readonly #fault = new LastFault(this.ctx.storage.kv);
+
+  readonly #lifecycleOperations = dispatchTable<undefined, LifecycleOperation>(
+    { join: (_, request) => this.#join(request), purge: (_, request) => this.#purge(request) },
+    () => 0,
+  );
+  readonly #groupOperations = dispatchTable<Running, GroupOperation>(
+    {
+      raft: ({ transport }, frame, peer) => transport.serve(peer, frame),
+      recover: (running, request) => this.#recover(running, request),
+      size: () => this.#bytes(),
+      status: (running) => this.#status(running),
+    },
+    leaderOf,
+  );
+  readonly #reportOperations = dispatchTable<Running, ReportOperation>(
+    {
+      counts: ({ driver }, prefixes) => countsOf(driver.readServer, this.ctx.storage.kv, prefixes),
+      standing: ({ log, driver }) => standingOf(log, driver.state, driver.group),
+      stats: (running) => this.#stats(running),
+    },
+    leaderOf,
+  );
 
   constructor(ctx: DurableObjectState, env: Bindings) {
     super(ctx, env);
@@ -150,7 +179,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       server,
       (operation, body) => {
         // A peer is billed for the response.
-        this.#usage.messages(operation.startsWith('raft') ? 2 : 1);
+        this.#usage.messages(operation.startsWith(OPERATIONS.raft.name) ? 2 : 1);
         return this.#serve(operation, body);
       },
       () => this.#callers--,
@@ -163,41 +192,35 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
    * reach, `raft?from=ID` the peer that the frame comes from. A peer's group tag precedes either.
    */
   async #serve(operation: string, body: Uint8Array): Promise<Uint8Array> {
-    const [name, query] = operation.split('?');
-    if (name === 'purge') return this.#purge(fromJson(body));
-    if (this.#tombstone !== undefined && name !== 'join') return tombstoneResponse(this.#tombstone);
-    const passive = operation.startsWith('peek');
-    if (!passive || this.#running?.driver.replaying) this.#activate();
-    if (this.#damaged) return encodeFailure('unavailable', 0);
-    if (name === 'join') return this.#join(fromJson(body));
-    if (this.#running === undefined)
+    const [name = '', query] = operation.split('?');
+    const lifecycle = this.#lifecycleOperations.get(name);
+    // A purge must also work on a damaged replica.
+    if (name !== OPERATIONS.purge.name) {
+      if (this.#tombstone !== undefined && lifecycle === undefined) return tombstoneResponse(this.#tombstone);
+      if (operationNamed(name)?.isPassive === false || this.#running?.driver.replaying) this.#activate();
+      if (this.#damaged) return encodeFailure('unavailable', 0);
+    }
+    if (lifecycle !== undefined) return lifecycle(undefined, body, 0).catch(ownRejection);
+    const running = this.#running;
+    if (running === undefined)
       return this.#isResting ? encodeFailure('unavailable', 0, this.#fault.recent) : encodeFailure('notReplica', 0);
-    const { driver, transport, log, peers, life } = this.#running;
     const peer = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
-    const isPeer = name === 'raft' || name === 'state';
-    const rejection = rejectStranger(driver, isPeer ? peer : 0, parseTag(query));
-    if (rejection !== undefined) return rejection;
-    if (name === 'recover') return this.#recover(this.#running, fromJson(body));
-    if (name === 'raft') return transport.serve(peer, body);
-    if (name === 'peeksize') return jsonResponse(this.#bytes(), driver.leader);
-    if (name === 'status') return this.#status(this.#running);
+    const isPeer = name === OPERATIONS.raft.name || name === OPERATIONS.state.name;
+    return (
+      rejectStranger(running.driver, isPeer ? peer : 0, parseTag(query)) ??
+      this.#groupOperations.get(name)?.(running, body, peer).catch(ownRejection) ??
+      this.#serveFromStorage(running, name, body, peer)
+    );
+  }
+
+  async #serveFromStorage(running: Running, name: string, body: Uint8Array, peer: number): Promise<Uint8Array> {
+    const { driver, log, peers, life } = running;
     try {
-      if (name === 'peekstanding') return jsonResponse(standingOf(log, driver.state, driver.group));
-      if (name === 'peekstats') {
-        const parts = { ...this.#running, writeCount: this.#writeCount };
-        const stats = statsOf(parts, this.#bytes(), this.#dormant !== undefined);
-        const fault = this.#fault.lasting || undefined;
-        const uptimeMs = Date.now() - this.#startedAt;
-        return jsonResponse(
-          { ...stats, codeVersion: codeVersionOf(this.env), uptimeMs, fault, usage: this.#usage.read() },
-          driver.leader,
-        );
-      }
-      if (name === 'peekcounts')
-        return jsonResponse(await countsOf(driver.readServer, this.ctx.storage.kv, fromJson(body)), driver.leader);
-      const serve = OPERATIONS.get(name!);
+      const report = this.#reportOperations.get(name);
+      if (report !== undefined) return await report(running, body, peer);
+      const serve = DRIVER_OPERATIONS.get(name);
       if (serve === undefined) throw new Refusal('malformed');
-      if (passive && driver.replaying) await driver.replay();
+      if (driver.replaying && operationNamed(name)!.isPassive) await driver.replay();
       const response = await serve(driver, body, peer);
       const { introduced } = peers;
       if (introduced !== undefined) await introduced;
@@ -253,20 +276,27 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     else logPlatformError(`alarm of ${this.ctx.id.name}`, error);
   }
 
-  /** JSON: the driver's status, since when this object is in memory, and what keeps it there: all 0 when quiet. */
-  #status({ driver, transport }: Running): Uint8Array {
+  #stats(running: Running): ReplicaStats {
+    const stats = statsOf({ ...running, writeCount: this.#writeCount }, this.#bytes(), this.#dormant !== undefined);
+    const fault = this.#fault.lasting || undefined;
+    const uptimeMs = Date.now() - this.#startedAt;
+    return { ...stats, codeVersion: codeVersionOf(this.env), uptimeMs, fault, usage: this.#usage.read() };
+  }
+
+  /** The driver's status, since when this object is in memory, and what keeps it there: all 0 when quiet. */
+  #status({ driver, transport }: Running): object {
     const armed = this.#timer.isArmed ? 1 : 0;
     const pending = {
       timers: armed + this.#sockets.timers,
       calls: transport.calls + this.#callers + (this.#notifier.busy ? 1 : 0),
     };
     const status = { ...driver.status(), roundTrips: driver.roundTrips.list(), startedAt: this.#startedAt, pending };
-    return jsonResponse({ ...status, codeVersion: codeVersionOf(this.env) }, driver.leader);
+    return { ...status, codeVersion: codeVersionOf(this.env) };
   }
 
-  #join(request: JoinRequest): Uint8Array {
+  #join(request: JoinRequest): JoinAnswer {
     const { tenant, shard, id } = request;
-    if (this.ctx.id.name !== replicaName(tenant, shard, id)) return encodeFailure('malformed', 0);
+    if (this.ctx.id.name !== replicaName(tenant, shard, id)) throw new Refusal('malformed');
     const { storage } = this.ctx;
     const identity = storage.transactionSync(() =>
       this.#identity.join(
@@ -277,14 +307,13 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     );
     if (identity?.state === 'retired') this.#stop();
     else this.#startIfMember(identity);
-    return jsonResponse(identity ?? null);
+    return identity ?? null;
   }
 
-  async #purge({ tenant, shard, id, ...request }: PurgeRequest): Promise<Uint8Array> {
-    if (this.ctx.id.name !== replicaName(tenant, shard, id)) return encodeFailure('malformed', 0);
+  async #purge({ tenant, shard, id, ...request }: PurgeRequest): Promise<Tombstone> {
+    if (this.ctx.id.name !== replicaName(tenant, shard, id)) throw new Refusal('malformed');
     const driver = this.#running?.driver;
-    if (request.forwarding && !mayPurge(this.#identity.read(), request.forwarding))
-      return encodeFailure('malformed', 0);
+    if (request.forwarding && !mayPurge(this.#identity.read(), request.forwarding)) throw new Refusal('malformed');
     const known = driver === undefined ? [] : [driver.status().highestId, ...recordedIds(driver.layout.current)];
     const generation = (driver && generationIn(driver).number) || this.#tombstone?.generation;
     const tombstone = { ...nextTombstone(this.#tombstone, request, known), generation };
@@ -294,7 +323,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#tombstone = tombstone;
     this.#damaged = false;
     await purgeStorage(this.ctx.storage, { tenant, shard, id, ...tombstone });
-    return jsonResponse(tombstone);
+    return tombstone;
   }
 
   #fenced({ tenant, shard, id }: Identity, forwarding: Forwarding): void {
@@ -306,10 +335,10 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.ctx.waitUntil(purge.catch((error) => logPlatformError('erasing a fenced replica', error)));
   }
 
-  #recover({ identity, log, driver }: Running, { from, recovery }: RecoverRequest): Uint8Array {
+  #recover({ identity, log, driver }: Running, { from, recovery }: RecoverRequest): null {
     const epoch = epochOf(identity.group);
-    if (epoch === recovery.epoch) return jsonResponse(null);
-    if (epoch !== from || recovery.survivor !== identity.id) return encodeFailure('malformed', 0);
+    if (epoch === recovery.epoch) return null;
+    if (epoch !== from || recovery.survivor !== identity.id) throw new Refusal('malformed');
     try {
       this.ctx.storage.transactionSync(() => {
         const stored = { log, state: driver.state, writeCount: this.#writeCount };
@@ -318,11 +347,11 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       });
     } catch (error) {
       this.#fail(error);
-      return encodeFailure('unavailable', 0);
+      throw new Refusal('unavailable');
     }
     this.#stop();
     this.#startIfMember(this.#identity.read());
-    return jsonResponse(null);
+    return null;
   }
 
   #startIfMember(identity: Identity | undefined): void {
@@ -461,9 +490,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
         if (!life.over) this.#sleep(peers, alarm);
       },
       fetchState: async (peer: number, request: Uint8Array) => {
-        const answer = decodeAnswer(await peers.call(peer, `state?from=${id}`, request, STATE_TIMEOUT_MS));
-        if (answer.status !== 'ok') throw new Error(`replica ${peer} gives no state: ${answer.status}`);
-        return answer.payload;
+        const { status, result } = await call(peers.link(peer, true), OPERATIONS.state, request, STATE_TIMEOUT_MS);
+        if (status !== 'ok') throw new Error(`replica ${peer} gives no state: ${status}`);
+        return result();
       },
       forward: (leader, body, timeoutMs, operation) => peers.call(leader, operation, body, timeoutMs),
       orphaned: () => {

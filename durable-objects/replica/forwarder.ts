@@ -1,3 +1,4 @@
+import { OPERATIONS } from '../../src/protocol/operations.ts';
 import type { Host } from './host.ts';
 import { Refusal } from './refusal.ts';
 
@@ -21,7 +22,7 @@ export class Forwarder {
   }
 
   async send(leader: number, body: Uint8Array, timeoutMs: number, operation: string): Promise<Uint8Array> {
-    const bytes = Math.max(body.length, operation === 'list' ? LIST_BYTES : CALL_BYTES);
+    const bytes = Math.max(body.length, operation === OPERATIONS.list.name ? LIST_BYTES : CALL_BYTES);
     const charged = this.#host.memory.charge(2 * body.length);
     this.#bytes += bytes;
     const response = await this.#host.forward(leader, body, timeoutMs, operation).catch(() => undefined);

@@ -1,7 +1,7 @@
-import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { call, OPERATIONS } from '../../src/protocol/operations.ts';
 import type { Peers } from './peers.ts';
 import { storedMembers } from './raft-log.ts';
-import { type AskPeers, encodeRowRequest, repair } from './repair.ts';
+import { type AskPeers, repair } from './repair.ts';
 
 /** How often a replica with corrupt rows asks its peers for them. */
 const REPAIR_MS = 2_000;
@@ -12,8 +12,8 @@ export async function repairFromPeers(storage: DurableObjectStorage, id: number,
     for (const peer of storedMembers(storage.sql)) {
       if (peer === id) continue;
       try {
-        const { status, payload } = decodeAnswer(await peers.call(peer, 'row', encodeRowRequest(request), REPAIR_MS));
-        if (status === 'ok' && accept(payload)) return true;
+        const { status, result } = await call(peers.link(peer), OPERATIONS.row, request, REPAIR_MS);
+        if (status === 'ok' && accept(result())) return true;
       } catch {
         // This peer cannot help now; another may.
       }

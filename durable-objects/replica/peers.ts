@@ -3,6 +3,7 @@ import type { Bindings } from '../../src/protocol/bindings.ts';
 import { Channel, type Keep } from '../../src/protocol/channel.ts';
 import { tagOf, withTag } from '../../src/protocol/group.ts';
 import type { Forwarding, Identity } from '../../src/protocol/join.ts';
+import { type Caller, OPERATIONS } from '../../src/protocol/operations.ts';
 import { isOverloaded, logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { within } from '../../src/protocol/within.ts';
 import { elapsedSince } from '../../src/util/elapsed.ts';
@@ -65,6 +66,12 @@ export class Peers {
     return this.#peer(id).channel.isOpen;
   }
 
+  /** Calls one peer. With `isNamed`, the query names this replica. */
+  link(id: number, isNamed = false): Caller {
+    const query = isNamed ? `?from=${this.#identity.id}` : '';
+    return { call: (operation, body, timeoutMs) => this.call(id, operation + query, body, timeoutMs) };
+  }
+
   /** A request of its own, for rare or bulky calls. */
   call(id: number, operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     // RPC serializes the whole buffer of a view, and a forwarded proposal is a small part of a frame.
@@ -93,7 +100,7 @@ export class Peers {
   }
 
   #post(id: number, frame: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
-    const operation = `raft?from=${this.#identity.id}`;
+    const operation = `${OPERATIONS.raft.name}?from=${this.#identity.id}`;
     const { channel, failing } = this.#peer(id);
     if (channel.isOpen)
       return this.#guarded(id, () => channel.call(withTag(operation, tagOf(this.#identity.group)), frame, timeoutMs));

@@ -1,5 +1,6 @@
 import { REGISTRY_PREFIX, type Revision } from '../../src/protocol/keyspace.ts';
 import {
+  type Encoded,
   encodeChangesAnswer,
   encodeGetAnswer,
   encodeListAnswer,
@@ -44,7 +45,7 @@ export class ReadServer {
     this.#source = source;
   }
 
-  get(keys: readonly string[], maxBytes = Infinity): Uint8Array | Promise<Uint8Array> {
+  get(keys: readonly string[], maxBytes = Infinity): Encoded<'get'> | Promise<Encoded<'get'>> {
     const state = this.#state();
     const records: (Uint8Array | undefined)[] = [];
     let bytes = 0;
@@ -59,7 +60,7 @@ export class ReadServer {
     return this.#withMemory(bytes, () => this.#encodeGet(keys.map((key) => this.#state().get(key)?.record)));
   }
 
-  async list({ consistency, known, resumable, since, ...query }: ListQuery): Promise<Uint8Array> {
+  async list({ consistency, known, resumable, since, ...query }: ListQuery): Promise<Encoded<'list'>> {
     const state = this.#state();
     const revision = consistency.type === 'exact' ? consistency.revision : state.scalars.revision;
     if (known !== undefined && state.isUnchanged(known, rangeOf(query.prefix)))
@@ -97,7 +98,7 @@ export class ReadServer {
     }
   }
 
-  policy(after: Revision): Promise<Uint8Array> {
+  policy(after: Revision): Promise<Encoded<'policy'>> {
     let bytes = 0;
     for (const record of policyPage(this.#state(), after).changed?.values() ?? []) bytes += record?.length ?? 0;
     return this.#withMemory(bytes, () => encodePolicyAnswer(this.#source.leader(), policyPage(this.#state(), after)));
@@ -121,7 +122,7 @@ export class ReadServer {
   }
 
   /** Holds the reservation until the next task, by which time the runtime has taken the response. */
-  async #withMemory(bytes: number, build: () => Uint8Array): Promise<Uint8Array> {
+  async #withMemory<T>(bytes: number, build: () => T): Promise<T> {
     const { memory } = this.#host;
     if (bytes <= SMALL_BYTES) return build();
     const { release } = await memory.reserve(COPIES * bytes, { kind: 'storage', waitMs: MEMORY_WAIT_MS }).catch(refuse);

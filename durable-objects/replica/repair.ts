@@ -3,7 +3,7 @@
  * is taken only if it is, to the bit, what this replica once wrote, so that nothing that it acknowledged changes.
  */
 
-import { Reader, Writer } from '../../src/protocol/bytes.ts';
+import type { RowRequest } from '../../src/protocol/operation-codecs.ts';
 import type { Version } from '../keyspace/storage.ts';
 import { decodeEntry, encodeEntry } from '../raft/codec.ts';
 import type { Entry } from '../raft/types.ts';
@@ -14,26 +14,6 @@ import { rebuildLive } from './sql-live.ts';
 import { deletePacks, linkedToRow } from './sql-packs.ts';
 import { writeVersions } from './sql-storage.ts';
 import { decodeVersion } from './version-codec.ts';
-
-/** What a peer is asked for: the version of a revision, or the entry at an index. */
-export interface RowRequest {
-  place: 'versions' | 'log';
-  id: number;
-}
-
-const PLACES = ['versions', 'log'] as const;
-
-export function encodeRowRequest({ place, id }: RowRequest): Uint8Array {
-  return new Writer(16).u8(PLACES.indexOf(place)).varint(id).finish();
-}
-
-/** Throws RangeError on malformed input. */
-export function decodeRowRequest(bytes: Uint8Array): RowRequest {
-  const reader = new Reader(bytes);
-  const place = PLACES[reader.u8()];
-  if (place === undefined) throw new RangeError('unknown place');
-  return { place, id: reader.varint() };
-}
 
 /** An entry as peers send it; nothing when it is not there. */
 export function encodeRow(entry: Entry | undefined): Uint8Array {

@@ -39,7 +39,7 @@ export function statsOf(
 export async function countsOf(
   readServer: ReadServer,
   kv: Pick<SyncKvStorage, 'get' | 'put'>,
-  prefixes: string[],
+  prefixes: readonly string[],
 ): Promise<number[]> {
   const stored = kv.get<KeyCounts>(COUNTS_KEY);
   const current = await readServer.count(prefixes, stored);

@@ -3,7 +3,7 @@
  * lets the driver apply the rest, so it is applied here to a second state machine that never writes.
  */
 import type { Format } from '../../src/protocol/commands.ts';
-import type { ListQuery } from '../../src/protocol/messages.ts';
+import type { Encoded, ListQuery } from '../../src/protocol/messages.ts';
 import type { LogPosition, ReplicaView } from '../../src/protocol/replica-view.ts';
 import type { Reservation } from '../../src/util/memory-budget.ts';
 import { StateMachine } from '../keyspace/state.ts';
@@ -57,7 +57,7 @@ export class TailView {
     return { revision, lastWriteAt: time, unconfirmed: end };
   }
 
-  list(end: LogPosition | undefined, query: ListQuery): Promise<Uint8Array> {
+  list(end: LogPosition | undefined, query: ListQuery): Promise<Encoded<'list'>> {
     const { consistency } = query;
     // A restart takes the applied state back to the stored one, which may be older than a confirmed view.
     const lags = consistency.type === 'exact' && consistency.revision > (this.#source.state()?.scalars.revision ?? 0);

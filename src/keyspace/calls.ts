@@ -9,18 +9,25 @@ import {
   TooLargeError,
   UnavailableError,
 } from '../protocol/keyspace.ts';
-import { type Answer, decodeAnswer, type Status } from '../protocol/messages.ts';
+import type { Answer, Status } from '../protocol/messages.ts';
+import {
+  OPERATIONS,
+  type ReplicaOperation,
+  responseTo,
+  type TypedResponse,
+  withSuspect,
+} from '../protocol/operations.ts';
 import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
 import { noteSpendingLimit } from '../protocol/spending-limit.ts';
 import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../protocol/storage-fault.ts';
 import { elapsedSince } from '../util/elapsed.ts';
 import { ResponseTooLargeError } from './bounded-get.ts';
-import { nearbyFollower, noteLatency, raceOutcome } from './nearby.ts';
+import { noteLatency } from './nearby.ts';
 import { readPassively } from './passive.ts';
 import { PreconditionError } from './preconditions.ts';
 import type { Route } from './route.ts';
 import { findGroup, lossOf } from './search.ts';
-import { callUnlessSilent } from './silence.ts';
+import { impatientLink } from './silence.ts';
 import type { Surroundings } from './surroundings.ts';
 import { followTombstone } from './tombstone.ts';
 
@@ -35,17 +42,25 @@ const RELAY_MS = 10_000;
 const BACKOFF_MS = 15;
 const MAX_BACKOFF_MS = 250;
 
-interface Call {
-  operation: string;
-  body: Uint8Array;
+interface Call<Request, Result> extends Attempts {
+  operation: ReplicaOperation<Request, Result>;
+  request: NoInfer<Request>;
+  /** Tried first. It leaves an idle group idle. */
+  passive?: ReplicaOperation<Request, Result> | undefined;
+  /** Gets the response to the first attempt, and may know it sooner. */
+  race?: ((response: Promise<TypedResponse<Result>>) => Promise<TypedResponse<Result>>) | undefined;
+}
+
+/** A call whose request is encoded, once for all attempts. */
+type Sent<Result> = Omit<Call<never, Result>, 'request'> & { body: Uint8Array };
+
+interface Attempts {
   first: number;
   attemptMs: number;
   /** Whether an attempt without an answer may have had an effect. */
   writes: boolean;
   /** Whether any replica can serve it without the leader. */
   relaxed?: boolean;
-  /** The proposal in the body, whose outcome a nearby follower may know first. */
-  proposal?: Uint8Array | undefined;
 }
 
 /** Where one call stands between its attempts. */
@@ -67,12 +82,10 @@ interface Progress {
 export class Calls {
   readonly #route: Route;
   readonly #surroundings: Surroundings;
-  readonly #passive: boolean;
 
-  constructor(route: Route, surroundings: Surroundings, passive: boolean) {
+  constructor(route: Route, surroundings: Surroundings) {
     this.#route = route;
     this.#surroundings = surroundings;
-    this.#passive = passive;
   }
 
   leader(): number {
@@ -82,22 +95,22 @@ export class Calls {
     return Math.min(...(reachable.length > 0 ? reachable : members));
   }
 
-  /** The payload of the answer, and whether an earlier attempt may have had an effect. */
-  async call(call: Call): Promise<{ payload: Uint8Array; mayBeDone: boolean }> {
+  /** The result, and whether an earlier attempt may have had an effect. */
+  async call<Request, Result>(call: Call<Request, Result>): Promise<{ result: Result; mayBeDone: boolean }> {
     const { now } = this.#surroundings;
-    const payload =
-      this.#passive && !call.writes && (await readPassively(this.#route, call.operation, call.body, now()));
-    if (payload) return { payload, mayBeDone: false };
+    const body = call.operation.request.encode(call.request);
+    const passive = call.passive && (await readPassively(this.#route, call.passive, call.request, now()));
+    if (passive) return { result: passive.result(), mayBeDone: false };
     const progress: Progress = { target: call.first, suspect: 0, mayBeDone: false, failures: 0, overloaded: [] };
     const started = now();
     const { relay } = this.#route.memory;
     if (relay?.leader === call.first && elapsedSince(relay.at, started) < RELAY_MS)
       [progress.target, progress.suspect] = [relay.follower, relay.leader];
     try {
-      const served = await this.#attempts(call, progress);
+      const served = await this.#attempts({ ...call, body }, progress);
       if (progress.failures === 0) noteLatency(this.#route, now() - started, now);
       if (call.writes) this.#route.memory.contact.confirm();
-      return { payload: served, mayBeDone: progress.mayBeDone };
+      return { result: served.result(), mayBeDone: progress.mayBeDone };
     } catch (cause) {
       // Every other error promises that nothing was written, and clients repeat the request on that promise.
       if (!progress.mayBeDone) throw cause;
@@ -105,7 +118,7 @@ export class Calls {
     }
   }
 
-  async #attempts(call: Call, progress: Progress): Promise<Uint8Array> {
+  async #attempts<Result>(call: Sent<Result>, progress: Progress): Promise<TypedResponse<Result>> {
     const { now } = this.#surroundings;
     const { timeoutScale } = this.#route;
     let deadline = now() + DEADLINE_MS * timeoutScale;
@@ -116,9 +129,10 @@ export class Calls {
       const answer = await this.#attempt(call, progress, timeout);
       // While this process stood still nobody could have answered: that time does not count.
       deadline += Math.max(0, now() - over);
-      if (answer?.status === 'ok') return answer.payload;
+      if (answer?.status === 'ok') return answer;
       // A leader with older code cannot check preconditions.
-      if (answer?.status === 'malformed' && call.operation === 'proposeif') throw new PreconditionError(0);
+      if (answer?.status === 'malformed' && call.operation.name === OPERATIONS.proposeIf.name)
+        throw new PreconditionError(0);
       if (answer !== undefined) throwFinal(answer);
       // It holds for every replica.
       if (noteSpendingLimit(progress.fault)) throw progress.fault;
@@ -140,12 +154,18 @@ export class Calls {
   }
 
   /** One attempt; undefined when there was no answer of a replica. */
-  async #attempt(call: Call, progress: Progress, timeout: number): Promise<Answer | undefined> {
-    const operation = progress.suspect === 0 ? call.operation : `${call.operation}?suspect=${progress.suspect}`;
+  async #attempt<Result>(
+    call: Sent<Result>,
+    progress: Progress,
+    timeout: number,
+  ): Promise<TypedResponse<Result> | undefined> {
+    const { operation, body, race } = call;
     progress.repeat = false;
     try {
-      const response = callUnlessSilent(this.#route, progress.target, operation, call.body, timeout);
-      const answer = decodeAnswer(await (progress.failures === 0 ? this.#raced(call, response) : response));
+      const response = impatientLink(this.#route, progress.target)
+        .call(withSuspect(operation.name, progress.suspect), body, timeout)
+        .then((bytes) => responseTo(operation, bytes));
+      const answer = await (progress.failures === 0 && race ? race(response) : response);
       if (answer.leader !== 0 && answer.leader !== progress.suspect) this.#route.memory.leader = answer.leader;
       if (progress.suspect !== 0 && this.#route.multiRegion) this.#noteRelay(progress, answer);
       progress.fault = faultIn(answer, progress.target) ?? progress.fault;
@@ -167,14 +187,8 @@ export class Calls {
       [memory.leader, memory.relay] = [leader, { leader, follower: target, at: this.#surroundings.now() }];
   }
 
-  #raced({ proposal }: Call, response: Promise<Uint8Array>): Promise<Uint8Array> {
-    const { now } = this.#surroundings;
-    const follower = proposal && nearbyFollower(this.#route, now());
-    return proposal && follower ? raceOutcome(this.#route, follower, proposal, response, now) : response;
-  }
-
   /** Any error leaves the outcome open, an overload too: the platform also reports one when it resets a running object. */
-  #failed(call: Call, progress: Progress, error: unknown): void {
+  #failed(call: Attempts, progress: Progress, error: unknown): void {
     this.#log(progress, error);
     progress.fault = faultOf(faultCodeOf(error), progress.target) ?? progress.fault;
     progress.mayBeDone ||= call.writes;

@@ -1,6 +1,5 @@
 /** The Worker's side of a shard: encodes its operations, and turns responses into results. */
 
-import { Writer } from '../protocol/bytes.ts';
 import { encodeProposal, proposalId } from '../protocol/commands.ts';
 import {
   type Batch,
@@ -19,20 +18,12 @@ import {
   type WatchRequest,
   type WatchStream,
 } from '../protocol/keyspace.ts';
-import {
-  decodeGetAnswer,
-  decodeListAnswer,
-  decodePolicyAnswer,
-  decodeProposeAnswer,
-  decodeWorkAnswer,
-  encodeGet,
-  encodeList,
-  encodeWork,
-} from '../protocol/messages.ts';
-import { encodeConditional, type Precondition } from '../protocol/nearby.ts';
+import type { Precondition } from '../protocol/nearby.ts';
+import { OPERATIONS, type ReplicaOperation } from '../protocol/operations.ts';
 import { isValueTooLarge } from '../protocol/value-limit.ts';
 import { boundedGet } from './bounded-get.ts';
 import { ATTEMPT_MS, Calls } from './calls.ts';
+import { outcomeRace } from './nearby.ts';
 import { NearbyReader } from './nearby-reader.ts';
 import { locateReplicas } from './nearest.ts';
 import { majorityPolicyRevision } from './passive.ts';
@@ -59,16 +50,16 @@ export class Client implements Store {
     this.#passive = reads === 'passive';
     this.#route = route;
     this.#nearby = new NearbyReader(route, surroundings.now, this.#passive);
-    this.#calls = new Calls(route, surroundings, this.#passive);
+    this.#calls = new Calls(route, surroundings);
     this.#surroundings = surroundings;
   }
 
   get(keys: string[], consistency: Consistency): Promise<GetResult> {
     return boundedGet(consistency, async (wanted, maxBytes) => {
-      const encode = (fresh: Consistency) => encodeGet({ keys, consistency: fresh, maxBytes });
-      const nearby = await this.#nearby.get(keys, encode, wanted);
+      const request = { keys, consistency: wanted, maxBytes };
+      const nearby = await this.#nearby.get(request);
       if (nearby === undefined && wanted.type === 'turn') this.#nearby.noteTurn(keys[0]!);
-      const result = this.#seen(decodeGetAnswer(nearby ?? (await this.#read('get', encode, wanted))));
+      const result = this.#seen(nearby ?? (await this.#read(OPERATIONS.get, OPERATIONS.passiveGet, request)));
       return nearby === undefined || wanted.type === 'linearizable' ? result : { ...result, nearby: true };
     });
   }
@@ -76,10 +67,9 @@ export class Client implements Store {
   async list(request: ListRequest): Promise<ListPage> {
     let isUnconfirmed = false;
     const page = await resumedPage(request, async (part) => {
-      const encode = (consistency: Consistency) => encodeList({ ...part, consistency });
-      const nearby = await this.#nearby.list(encode, part.consistency);
+      const nearby = await this.#nearby.list(part);
       isUnconfirmed ||= nearby !== undefined && part.consistency.type !== 'linearizable';
-      const response = decodeListAnswer(nearby ?? (await this.#read('list', encode, part.consistency)));
+      const response = nearby ?? (await this.#read(OPERATIONS.list, OPERATIONS.passiveList, part));
       return part.consistency.type === 'exact' ? response : this.#seen(response);
     });
     return isUnconfirmed ? { ...page, nearby: true } : page;
@@ -101,15 +91,11 @@ export class Client implements Store {
       const isConditional = preconditions.length > 0;
       const writes = !isConditional || batch.conditions.length + batch.operations.length > 0;
       const proposal = writes ? encodeProposal(id, batch, policy) : NO_PROPOSAL;
-      const { payload, mayBeDone } = await this.#calls.call({
-        operation: isConditional ? 'proposeif' : 'propose',
-        body: isConditional ? encodeConditional(preconditions, proposal) : proposal,
-        first: this.#calls.leader(),
-        attemptMs: ATTEMPT_MS,
-        writes,
-        proposal: writes ? proposal : undefined,
-      });
-      const result = decodeProposeAnswer(payload);
+      const race = writes ? outcomeRace(this.#route, proposal, now) : undefined;
+      const attempts = { first: this.#calls.leader(), attemptMs: ATTEMPT_MS, writes, race };
+      const { result, mayBeDone } = await (isConditional
+        ? this.#calls.call({ operation: OPERATIONS.proposeIf, request: { preconditions, proposal }, ...attempts })
+        : this.#calls.call({ operation: OPERATIONS.propose, request: proposal, ...attempts }));
       if ('ok' in result) {
         const revision = result.ok ? result.revisions.at(-1) : 'current' in result && result.current?.modRevision;
         this.#seen({ revision: revision || 0, policyRevision: result.policyRevision });
@@ -132,47 +118,57 @@ export class Client implements Store {
   }
 
   async policyChanges(after: Revision): Promise<PolicyChanges> {
-    const body = new Writer(8).f64(after).finish();
-    return (await this.#nearby.policyChanges(after, body)) ?? decodePolicyAnswer(await this.#ask('policy', body));
+    return (await this.#nearby.policyChanges(after)) ?? this.#ask(OPERATIONS.policy, after, OPERATIONS.passivePolicy);
   }
 
   async work(limit: number, notOlderThan?: Revision, after?: number) {
-    const payload = await readFrom(notOlderThan, (consistency) =>
-      this.#ask('work', encodeWork(limit, consistency, after)),
+    const { rows, revision } = await readFrom(notOlderThan, (consistency) =>
+      this.#ask(OPERATIONS.work, { limit, consistency, after }),
     );
-    const { rows, revision } = decodeWorkAnswer(payload);
     // Later reads must reflect the writes that caused these rows.
     if (revision !== undefined) this.#seen({ revision, policyRevision: 0 });
     else if (rows.length > 0) await this.get([], { type: 'linearizable' });
     return rows;
   }
 
-  async #ask(operation: string, body: Uint8Array): Promise<Uint8Array> {
-    const call = { operation, body, first: this.#calls.leader(), attemptMs: ATTEMPT_MS, writes: false };
-    return (await this.#calls.call(call)).payload;
+  async #ask<Request, Result>(
+    operation: ReplicaOperation<Request, Result>,
+    request: Request,
+    passive?: ReplicaOperation<Request, Result>,
+  ): Promise<Result> {
+    const attempts = { first: this.#calls.leader(), attemptMs: ATTEMPT_MS, writes: false };
+    return (await this.#calls.call({ operation, request, passive: this.#passive ? passive : undefined, ...attempts }))
+      .result;
   }
 
-  async #read(
-    operation: string,
-    encode: (fresh: Consistency) => Uint8Array,
-    consistency: Consistency,
-  ): Promise<Uint8Array> {
+  async #read<Request extends { consistency: Consistency }, Result>(
+    operation: ReplicaOperation<Request, Result>,
+    passive: ReplicaOperation<Request, Result>,
+    wanted: Request,
+  ): Promise<Result> {
+    const { consistency } = wanted;
     const relaxed = consistency.type === 'any';
     const nextPage = this.#route.multiRegion && consistency.type === 'exact' && consistency.nearby === true;
     if (relaxed || nextPage) await locateReplicas(this.#route, this.#surroundings.now);
     const { seen } = this.#route.memory;
-    const body = encode(relaxed && seen > 0 ? { type: 'notOlderThan', revision: seen } : consistency);
+    const request: Request =
+      relaxed && seen > 0 ? { ...wanted, consistency: { type: 'notOlderThan', revision: seen } } : wanted;
     const first = relaxed || nextPage ? this.#nearest() : this.#calls.leader();
     const waits = consistency.type === 'notOlderThan' || consistency.type === 'exact' || relaxed;
     const attemptMs = waits ? WAITING_ATTEMPT_MS : ATTEMPT_MS;
     try {
-      return (await this.#calls.call({ operation, body, first, attemptMs, writes: false, relaxed })).payload;
+      const attempts = { first, attemptMs, writes: false, relaxed };
+      return (await this.#calls.call({ operation, request, passive: this.#passive ? passive : undefined, ...attempts }))
+        .result;
     } catch (error) {
       if (!(error instanceof FutureRevisionError) || !('revision' in consistency)) throw error;
       if (!nextPage) throw new FutureRevisionError(consistency.revision, error.current);
       // The nearest replica lags.
       this.#route.failed(first, this.#surroundings.now());
-      return this.#read(operation, encode, { type: 'exact', revision: consistency.revision });
+      return this.#read(operation, passive, {
+        ...wanted,
+        consistency: { type: 'exact', revision: consistency.revision },
+      });
     }
   }
 

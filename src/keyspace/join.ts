@@ -1,6 +1,6 @@
 import type { ReplicaLink } from '../protocol/address.ts';
 import type { JoinAnswer, JoinRequest } from '../protocol/join.ts';
-import { decodeAnswer } from '../protocol/messages.ts';
+import { call, OPERATIONS } from '../protocol/operations.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 
 /** Includes creating the object, possibly on another continent. */
@@ -14,14 +14,12 @@ interface Addresses {
 
 /** Asks an object for one step of a join. Rejects when it cannot be reached in time or finds the request wrong. */
 export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise<JoinAnswer> {
-  const body = new TextEncoder().encode(JSON.stringify(request));
-  const response = await link.call('join', body, JOIN_MS).catch((error: unknown) => {
+  const { status, result } = await call(link, OPERATIONS.join, request, JOIN_MS).catch((error: unknown) => {
     logPlatformError(`join call to replica ${request.shard}/${request.id}`, error);
     throw error;
   });
-  const answer = decodeAnswer(response);
-  if (answer.status !== 'ok') throw new Error(`replica ${request.id} refuses to ${request.step}: ${answer.status}`);
-  return JSON.parse(new TextDecoder().decode(answer.payload)) as JoinAnswer;
+  if (status !== 'ok') throw new Error(`replica ${request.id} refuses to ${request.step}: ${status}`);
+  return result();
 }
 
 /** Undefined if the object is unreachable. */

@@ -1,13 +1,13 @@
-import type { Consistency, PolicyChanges, Revision } from '../protocol/keyspace.ts';
-import { decodePolicyAnswer } from '../protocol/messages.ts';
+import type { Consistency, GetResult, ListRequest, PolicyChanges, Revision } from '../protocol/keyspace.ts';
+import type { GetRequest, ListResponse } from '../protocol/messages.ts';
+import { OPERATIONS, type ReplicaOperation } from '../protocol/operations.ts';
 import { nearbyFollower, readNearby } from './nearby.ts';
 import type { Route } from './route.ts';
 
 const MAX_TURNS = 256;
 
-type Encode = (consistency: Consistency) => Uint8Array;
-/** The payload of the follower's response. Undefined, at once or later, if the read goes the usual way. */
-type Served = Promise<Uint8Array | undefined> | undefined;
+/** Undefined, at once or later, if the read goes the usual way. */
+type Served<Result> = Promise<Result | undefined> | undefined;
 
 /** Decides which of a client's reads a nearby follower may serve. */
 export class NearbyReader {
@@ -23,23 +23,23 @@ export class NearbyReader {
     this.#passive = passive;
   }
 
-  get(keys: readonly string[], encode: Encode, consistency: Consistency): Served {
+  get(request: GetRequest): Served<GetResult> {
+    const { keys, consistency } = request;
     if (consistency.type === 'linearizable' && this.endTurns(keys)) return undefined;
-    if (this.#passive && 'nearby' in consistency) return this.#ask('peekget', () => encode(consistency));
-    return this.#read('nearget', encode, consistency);
+    if (this.#passive && 'nearby' in consistency) return this.#ask(OPERATIONS.passiveGet, request);
+    return this.#read(OPERATIONS.nearbyGet, request);
   }
 
-  list(encode: Encode, consistency: Consistency): Served {
-    if (this.#passive && consistency.type === 'exact') return this.#ask('peeklist', () => encode(consistency));
-    return this.#read('nearlist', encode, consistency);
+  list(request: ListRequest): Served<ListResponse> {
+    if (this.#passive && request.consistency.type === 'exact') return this.#ask(OPERATIONS.passiveList, request);
+    return this.#read(OPERATIONS.nearbyList, request);
   }
 
   /** A passive read wants either the policy that a response has named, or the leader's. */
-  async policyChanges(after: Revision, body: Uint8Array): Promise<PolicyChanges | undefined> {
+  async policyChanges(after: Revision): Promise<PolicyChanges | undefined> {
     const { policySeen } = this.#route.memory;
     if (this.#passive && after >= policySeen) return undefined;
-    const payload = await this.#ask(this.#passive ? 'peekpolicy' : 'nearpolicy', () => body);
-    const changes = payload && decodePolicyAnswer(payload);
+    const changes = await this.#ask(this.#passive ? OPERATIONS.passivePolicy : OPERATIONS.nearbyPolicy, after);
     return changes && (!this.#passive || changes.revision >= policySeen) ? changes : undefined;
   }
 
@@ -54,18 +54,24 @@ export class NearbyReader {
     return this.#turns.size > 0 && keys.filter((key) => this.#turns.delete(key)).length > 0;
   }
 
-  #read(operation: string, encode: Encode, consistency: Consistency): Served {
+  #read<Request extends { consistency: Consistency }, Result>(
+    operation: ReplicaOperation<Request, Result>,
+    request: Request,
+  ): Served<Result> {
+    const { consistency } = request;
     if (this.#passive) return undefined;
     if (consistency.type === 'linearizable' || (consistency.type === 'notOlderThan' && consistency.nearby))
-      return this.#ask(operation, () => encode(consistency));
+      return this.#ask(operation, request);
     if (consistency.type !== 'leader' && consistency.type !== 'turn') return undefined;
     if (!consistency.nearby && !consistency.remembered) return undefined;
-    return this.#ask(operation, () => encode({ type: 'notOlderThan', revision: this.#route.memory.seen }));
+    return this.#ask(operation, {
+      ...request,
+      consistency: { type: 'notOlderThan', revision: this.#route.memory.seen },
+    });
   }
 
-  #ask(operation: string, encode: () => Uint8Array): Served {
+  #ask<Request, Result>(operation: ReplicaOperation<Request, Result>, request: Request): Served<Result> {
     const follower = nearbyFollower(this.#route, this.#now());
-    if (follower === undefined) return undefined;
-    return readNearby(this.#route, follower, { operation, body: encode() }, this.#now);
+    return follower === undefined ? undefined : readNearby(this.#route, follower, operation, request, this.#now);
   }
 }

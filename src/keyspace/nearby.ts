@@ -3,8 +3,7 @@
  * serves the request as usual.
  */
 
-import { decodeAnswer } from '../protocol/messages.ts';
-import { encodeProposalHead } from '../protocol/nearby.ts';
+import { call, OPERATIONS, type ReplicaOperation, type TypedResponse } from '../protocol/operations.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { measureIfSlow } from './nearest.ts';
 import type { Route } from './route.ts';
@@ -47,49 +46,53 @@ export function nearbyFollower(route: Route, now: number): number | undefined {
   return id === route.memory.leader ? undefined : id;
 }
 
-/** The payload of a follower's response, or undefined if the leader has to be asked. */
-export async function readNearby(
+/** A follower's result, or undefined if the leader has to be asked. */
+export async function readNearby<Request, Result>(
   route: Route,
   follower: number,
-  { operation, body }: { operation: string; body: Uint8Array },
+  operation: ReplicaOperation<Request, Result>,
+  request: Request,
   now: () => number,
-): Promise<Uint8Array | undefined> {
+): Promise<Result | undefined> {
   const { roundTrips, leader } = route.memory;
   const timeoutMs = Math.max(MIN_READ_MS, 4 * (roundTrips.get(leader) ?? 0));
   const started = now();
-  const read = () => callFollower(route, follower, { operation, body, timeoutMs }, now);
+  const read = () => callFollower(route, follower, { operation, request, timeoutMs }, now);
   const response = await unlessSilent(route, leader, read).catch(() => undefined);
   if (response !== undefined) noteLatency(route, now() - started, now);
-  return response && decodeAnswer(response).payload;
+  return response?.result();
 }
 
-/** The leader's response to a proposal, or the follower's if that applies the proposal first. */
-export function raceOutcome(
-  route: Route,
-  follower: number,
-  proposal: Uint8Array,
-  fromLeader: Promise<Uint8Array>,
-  now: () => number,
-): Promise<Uint8Array> {
-  const request = { operation: 'outcome', body: encodeProposalHead(proposal), timeoutMs: OUTCOME_MS };
-  const fromFollower = callFollower(route, follower, request, now);
-  route.keep?.(Promise.allSettled([fromLeader, fromFollower]).then(() => undefined));
-  return Promise.race([fromLeader, fromFollower.then((response) => response ?? fromLeader)]);
-}
+type Outcome = Promise<TypedResponse<ReturnType<typeof OPERATIONS.outcome.response.decode>>>;
+
+/** Takes the leader's response to a proposal, or that of a nearby follower if it applies the proposal first. */
+export const outcomeRace =
+  (route: Route, proposal: Uint8Array, now: () => number) =>
+  (fromLeader: Outcome): Outcome => {
+    const follower = nearbyFollower(route, now());
+    if (follower === undefined) return fromLeader;
+    const asked = { operation: OPERATIONS.outcome, request: proposal, timeoutMs: OUTCOME_MS };
+    const fromFollower = callFollower(route, follower, asked, now);
+    route.keep?.(Promise.allSettled([fromLeader, fromFollower]).then(() => undefined));
+    return Promise.race([fromLeader, fromFollower.then((response) => response ?? fromLeader)]);
+  };
 
 /** Undefined unless the call succeeds. */
-async function callFollower(
+async function callFollower<Request, Result>(
   route: Route,
   id: number,
-  { operation, body, timeoutMs }: { operation: string; body: Uint8Array; timeoutMs: number },
+  {
+    operation,
+    request,
+    timeoutMs,
+  }: { operation: ReplicaOperation<Request, Result>; request: Request; timeoutMs: number },
   now: () => number,
-): Promise<Uint8Array | undefined> {
+): Promise<TypedResponse<Result> | undefined> {
   const { memory } = route;
   try {
-    const response = await route.link(id).call(operation, body, timeoutMs);
-    const answer = decodeAnswer(response);
-    const { status, leader } = answer;
-    if (status !== 'deleted') followTombstone(route, answer);
+    const response = await call(route.link(id), operation, request, timeoutMs);
+    const { status, leader } = response;
+    if (status !== 'deleted') followTombstone(route, response);
     if (leader === id) memory.leader = id;
     if (status === 'malformed') memory.nearbyPausedUntil = now() + OLDER_CODE_MS;
     return status === 'ok' ? response : undefined;

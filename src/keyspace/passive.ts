@@ -4,37 +4,43 @@
  */
 
 import type { GetResult, Revision } from '../protocol/keyspace.ts';
-import { type Answer, decodeAnswer, decodeGetAnswer, encodeFailure } from '../protocol/messages.ts';
+import { encodeFailure } from '../protocol/messages.ts';
+import { call, OPERATIONS, type ReplicaOperation, responseTo, type TypedResponse } from '../protocol/operations.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Standing } from '../protocol/recovery.ts';
 import { faultCodeOf, faultIn } from '../protocol/storage-fault.ts';
 import type { Route } from './route.ts';
-import { callUnlessSilent, NO_KEYS } from './silence.ts';
+import { impatientLink, NO_KEYS } from './silence.ts';
 import { followTombstone } from './tombstone.ts';
 
 const TIMEOUT_MS = 2_000;
 
 /** `impatient`: gives up on a replica that is much slower than a majority. */
-export async function peek(
+export async function peek<Request, Result>(
   route: Route,
   id: number,
-  operation: string,
-  body: Uint8Array,
+  operation: ReplicaOperation<Request, Result>,
+  request: NoInfer<Request>,
   mode?: 'impatient',
-): Promise<Answer | undefined> {
+): Promise<TypedResponse<Result> | undefined> {
   try {
-    const call = [`peek${operation}`, body, TIMEOUT_MS * route.timeoutScale] as const;
-    return decodeAnswer(await (mode ? callUnlessSilent(route, id, ...call) : route.link(id).call(...call)));
+    return await call(
+      mode ? impatientLink(route, id) : route.link(id),
+      operation,
+      request,
+      TIMEOUT_MS * route.timeoutScale,
+    );
   } catch (error) {
     logPlatformError(`passive read of replica ${route.shard}/${id}`, error);
     // An object whose database cannot be opened throws.
     const fault = faultCodeOf(error);
-    return fault === 0 ? undefined : decodeAnswer(encodeFailure('unavailable', 0, fault));
+    return fault === 0 ? undefined : responseTo(operation, encodeFailure('unavailable', 0, fault));
   }
 }
 
 /** The cheapest call that a replica serves; undefined if it is unreachable. */
-export const ping = (route: Route, id: number): Promise<Answer | undefined> => peek(route, id, 'get', NO_KEYS);
+export const ping = (route: Route, id: number): Promise<TypedResponse<GetResult> | undefined> =>
+  peek(route, id, OPERATIONS.passiveGet, NO_KEYS);
 
 /** Undefined if the replica does not serve. */
 export async function appliedRevisions(
@@ -43,70 +49,72 @@ export async function appliedRevisions(
 ): Promise<Pick<GetResult, 'revision' | 'policyRevision'> | undefined> {
   const response = await ping(route, id);
   if (response !== undefined) followTombstone(route, response);
-  return response?.status === 'ok' ? decodeGetAnswer(response.payload) : undefined;
+  return response?.status === 'ok' ? response.result() : undefined;
 }
 
 /**
  * Reads from all members. An isolate's first read takes the first response, and later ones that of the leader that a
  * majority names. Undefined unless a replica serves it.
  */
-function survey(route: Route, operation: string, body: Uint8Array): Promise<Uint8Array | undefined> {
+function survey<Request, Result>(
+  route: Route,
+  operation: ReplicaOperation<Request, Result>,
+  request: NoInfer<Request>,
+): Promise<TypedResponse<Result> | undefined> {
   const { memory, members } = route;
   const { isFirst } = memory.contact;
-  const served = new Map<number, Answer>();
+  const served = new Map<number, TypedResponse<Result>>();
   return new Promise((resolve) => {
     const reads = members.map(async (id) => {
-      const response = await peek(route, id, operation, body, 'impatient');
+      const response = await peek(route, id, operation, request, 'impatient');
       if (response?.status !== 'ok') return;
       const { leader } = response;
       served.set(id, response);
       const isAgreed = [...served.values()].filter((other) => other.leader === leader).length * 2 > members.length;
       if (leader !== 0 && (isAgreed || memory.leader === 0)) memory.leader = leader;
       if (isAgreed) memory.contact.confirm();
-      if (isFirst || (isAgreed && leader === 0)) resolve(response.payload);
-      else if (isAgreed && served.has(leader)) resolve(served.get(leader)!.payload);
+      if (isFirst || (isAgreed && leader === 0)) resolve(response);
+      else if (isAgreed && served.has(leader)) resolve(served.get(leader)!);
     });
-    const ended = Promise.all(reads).then(() =>
-      resolve((served.get(memory.leader) ?? [...served.values()][0])?.payload),
-    );
+    const ended = Promise.all(reads).then(() => resolve(served.get(memory.leader) ?? [...served.values()][0]));
     route.keep?.(ended);
   });
 }
 
 /** Reads from the leader if possible. Undefined if it takes a normal read, as with replicas of an older version. */
-export async function readPassively(
+export async function readPassively<Request, Result>(
   route: Route,
-  operation: string,
-  body: Uint8Array,
+  operation: ReplicaOperation<Request, Result>,
+  request: NoInfer<Request>,
   now: number,
-): Promise<Uint8Array | undefined> {
+): Promise<TypedResponse<Result> | undefined> {
   const { contact } = route.memory;
   const isDue = route.multiRegion && route.keep !== undefined && !contact.isConfirmed;
   const surveys = isDue && (contact.beginSurvey() || contact.isFirst);
-  return (surveys ? await survey(route, operation, body) : undefined) ?? readInTurn(route, operation, body, now);
+  return (surveys ? await survey(route, operation, request) : undefined) ?? readInTurn(route, operation, request, now);
 }
 
-async function readInTurn(
+async function readInTurn<Request, Result>(
   route: Route,
-  operation: string,
-  body: Uint8Array,
+  operation: ReplicaOperation<Request, Result>,
+  request: NoInfer<Request>,
   now: number,
-): Promise<Uint8Array | undefined> {
+): Promise<TypedResponse<Result> | undefined> {
   const { memory } = route;
   const untried = new Set(route.members.filter((id) => (memory.avoid.get(id) ?? 0) <= now));
-  let fromFollower: Uint8Array | undefined;
+  let fromFollower: TypedResponse<Result> | undefined;
   while (untried.size > 0) {
     const id = untried.has(memory.leader) ? memory.leader : Math.min(...untried);
     untried.delete(id);
-    const response = await peek(route, id, operation, body, 'impatient');
+    const response = await peek(route, id, operation, request, 'impatient');
     if (response === undefined || faultIn(response, id)) route.failed(id, now);
     else if (followTombstone(route, response) && !route.members.includes(id))
-      return readInTurn(route, operation, body, now);
+      return readInTurn(route, operation, request, now);
     // A replica that has lost its storage must not hide those that have not.
     else if (response.status === 'notReplica') continue;
     else if (response.status !== 'ok') return undefined;
-    else if (untried.has(response.leader)) [memory.leader, fromFollower] = [response.leader, response.payload];
-    else return response.payload;
+    else if (untried.has(response.leader)) [memory.leader, fromFollower] = [response.leader, response];
+    else return response;
   }
   return fromFollower;
 }
@@ -146,9 +154,9 @@ export function idlePolicyRevision(route: Route): Promise<Revision | undefined> 
   const revisions: Revision[] = [];
   return new Promise((resolve, reject) => {
     const reads = members.map(async (id) => {
-      const response = await peek(route, id, 'standing', new Uint8Array(0), 'impatient');
+      const response = await peek(route, id, OPERATIONS.standing, undefined, 'impatient');
       if (response?.status !== 'ok') return;
-      const standing = JSON.parse(new TextDecoder().decode(response.payload)) as Standing;
+      const standing = response.result();
       if (standing.policyRevision === undefined || !isIdle(standing)) resolve(undefined);
       else if (revisions.push(standing.policyRevision) * 2 > members.length) resolve(Math.max(...revisions));
     });

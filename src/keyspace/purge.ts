@@ -3,7 +3,7 @@ import type { PurgeRequest, Tombstone } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
 import { recordedIds } from '../protocol/layout.ts';
 import type { Members } from '../protocol/members.ts';
-import { decodeAnswer } from '../protocol/messages.ts';
+import { call, OPERATIONS } from '../protocol/operations.ts';
 import { peekIdentity } from './join.ts';
 import type { Route } from './route.ts';
 import { MAIN } from './shards.ts';
@@ -29,10 +29,9 @@ export class PurgeError extends UnavailableError {
 async function purgeReplica(route: Route, id: number, tombstone: Tombstone): Promise<Tombstone> {
   const request: PurgeRequest = { tenant: route.tenant, shard: route.shard, id, ...tombstone };
   try {
-    const body = new TextEncoder().encode(JSON.stringify(request));
-    const { status, payload } = decodeAnswer(await route.link(id).call('purge', body, PURGE_MS));
+    const { status, result } = await call(route.link(id), OPERATIONS.purge, request, PURGE_MS);
     if (status !== 'ok') throw new Error(status);
-    return JSON.parse(new TextDecoder().decode(payload)) as Tombstone;
+    return result();
   } catch (cause) {
     throw new PurgeError(id, cause, route.shard);
   }

@@ -1,9 +1,10 @@
 /** Rebuilds a group that has lost its quorum from its most advanced replica. Every step may be repeated. */
+
 import { epochOf } from '../protocol/group.ts';
 import type { JoinAnswer } from '../protocol/join.ts';
 import { UnavailableError } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
-import { decodeAnswer } from '../protocol/messages.ts';
+import { call, OPERATIONS } from '../protocol/operations.ts';
 import type { RecoverRequest, Standing } from '../protocol/recovery.ts';
 import { Client } from './client.ts';
 import { peekIdentity } from './join.ts';
@@ -102,11 +103,8 @@ export class ShardRecovery {
         voters: earlier && earlier.voters.length > standing.voters.length ? earlier.voters : standing.voters,
       },
     };
-    const body = new TextEncoder().encode(JSON.stringify(request));
-    const status = await this.#route
-      .link(survivor)
-      .call('recover', body, RECOVER_MS)
-      .then((response) => decodeAnswer(response).status, String);
+    const recovering = call(this.#route.link(survivor), OPERATIONS.recover, request, RECOVER_MS);
+    const status = await recovering.then((response) => response.status, String);
     if (status !== 'ok') throw new UnavailableError(`replica ${survivor} could not recover its group: ${status}`);
     this.#route.know({ ...standing, voters: [survivor], votersOutgoing: [], group: { recovery: request.recovery } });
   }
@@ -184,11 +182,11 @@ export class ShardRecovery {
   async #stateOf(id: number, identity: JoinAnswer | undefined): Promise<ReplicaState> {
     if (identity === undefined) return { id, state: 'unreachable' };
     if (identity?.state !== 'started') return { id, state: identity?.state === 'retired' ? 'removed' : 'missing' };
-    const response = await peek(this.#route, id, 'standing', new Uint8Array(0));
+    const response = await peek(this.#route, id, OPERATIONS.standing, undefined);
     if (response?.status === 'malformed')
       throw new MembershipError(`replica ${id} runs an earlier release: finish the upgrade first`);
     if (response?.status !== 'ok') return { id, state: 'unreachable' };
-    return { id, state: 'intact', standing: JSON.parse(new TextDecoder().decode(response.payload)) as Standing };
+    return { id, state: 'intact', standing: response.result() };
   }
 
   #show(): Promise<Members> {

@@ -1,10 +1,17 @@
+import { OPERATIONS } from '../protocol/operations.ts';
 import { ATTEMPT_MS, Calls } from './calls.ts';
 import type { Route } from './route.ts';
 import { WORKER } from './surroundings.ts';
 
 /** Makes the leader call the cluster's controllers, or also its Telemetry object. It replaces both if either is lost. */
 export async function remindLeader(route: Route, suspect: 'controllers' | 'telemetry'): Promise<void> {
-  const calls = new Calls(route, WORKER, false);
-  const body = Uint8Array.of(Number(suspect === 'telemetry'));
-  await calls.call({ operation: 'remind', body, first: calls.leader(), attemptMs: ATTEMPT_MS, writes: false });
+  const calls = new Calls(route, WORKER);
+  const request = suspect === 'telemetry';
+  await calls.call({
+    operation: OPERATIONS.remind,
+    request,
+    first: calls.leader(),
+    attemptMs: ATTEMPT_MS,
+    writes: false,
+  });
 }

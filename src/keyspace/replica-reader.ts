@@ -1,4 +1,5 @@
 /** Reads one replica's data at one revision, including the end of its log, without a quorum. It changes nothing. */
+
 import {
   CompactedError,
   type GetResult,
@@ -8,11 +9,10 @@ import {
   type StoredRecord,
   UnavailableError,
 } from '../protocol/keyspace.ts';
-import { decodeAnswer, decodeListAnswer } from '../protocol/messages.ts';
-import { logPlatformError } from '../protocol/platform-errors.ts';
-import { encodeViewList, type ReplicaView } from '../protocol/replica-view.ts';
+import { OPERATIONS, type ReplicaOperation } from '../protocol/operations.ts';
+import type { ReplicaView } from '../protocol/replica-view.ts';
 import { resumedPage } from './resumed-page.ts';
-import type { Route } from './route.ts';
+import { type Route, tryCall } from './route.ts';
 import { WORKER } from './surroundings.ts';
 
 const CALL_MS = 15_000;
@@ -26,13 +26,15 @@ const CAUSES: Readonly<Record<string, string>> = {
   deleted: 'the cluster was deleted',
 };
 
-async function call(route: Route, id: number, operation: string, body: Uint8Array): Promise<Uint8Array> {
+async function read<Request, Result>(
+  route: Route,
+  id: number,
+  operation: ReplicaOperation<Request, Result>,
+  request: Request,
+): Promise<Result> {
   for (let retries = 0; ; retries++) {
-    const response = await route
-      .link(id)
-      .call(operation, body, CALL_MS)
-      .then(decodeAnswer, (error: unknown) => void logPlatformError(`reading replica ${route.shard}/${id}`, error));
-    if (response?.status === 'ok') return response.payload;
+    const response = await tryCall(route, id, operation, request, CALL_MS);
+    if (response?.status === 'ok') return response.result();
     if (response?.status === 'compacted') throw new CompactedError(response.revision);
     const status = response?.status ?? 'unreachable';
     if (status in CAUSES || retries === RETRIES)
@@ -55,13 +57,12 @@ export class ReplicaReader implements Pick<Keyspace, 'get' | 'list'> {
 
   /** Only for an id that the group has had: a first call would fix an object's location. */
   static async open(route: Route, id: number): Promise<ReplicaReader> {
-    const payload = await call(route, id, 'openview', new Uint8Array(0));
-    return new ReplicaReader(route, id, JSON.parse(new TextDecoder().decode(payload)) as ReplicaView);
+    return new ReplicaReader(route, id, await read(route, id, OPERATIONS.openView, undefined));
   }
 
   list(request: ListRequest): Promise<ListPage> {
-    return resumedPage(request, async (part) =>
-      decodeListAnswer(await call(this.#route, this.id, 'listview', encodeViewList(this.view, part))),
+    return resumedPage(request, (part) =>
+      read(this.#route, this.id, OPERATIONS.listView, { view: this.view, request: part }),
     );
   }
 

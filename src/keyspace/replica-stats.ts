@@ -1,3 +1,4 @@
+import { OPERATIONS } from '../protocol/operations.ts';
 import type { ReplicaStats } from '../protocol/stats.ts';
 import { describeFault, faultIn } from '../protocol/storage-fault.ts';
 import { peek } from './passive.ts';
@@ -29,12 +30,12 @@ export async function replicaReports(route: Route, mode?: 'impatient'): Promise<
 
 /** The number of keys below each prefix in one replica; undefined if it does not respond in time. */
 export async function keyCounts(route: Route, id: number, prefixes: readonly string[]): Promise<number[] | undefined> {
-  const response = await peek(route, id, 'counts', new TextEncoder().encode(JSON.stringify(prefixes)));
-  return response?.status === 'ok' ? (JSON.parse(new TextDecoder().decode(response.payload)) as number[]) : undefined;
+  const response = await peek(route, id, OPERATIONS.counts, prefixes);
+  return response?.status === 'ok' ? response.result() : undefined;
 }
 
 export async function reportOf(route: Route, id: number, mode?: 'impatient'): Promise<ReplicaReport> {
-  const response = await peek(route, id, 'stats', new Uint8Array(), mode);
+  const response = await peek(route, id, OPERATIONS.stats, undefined, mode);
   if (response === undefined) route.failed(id, Date.now());
   else followTombstone(route, response);
   if (response?.status !== 'ok')
@@ -43,6 +44,6 @@ export async function reportOf(route: Route, id: number, mode?: 'impatient'): Pr
       up: response?.status === 'malformed',
       fault: response && faultIn(response, id) && describeFault(response.revision),
     };
-  const stats = JSON.parse(new TextDecoder().decode(response.payload)) as ReplicaStats;
+  const stats = response.result();
   return { id, up: true, stats, fault: describeFault(stats.fault ?? 0) };
 }

@@ -6,7 +6,8 @@ import { forwardingIn } from '../protocol/join.ts';
 import { type Revision, ShardAbsentError, type StorageLostError } from '../protocol/keyspace.ts';
 import type { Layout } from '../protocol/layout.ts';
 import type { Members, MembersRequest } from '../protocol/members.ts';
-import { type Answer, decodeAnswer } from '../protocol/messages.ts';
+import type { Answer } from '../protocol/messages.ts';
+import { call, OPERATIONS, type ReplicaOperation, type TypedResponse } from '../protocol/operations.ts';
 import { deployedPlacement, isSpread, type Location, locationOf, type Placement } from '../protocol/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { Settlement } from '../util/settled-elsewhere.ts';
@@ -20,7 +21,7 @@ import { RecentRecords } from './recent-records.ts';
 import { SharedLink } from './shared-link.ts';
 import { ListMemory } from './shared-lists.ts';
 import { type Floor, unknownFloor } from './side-shard.ts';
-import { callUnlessSilent } from './silence.ts';
+import { impatientLink } from './silence.ts';
 
 /** What an isolate remembers of a shard. */
 export interface ShardMemory {
@@ -270,6 +271,22 @@ export function newMemory(): ShardMemory {
   };
 }
 
+/** Calls one replica once. Logs the failure and returns undefined if it does not respond. */
+export async function tryCall<Request, Result>(
+  route: Route,
+  id: number,
+  operation: ReplicaOperation<Request, Result>,
+  request: NoInfer<Request>,
+  timeoutMs: number,
+): Promise<TypedResponse<Result> | undefined> {
+  try {
+    return await call(route.link(id), operation, request, timeoutMs);
+  } catch (error) {
+    logPlatformError(`call to replica ${route.shard}/${id}`, error);
+    return undefined;
+  }
+}
+
 const CALL_MS = 2_000;
 
 /** Asks one replica for `members`; undefined when it does not answer. */
@@ -281,11 +298,8 @@ export async function askMembers(
   suspect = 0,
 ): Promise<(Answer & { members?: Members }) | undefined> {
   try {
-    const body = new TextEncoder().encode(JSON.stringify(request));
-    const operation = suspect === 0 ? 'members' : `members?suspect=${suspect}`;
-    const response = decodeAnswer(await callUnlessSilent(route, id, operation, body, timeoutMs));
-    if (response.status !== 'ok') return response;
-    return { ...response, members: JSON.parse(new TextDecoder().decode(response.payload)) as Members };
+    const response = await call(impatientLink(route, id), OPERATIONS.members, request, timeoutMs, suspect);
+    return response.status === 'ok' ? { ...response, members: response.result() } : response;
   } catch (error) {
     logPlatformError(`members call to replica ${route.shard}/${id}`, error);
     return undefined;

@@ -1,7 +1,6 @@
 import { channelTo, type ReplicaLink } from '../protocol/address.ts';
-import { readBatch, writeBatch } from '../protocol/batch.ts';
 import type { Channel, Keep } from '../protocol/channel.ts';
-import { decodeAnswer } from '../protocol/messages.ts';
+import { OPERATIONS, operationNamed, responseTo } from '../protocol/operations.ts';
 
 /** Calls that follow each other this closely are worth a socket. Leader election renews its lease every 2 s. */
 const BUSY_MS = 3_000;
@@ -14,7 +13,7 @@ export class SharedLink implements ReplicaLink {
   readonly #direct: () => ReplicaLink;
   readonly #channel: Channel;
   /** Passive lists come by the dozen. Those of one microtask share a call. */
-  #batch: { bodies: Uint8Array[]; responses: Promise<Uint8Array[]> } | undefined;
+  #batch: { bodies: Uint8Array[]; responses: Promise<readonly Uint8Array[]> } | undefined;
   #busyUntil = 0;
 
   constructor(direct: () => ReplicaLink, keep: Keep) {
@@ -28,26 +27,29 @@ export class SharedLink implements ReplicaLink {
 
   call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     const now = Date.now();
-    const passive = operation.startsWith('peek');
+    const passive = operationNamed(operation)?.isPassive;
     if (!passive && (now < this.#busyUntil || this.#channel.isOpen)) this.#channel.connect();
     if (!passive) this.#busyUntil = now + BUSY_MS;
     if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs);
-    return operation === 'peeklist' ? this.#list(body, timeoutMs) : this.#direct().call(operation, body, timeoutMs);
+    return operation === OPERATIONS.passiveList.name
+      ? this.#list(body, timeoutMs)
+      : this.#direct().call(operation, body, timeoutMs);
   }
 
   async #list(body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     this.#batch ??= { bodies: [], responses: Promise.resolve().then(() => this.#sendBatch(timeoutMs)) };
     const index = this.#batch.bodies.push(body) - 1;
-    return (await this.#batch.responses)[index] ?? this.#direct().call('peeklist', body, timeoutMs);
+    return (await this.#batch.responses)[index] ?? this.#direct().call(OPERATIONS.passiveList.name, body, timeoutMs);
   }
 
-  async #sendBatch(timeoutMs: number): Promise<Uint8Array[]> {
+  async #sendBatch(timeoutMs: number): Promise<readonly Uint8Array[]> {
     const { bodies } = this.#batch!;
     this.#batch = undefined;
     if (bodies.length === 1) return [];
-    const response = await this.#direct().call('peeklists', writeBatch(bodies), timeoutMs);
-    const { status, payload } = decodeAnswer(response);
+    const operation = OPERATIONS.passiveLists;
+    const response = await this.#direct().call(operation.name, operation.request.encode(bodies), timeoutMs);
+    const { status, result } = responseTo(operation, response);
     // A replica of an earlier release calls the batch malformed.
-    return status === 'ok' ? readBatch(payload) : status === 'malformed' ? [] : bodies.map(() => response);
+    return status === 'ok' ? result() : status === 'malformed' ? [] : bodies.map(() => response);
   }
 }

@@ -2,11 +2,12 @@
 
 import type { ReplicaLink } from '../protocol/address.ts';
 import type { Keep } from '../protocol/channel.ts';
-import { encodeGet } from '../protocol/messages.ts';
+import type { GetRequest } from '../protocol/messages.ts';
+import { type Caller, call, OPERATIONS } from '../protocol/operations.ts';
 import type { Contact } from './contact.ts';
 
-/** The body of the cheapest call that a replica serves. */
-export const NO_KEYS: Uint8Array = encodeGet({ keys: [], consistency: { type: 'any' } });
+/** The cheapest request that a replica serves. */
+export const NO_KEYS: GetRequest = { keys: [], consistency: { type: 'any' } };
 
 const SURVEY_AFTER_MS = 400;
 const POLL_MS = 100;
@@ -26,14 +27,11 @@ class SilentError extends Error {
   }
 }
 
-/** Calls a replica. Throws {@link SilentError} before the timeout if a survey finds it silent. */
-export function callUnlessSilent(
-  route: Replicas,
-  id: number,
-  ...call: Parameters<ReplicaLink['call']>
-): Promise<Uint8Array> {
-  return route.multiRegion ? unlessSilent(route, id, () => noted(route, id, ...call)) : route.link(id).call(...call);
-}
+/** Its calls throw {@link SilentError} before their timeout if a survey finds the replica silent. */
+export const impatientLink = (route: Replicas, id: number): Caller =>
+  route.multiRegion
+    ? { call: (...sent) => unlessSilent(route, id, () => notingLink(route, id).call(...sent)) }
+    : route.link(id);
 
 /** For work that depends on a replica. */
 export function unlessSilent<T>(route: Replicas, id: number, work: () => Promise<T>): Promise<T> {
@@ -55,13 +53,15 @@ export function unlessSilent<T>(route: Replicas, id: number, work: () => Promise
   });
 }
 
-async function noted(route: Replicas, id: number, ...call: Parameters<ReplicaLink['call']>): Promise<Uint8Array> {
-  const response = await route.link(id).call(...call);
-  route.memory.contact.heard(id);
-  return response;
-}
+const notingLink = (route: Replicas, id: number): Caller => ({
+  async call(...sent) {
+    const response = await route.link(id).call(...sent);
+    route.memory.contact.heard(id);
+    return response;
+  },
+});
 
 function pingAll(route: Replicas): void {
-  const pings = Promise.allSettled(route.members.map((id) => noted(route, id, 'peekget', NO_KEYS, PING_MS)));
-  route.keep?.(pings.then(() => undefined));
+  const pings = route.members.map((id) => call(notingLink(route, id), OPERATIONS.passiveGet, NO_KEYS, PING_MS));
+  route.keep?.(Promise.allSettled(pings).then(() => undefined));
 }

@@ -1,5 +1,4 @@
-import { Writer } from '../protocol/bytes.ts';
-import { decodeAnswer } from '../protocol/messages.ts';
+import { call, OPERATIONS } from '../protocol/operations.ts';
 import type { Route } from './route.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -9,12 +8,11 @@ const TIMEOUT_MS = 5_000;
  * not respond.
  */
 export async function sweepReplicas(route: Route, ids: readonly number[], index: number): Promise<number[]> {
-  const body = new Writer(8).f64(index).finish();
-  const calls = await Promise.allSettled(
+  const results = await Promise.allSettled(
     ids.map(async (id) => {
-      const { status, payload } = decodeAnswer(await route.link(id).call('sweep', body, TIMEOUT_MS));
-      return status === 'ok' && payload[0] === 1;
+      const { status, result } = await call(route.link(id), OPERATIONS.sweep, index, TIMEOUT_MS);
+      return status === 'ok' && result();
     }),
   );
-  return calls.flatMap((call, at) => (call.status === 'fulfilled' && call.value ? [] : ids[at]!));
+  return results.flatMap((each, at) => (each.status === 'fulfilled' && each.value ? [] : ids[at]!));
 }

@@ -1,6 +1,7 @@
 import type { Bindings } from './bindings.ts';
 import { Channel, type Keep } from './channel.ts';
 import { decodeAnswer } from './messages.ts';
+import type { Caller } from './operations.ts';
 import { deployedPlacement, type Location, locationOf, placementOf, tenantObject } from './placement.ts';
 import { CALL_HEADER, encodeCallHeader, PROTOCOL_VERSION } from './version.ts';
 import { within } from './within.ts';
@@ -45,9 +46,7 @@ function ownedSlots(env: Bindings): unknown[] | undefined {
 }
 
 /** How to reach one replica. */
-export interface ReplicaLink {
-  /** Posts a body to an operation, `?query` included; rejects when the replica cannot be reached in time. */
-  call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
+export interface ReplicaLink extends Caller {
   /** Opens a WebSocket. */
   upgrade(operation: string, signal: AbortSignal): Promise<Response>;
 }

@@ -59,6 +59,9 @@ export interface Answer {
   payload: Uint8Array;
 }
 
+/** A whole response of one kind. The member exists only for the type checker. */
+export type Encoded<Kind extends 'get' | 'list' | 'policy'> = Uint8Array & { readonly kind?: Kind };
+
 /** Begins an answer that an operation's encoder goes on with. */
 export function answerWriter(leader: number, capacity = 256): Writer {
   return new Writer(capacity).u8(0).varint(leader);
@@ -124,7 +127,7 @@ export function encodeGetAnswer(
   revision: Revision,
   policy: Revision,
   records: readonly (Uint8Array | undefined)[],
-): Uint8Array {
+): Encoded<'get'> {
   const writer = answerWriter(leader, sizeOf(records)).f64(revision).f64(policy).varint(records.length);
   for (const record of records) writeOptional(writer, record);
   return writer.finish();
@@ -204,7 +207,7 @@ export function encodeChangesAnswer(
   revision: Revision,
   policy: Revision,
   { records, removed, more }: { records: readonly Uint8Array[]; removed: readonly string[]; more: boolean },
-): Uint8Array {
+): Encoded<'list'> {
   const writer = answerWriter(leader, sizeOf(records)).f64(revision).f64(policy).u8(CHANGES);
   writer.u8(more ? MORE : LAST).varint(records.length);
   for (const record of records) writer.bytes(record);
@@ -219,7 +222,7 @@ export function encodeListAnswer(
   page:
     | { records: readonly Uint8Array[]; more: boolean; remaining: number | undefined; lastKey?: string | undefined }
     | undefined,
-): Uint8Array {
+): Encoded<'list'> {
   const writer = answerWriter(leader, sizeOf(page?.records ?? []))
     .f64(revision)
     .f64(policy);
@@ -262,7 +265,7 @@ export interface PolicyPage extends Pick<PolicyChanges, 'revision' | 'more'> {
 }
 
 /** Encodes changes of policy. */
-export function encodePolicyAnswer(leader: number, { revision, more, changed }: PolicyPage): Uint8Array {
+export function encodePolicyAnswer(leader: number, { revision, more, changed }: PolicyPage): Encoded<'policy'> {
   const records = [...(changed?.values() ?? [])];
   const writer = answerWriter(leader, sizeOf(records))
     .f64(revision)
@@ -295,8 +298,12 @@ export interface ExpiredProposal {
   expired: number;
 }
 
-/** Encodes the answer to a proposal. */
-export function encodeProposeAnswer(leader: number, policy: Revision, outcome: ProposalOutcome): Uint8Array {
+export interface ProposalReply {
+  policy: Revision;
+  outcome: ProposalOutcome;
+}
+
+export function encodeProposeAnswer(leader: number, { policy, outcome }: ProposalReply): Uint8Array {
   const records = outcome.type === 'done' ? outcome.previous : outcome.type === 'failed' ? [outcome.current] : [];
   const writer = answerWriter(leader, sizeOf(records)).u8(OUTCOMES.indexOf(outcome.type)).f64(policy);
   if (outcome.type === 'failed') writer.varint(outcome.failed);
@@ -323,7 +330,10 @@ export function decodeProposeAnswer(payload: Uint8Array): ProposeResult<number> 
 export type WorkRow = { id: number; loop: WorkItem['loop']; item: string };
 
 /** Encodes outbox rows. */
-export function encodeWorkAnswer(leader: number, rows: readonly WorkRow[], revision: Revision): Uint8Array {
+export function encodeWorkAnswer(
+  leader: number,
+  { rows, revision }: { rows: readonly WorkRow[]; revision: Revision },
+): Uint8Array {
   const writer = answerWriter(leader).varint(rows.length);
   for (const { id, loop, item } of rows) writer.f64(id).u8(LOOPS.indexOf(loop)).string(item);
   return writer.f64(revision).finish();
@@ -341,13 +351,19 @@ export function decodeWorkAnswer(payload: Uint8Array): { rows: WorkRow[]; revisi
   return { rows, revision: reader.done ? undefined : reader.f64() };
 }
 
+interface WorkRequest {
+  limit: number;
+  consistency: Consistency;
+  after?: number | undefined;
+}
+
 /** Earlier releases ignore `notOlderThan`, and confirm every read. */
-export function encodeWork(limit: number, consistency: Consistency, after = 0): Uint8Array {
+export function encodeWork({ limit, consistency, after = 0 }: WorkRequest): Uint8Array {
   const writer = new Writer(16).varint(limit);
   return (consistency.type === 'notOlderThan' ? writer.f64(consistency.revision).f64(after) : writer).finish();
 }
 
-export function decodeWork(body: Uint8Array): { limit: number; consistency: Consistency; after: number } {
+export function decodeWork(body: Uint8Array): WorkRequest {
   const reader = new Reader(body);
   const limit = reader.varint();
   return {

@@ -9,14 +9,19 @@ export interface Precondition {
   revision: Revision;
 }
 
-/** The body of `proposeif`. With an empty proposal the leader only checks. */
-export function encodeConditional(preconditions: readonly Precondition[], proposal: Uint8Array): Uint8Array {
+/** With an empty proposal the leader only checks. */
+interface Conditional {
+  preconditions: readonly Precondition[];
+  proposal: Uint8Array;
+}
+
+export function encodeConditional({ preconditions, proposal }: Conditional): Uint8Array {
   const writer = new Writer(proposal.length + 96 * preconditions.length + 8).varint(preconditions.length);
   for (const { key, revision } of preconditions) writer.string(key).f64(revision);
   return writer.raw(proposal).finish();
 }
 
-export function decodeConditional(body: Uint8Array): { preconditions: Precondition[]; proposal: Uint8Array } {
+export function decodeConditional(body: Uint8Array): Conditional {
   const reader = new Reader(body);
   const preconditions: Precondition[] = [];
   for (let left = reader.varint(); left > 0; left--)

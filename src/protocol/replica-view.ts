@@ -17,7 +17,8 @@ export interface LogPosition {
   term: number;
 }
 
-export function encodeViewList({ revision, unconfirmed }: ReplicaView, request: ListRequest): Uint8Array {
+export function encodeViewList({ view, request }: { view: ReplicaView; request: ListRequest }): Uint8Array {
+  const { revision, unconfirmed } = view;
   const list = encodeList({ ...request, consistency: { type: 'exact', revision } });
   return new Writer(list.length + 16)
     .varint(unconfirmed?.index ?? 0)

@@ -31,15 +31,15 @@ export function decodeSeatRequest(bytes: Uint8Array): SeatRequest {
   return { isolate, claims };
 }
 
-/** Writes the seats granted, in the order of the claims. */
-export function writeGrants(writer: Writer, grants: readonly number[]): Writer {
-  writer.varint(grants.length);
+/** Encodes the seats granted, in the order of the claims. */
+export function encodeGrants(grants: readonly number[]): Uint8Array {
+  const writer = new Writer(32).varint(grants.length);
   for (const seats of grants) writer.varint(seats);
-  return writer;
+  return writer.finish();
 }
 
-/** Reads {@link writeGrants}. Throws RangeError on malformed input. */
-export function readGrants(payload: Uint8Array): number[] {
+/** Throws RangeError on malformed input. */
+export function decodeGrants(payload: Uint8Array): readonly number[] {
   const reader = new Reader(payload);
   const grants: number[] = [];
   for (let left = reader.varint(); left > 0; left--) grants.push(reader.varint());

@@ -157,7 +157,9 @@ describe('binary codec', () => {
           records.map((bytes) => bytes && decodeRecord(bytes).key),
         );
         const done = { type: 'done' as const, revisions: records.map((_, i) => i), previous: records };
-        const proposed = decodeProposeAnswer(decodeAnswer(encodeProposeAnswer(leader, policy, done)).payload);
+        const proposed = decodeProposeAnswer(
+          decodeAnswer(encodeProposeAnswer(leader, { policy, outcome: done })).payload,
+        );
         expect(proposed).toMatchObject({ ok: true, revisions: done.revisions, policyRevision: policy });
         const page = { records: records.filter((bytes) => bytes !== undefined), more: true, remaining: 7 };
         const listed = decodeListAnswer(decodeAnswer(encodeListAnswer(leader, now, policy, page)).payload);

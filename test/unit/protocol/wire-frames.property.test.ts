@@ -1,7 +1,7 @@
 // Frames between Workers and replicas. None of these formats is recursive. Raft frames: test/unit/durable-objects/raft/codec.test.ts.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Reader, Writer } from '../../../src/protocol/bytes.ts';
+import { Reader } from '../../../src/protocol/bytes.ts';
 import * as commands from '../../../src/protocol/commands.ts';
 import { LOOPS } from '../../../src/protocol/control-loops.ts';
 import type { Batch, RecordMeta, Selector } from '../../../src/protocol/keyspace.ts';
@@ -39,15 +39,20 @@ const FORMATS: [decode: (bytes: Uint8Array) => unknown, valid: Uint8Array][] = [
   ],
   [
     messages.decodeProposeAnswer,
-    payload(messages.encodeProposeAnswer(1, 2, { type: 'done', revisions: [3], previous: [record] })),
+    payload(
+      messages.encodeProposeAnswer(1, { policy: 2, outcome: { type: 'done', revisions: [3], previous: [record] } }),
+    ),
   ],
-  [messages.decodeWorkAnswer, payload(messages.encodeWorkAnswer(1, [{ id: 1, loop: LOOPS[0], item: key }], 2))],
-  [messages.decodeWork, messages.encodeWork(10, { type: 'notOlderThan', revision: 2 })],
+  [
+    messages.decodeWorkAnswer,
+    payload(messages.encodeWorkAnswer(1, { rows: [{ id: 1, loop: LOOPS[0], item: key }], revision: 2 })),
+  ],
+  [messages.decodeWork, messages.encodeWork({ limit: 10, consistency: { type: 'notOlderThan', revision: 2 } })],
   [watch.decodeSpec, watch.encodeSpec({ prefix: key, selector, start: { type: 'state', revision: 3, after: key } })],
   [watch.decodeFrame, watch.encodeEvents('events', 3, [{ type: 'deleted', record }])],
   [watch.decodeControl, watch.encodeControl({ type: 'credit', bytes: 1000 })],
   [seats.decodeSeatRequest, seats.encodeSeatRequest({ isolate: 'a', claims: [] })],
-  [seats.readGrants, seats.writeGrants(new Writer(), [1, 200]).finish()],
+  [seats.decodeGrants, seats.encodeGrants([1, 200])],
 ];
 
 test.each(FORMATS.map(([decode, valid]) => ({ name: decode.name, decode, valid })))(

@@ -5,7 +5,7 @@ import { PurgeError } from '../../../keyspace/purge.ts';
 import { MAIN } from '../../../keyspace/shards.ts';
 import { type ShardRef, shardRoute } from '../../../keyspace/tenant-routes.ts';
 import { isFenced } from '../../../protocol/group.ts';
-import type { Standing } from '../../../protocol/recovery.ts';
+import { OPERATIONS } from '../../../protocol/operations.ts';
 import { CLUSTERS_PATH, type ClusterObject, lostReplicas, withLostReplicas } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import { callSystem } from '../lifecycle/objects.ts';
@@ -21,10 +21,10 @@ async function fencedReplicas({ env }: Deployment, ref: ShardRef): Promise<numbe
   // A group of several that has all its first members was never recovered.
   if (ref.members.length > 1 && Math.max(...ref.members) <= ref.members.length) return [];
   const route = shardRoute(env, ref);
-  const responses = await Promise.all(ref.members.map((id) => peek(route, id, 'standing', new Uint8Array())));
+  const responses = await Promise.all(ref.members.map((id) => peek(route, id, OPERATIONS.standing, undefined)));
   return responses.flatMap((response) => {
     if (response?.status !== 'ok') return [];
-    const recovery = (JSON.parse(new TextDecoder().decode(response.payload)) as Standing).group?.recovery;
+    const recovery = response.result().group?.recovery;
     const ids = Array.from({ length: recovery?.fencedThrough ?? 0 }, (_, index) => index + 1);
     return ids.filter((id) => isFenced(recovery, id, undefined));
   });

@@ -9,8 +9,8 @@ import {
   type StateChunk,
   type StateRow,
 } from '../../../../durable-objects/replica/chunks.ts';
-import { decodeRowRequest, encodeRowRequest } from '../../../../durable-objects/replica/repair.ts';
 import { decodeReport, encodeReport } from '../../../../durable-objects/replica/reports.ts';
+import { ROW_REQUEST } from '../../../../src/protocol/operation-codecs.ts';
 
 const uint = fc.oneof(fc.nat({ max: 300 }), fc.maxSafeNat());
 const ids = fc.array(uint, { maxLength: 4 });
@@ -95,7 +95,7 @@ describe('what replicas send each other beside messages', () => {
   it('requests for rows come back as they were', () => {
     fc.assert(
       fc.property(fc.record({ place: fc.constantFrom('versions', 'log'), id: uint }), (request) => {
-        expect(decodeRowRequest(encodeRowRequest(request))).toEqual(request);
+        expect(ROW_REQUEST.decode(ROW_REQUEST.encode(request))).toEqual(request);
       }),
     );
   });

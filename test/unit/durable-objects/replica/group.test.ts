@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DamagedError } from '../../../../durable-objects/replica/damage.ts';
-import { OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
+import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
 import { decodeReport, encodeReport } from '../../../../durable-objects/replica/reports.ts';
 import { decodeCommand, encodeEntry, FORMAT, type Format, KIND } from '../../../../src/protocol/commands.ts';
 import { decodeAnswer } from '../../../../src/protocol/messages.ts';
@@ -128,7 +128,7 @@ describe('a follower asked to propose by a Worker that could not reach the leade
     const leader = (await group.leader()).status().id;
     const follower = group.members.get(IDS.find((id) => id !== leader)!)!.driver;
     const body = group.encode(putBatch('/registry/pods/n/forwarded'));
-    const answer = OPERATIONS.get('propose')!(follower, body, suspect || leader);
+    const answer = DRIVER_OPERATIONS.get('propose')!(follower, body, suspect || leader);
     return { leader, answer };
   };
 
@@ -147,7 +147,7 @@ describe('a follower asked to propose by a Worker that could not reach the leade
     await write(group, 1);
     group.members.delete((await group.leader()).status().id);
     const follower = [...group.members.values()][0]!.driver;
-    const answer = OPERATIONS.get('propose')!(follower, group.encode(putBatch('/k')), follower.leader);
+    const answer = DRIVER_OPERATIONS.get('propose')!(follower, group.encode(putBatch('/k')), follower.leader);
     await expect(answer).rejects.toMatchObject({ status: 'unknown' });
   });
 

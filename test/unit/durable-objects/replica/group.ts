@@ -1,5 +1,5 @@
 import { Driver } from '../../../../durable-objects/replica/driver.ts';
-import { OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
+import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
 import { RaftLog } from '../../../../durable-objects/replica/raft-log.ts';
 import type { Sql } from '../../../../durable-objects/replica/sql.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
@@ -55,7 +55,7 @@ export class Group {
       forward: async (leader, proposal) => {
         const other = this.members.get(leader);
         if (other === undefined) throw new Error('not reachable');
-        return OPERATIONS.get('propose')!(other.driver, proposal, 0);
+        return DRIVER_OPERATIONS.get('propose')!(other.driver, proposal, 0);
       },
       fail: (error) => {
         this.failures.set(id, error);

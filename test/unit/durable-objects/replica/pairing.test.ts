@@ -1,6 +1,6 @@
 /** The replica's side of the pair rules, in cases that need exact control of the messages. */
 import { expect, it } from 'vitest';
-import { OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
+import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
 import { PAIRS } from '../../../../durable-objects/replica/reports.ts';
 import { encodeProposal, proposalId } from '../../../../src/protocol/commands.ts';
 import { decodeAnswer, decodeProposeAnswer } from '../../../../src/protocol/messages.ts';
@@ -18,7 +18,7 @@ async function spreadGroup() {
   while (!driver(1).isLeader) await group.put(KEY);
   await group.put(KEY);
   const start = (id: number, operation: string, body: Uint8Array) =>
-    OPERATIONS.get(operation)!(driver(id), body, 0).then(
+    DRIVER_OPERATIONS.get(operation)!(driver(id), body, 0).then(
       (response) => decodeProposeAnswer(decodeAnswer(response).payload),
       (refusal) => refusal.status,
     );
@@ -72,7 +72,7 @@ it('a precondition waits for a write that a follower has acknowledged', async ()
   void start(1, 'propose', write);
   expect(await serve(2, 'outcome', encodeProposalHead(write))).toMatchObject({ ok: true });
   const checks = [KEY, '/registry/a/'].map((key) =>
-    start(1, 'proposeif', encodeConditional([{ key, revision }], proposal(ROLE))),
+    start(1, 'proposeif', encodeConditional({ preconditions: [{ key, revision }], proposal: proposal(ROLE) })),
   );
   await group.pass(20);
   slow.resolve();
@@ -82,12 +82,21 @@ it('a precondition waits for a write that a follower has acknowledged', async ()
 it('a precondition is checked after minutes without a write', async () => {
   const { group, serve, proposal } = await spreadGroup();
   group.now += 200_000;
-  expect(await serve(1, 'proposeif', encodeConditional([{ key: KEY, revision: 0 }], proposal(ROLE)))).toBe('stale');
+  expect(
+    await serve(
+      1,
+      'proposeif',
+      encodeConditional({ preconditions: [{ key: KEY, revision: 0 }], proposal: proposal(ROLE) }),
+    ),
+  ).toBe('stale');
 });
 
 it('the retry of a write that has changed what it read gets the first outcome', async () => {
   const { driver, serve, proposal } = await spreadGroup();
-  const body = encodeConditional([{ key: '/registry/a/', revision: driver(1).state.scalars.revision }], proposal(KEY));
+  const body = encodeConditional({
+    preconditions: [{ key: '/registry/a/', revision: driver(1).state.scalars.revision }],
+    proposal: proposal(KEY),
+  });
   const first = await serve(1, 'proposeif', body);
   expect([first.ok, await serve(1, 'proposeif', body)]).toEqual([true, first]);
 });

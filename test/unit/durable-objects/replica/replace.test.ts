@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { IdentityStore } from '../../../../durable-objects/replica/identity.ts';
-import { OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
+import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
 import { Refusal } from '../../../../durable-objects/replica/refusal.ts';
 import { serveMembers } from '../../../../durable-objects/replica/serve-members.ts';
 import { migrate } from '../../../../durable-objects/replica/sql.ts';
@@ -25,7 +25,7 @@ function routeOf(group: Group, places: number): Route {
       const driver = group.members.get(id)?.driver;
       if (driver === undefined) return encodeFailure('notReplica', 0);
       try {
-        return (await OPERATIONS.get(operation)!(driver, body, 0)).slice();
+        return (await DRIVER_OPERATIONS.get(operation)!(driver, body, 0)).slice();
       } catch (error) {
         if (error instanceof Refusal) return encodeFailure(error.status, driver.leader);
         throw error;
