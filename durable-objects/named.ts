@@ -2,8 +2,10 @@
  * An object's name says which cluster it belongs to. One that is started by its id, as by the dashboard's Data Studio, has
  * none for as long as it stays in memory. https://developers.cloudflare.com/durable-objects/api/id/#name
  */
+
 import { DurableObject } from 'cloudflare:workers';
 import { logLimited, NAMELESS } from '../src/protocol/platform-errors.ts';
+import { backoff } from '../src/util/delay.ts';
 
 /** The runtime gives up an alarm after six retries. */
 const MAX_ALARM_RESETS = 3;
@@ -45,7 +47,7 @@ class Nameless extends DurableObject<unknown> {
     namelessAlarms.set(id, earlier + 1);
     if (earlier < MAX_ALARM_RESETS) this.#reset();
     logLimited('alarm', `object ${id} was started without its name, and its work waits for the next request`);
-    const delay = Math.min(FIRST_DELAY_MS * 2 ** (earlier - MAX_ALARM_RESETS), MAX_DELAY_MS);
+    const delay = backoff(FIRST_DELAY_MS, earlier - MAX_ALARM_RESETS, MAX_DELAY_MS);
     await this.ctx.storage.setAlarm(Date.now() + delay);
   }
 

@@ -1,3 +1,5 @@
+import { sleep } from '../../src/util/delay.ts';
+
 const POLL_MS = 50;
 /** After this many polls a trial loses its turn: it is slow, or its object was reset. */
 const PATIENCE = 200;
@@ -19,8 +21,7 @@ export class TrialQueue {
     this.#trials.add(trial);
     try {
       for (let ahead = this.#ahead(trial); ahead !== undefined; ahead = this.#ahead(trial)) {
-        for (let polls = 0; polls < PATIENCE && this.#trials.has(ahead); polls++)
-          await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+        for (let polls = 0; polls < PATIENCE && this.#trials.has(ahead); polls++) await sleep(POLL_MS);
         this.#trials.delete(ahead);
       }
       return await work();

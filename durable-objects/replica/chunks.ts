@@ -8,6 +8,7 @@
 
 import { Reader, Writer } from '../../src/protocol/bytes.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
+import { jsonBytes } from '../../src/util/json-bytes.ts';
 import { checksum } from '../keyspace/checksum.ts';
 import type { Answered } from '../keyspace/outcomes.ts';
 import type { Scalars, Version, WorkRow } from '../keyspace/storage.ts';
@@ -69,7 +70,7 @@ export interface StateChunk {
 
 /** Encodes a request for a chunk. */
 export function encodeStateRequest(request: StateRequest): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify(request));
+  return jsonBytes(request);
 }
 
 /** Reverses {@link encodeStateRequest}. Throws RangeError on anything else. */

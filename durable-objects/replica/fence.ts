@@ -1,6 +1,8 @@
 /** Keeps replicas of different groups apart, and ends those that a recovery has left behind. */
+
 import { type GroupTag, isFenced, isForeign, isRelated, tagOf } from '../../src/protocol/group.ts';
 import type { Forwarding, Identity } from '../../src/protocol/join.ts';
+import { forwardingIn } from '../../src/protocol/join.ts';
 import { decodeAnswer, encodeFailure, STATUSES } from '../../src/protocol/messages.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import type { Driver } from './driver.ts';
@@ -20,9 +22,8 @@ export function rejectStranger(driver: Driver, peer: number, tag: GroupTag | und
 /** The recovered group, if a peer's response says that this replica was left behind. */
 export function successorIn(response: Uint8Array, { id, group }: Identity): Forwarding | undefined {
   if (response[0] !== NOT_REPLICA) return undefined;
-  const { payload } = decodeAnswer(response);
-  if (payload.length === 0) return undefined;
-  const forwarding = JSON.parse(new TextDecoder().decode(payload)) as Forwarding;
+  const forwarding = forwardingIn(decodeAnswer(response));
+  if (forwarding === undefined) return undefined;
   return isRelated(group, forwarding.group) && isFenced(forwarding.group?.recovery, id, tagOf(group))
     ? forwarding
     : undefined;

@@ -1,4 +1,5 @@
 import { isRetryable, logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { backoff } from '../../src/util/delay.ts';
 import { elapsedSince } from '../../src/util/elapsed.ts';
 import type { LoopsLink } from './loops-link.ts';
 
@@ -94,7 +95,7 @@ export class LoopNotifier {
   async #backOff(link: Link, error: unknown): Promise<void> {
     this.#failures = (this.#failures + 1) % MAX_FAILURES;
     if (this.#failures === 0) return;
-    await scheduler.wait((isRetryable(error) ? RETRYABLE_DELAY_MS : DELAY_MS) * 2 ** (this.#failures - 1));
+    await scheduler.wait(backoff(isRetryable(error) ? RETRYABLE_DELAY_MS : DELAY_MS, this.#failures - 1));
     this.#due ??= link;
   }
 

@@ -1,3 +1,4 @@
+import { backoff } from '../../src/util/delay.ts';
 import type { RawNode } from '../raft/node.ts';
 import type { RoundTrips } from './round-trips.ts';
 
@@ -64,7 +65,7 @@ export class PreferredLeader {
     if (probation.id !== id) return false;
     probation.heardAt = now;
     if (now - this.#transferredAt > FORGET_MS) this.#transfers = 0;
-    if (now - probation.since < Math.min(PROBATION_MS * 2 ** this.#transfers, MAX_PROBATION_MS)) return false;
+    if (now - probation.since < backoff(PROBATION_MS, this.#transfers, MAX_PROBATION_MS)) return false;
     this.#probation = undefined;
     if (!this.#isReady(probation)) return false;
     this.#transfers++;

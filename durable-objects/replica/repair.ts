@@ -4,6 +4,7 @@
  */
 
 import type { RowRequest } from '../../src/protocol/operation-codecs.ts';
+import { sleep } from '../../src/util/delay.ts';
 import type { Version } from '../keyspace/storage.ts';
 import { decodeEntry, encodeEntry } from '../raft/codec.ts';
 import type { Entry } from '../raft/types.ts';
@@ -59,7 +60,7 @@ export async function repair(
 
 /** Yields between steps, since other objects share the isolate. A restart before the last step starts over. */
 async function repairLive(sql: Sql, id: number, transaction: (write: () => void) => void): Promise<void> {
-  for (let after: number | undefined = 0; ; await new Promise((resolve) => setTimeout(resolve, 0))) {
+  for (let after: number | undefined = 0; ; await sleep(0)) {
     transaction(() => {
       after = rebuildLive(sql, after!);
       if (after === undefined) forgetDamage(sql, 'live', id);

@@ -1,4 +1,5 @@
-import { decodeLayout, LAYOUT_KEY, type Layout } from '../../src/protocol/layout.ts';
+import { parseJson } from '../../src/protocol/json-record.ts';
+import { LAYOUT_KEY, type Layout } from '../../src/protocol/layout.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import type { StateMachine } from '../keyspace/state.ts';
 
@@ -14,7 +15,7 @@ export class StoredLayout {
   get current(): Layout | undefined {
     if (this.#cached === undefined) {
       const record = this.#state().get(LAYOUT_KEY)?.record;
-      this.#cached = { layout: record && decodeLayout(decodeRecord(record).value) };
+      this.#cached = { layout: parseJson<Layout>(record && decodeRecord(record)) };
     }
     return this.#cached.layout;
   }

@@ -2,6 +2,7 @@ import { compareViews, isRelated } from '../../src/protocol/group.ts';
 import type { Forwarding, PurgeRequest, Tombstone } from '../../src/protocol/join.ts';
 import { encodeFailure } from '../../src/protocol/messages.ts';
 import { concatBytes } from '../../src/util/bytes.ts';
+import { jsonBytes } from '../../src/util/json-bytes.ts';
 import type { Driver } from './driver.ts';
 import { IdentityStore } from './identity.ts';
 import type { Refusal } from './refusal.ts';
@@ -42,5 +43,5 @@ export function forwardingOf(driver: Driver): Forwarding {
 }
 
 function withForwarding(failure: Uint8Array, forwarding: Forwarding): Uint8Array {
-  return concatBytes([failure, new TextEncoder().encode(JSON.stringify(forwarding))]);
+  return concatBytes([failure, jsonBytes(forwarding)]);
 }

@@ -1,4 +1,5 @@
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { backoff } from '../../src/util/delay.ts';
 import type { Documents } from './documents.ts';
 
 const MAX_QUEUE_BYTES = 256 << 20;
@@ -43,7 +44,7 @@ export class AuditQueue {
   get delay(): number | undefined {
     const { head, tail, attempts } = this.#cursor();
     if (head === tail) return undefined;
-    return attempts === 0 ? 0 : Math.min(MAX_BACKOFF_MS, FIRST_BACKOFF_MS * 2 ** (attempts - 1));
+    return attempts === 0 ? 0 : backoff(FIRST_BACKOFF_MS, attempts - 1, MAX_BACKOFF_MS);
   }
 
   push(events: string[], now: number): void {

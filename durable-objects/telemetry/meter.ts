@@ -1,6 +1,7 @@
 import { HISTORY_SECONDS, INTERVAL_SECONDS } from '../../src/protocol/activity.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import type { Footprint, Reading, ShardMap, Traffic, UsageReport } from '../../src/protocol/usage.ts';
+import { backoff } from '../../src/util/delay.ts';
 
 /** Least time between two readings. */
 const PERIOD_MS = 60_000;
@@ -90,7 +91,7 @@ function nextDelay(
   failures: number,
   now: number,
 ): number | undefined {
-  if (footprint === undefined) return failures > MAX_FAILURES ? undefined : PERIOD_MS * 2 ** (failures - 1);
+  if (footprint === undefined) return failures > MAX_FAILURES ? undefined : backoff(PERIOD_MS, failures - 1);
   if (footprint.writes !== before.footprint?.writes) return PERIOD_MS;
   const mayShrink = footprint.storedBytes > COMPACTED_BYTES * footprint.replicas;
   return mayShrink && now - before.readAt < COMPACTION_MS ? COMPACTION_MS : undefined;

@@ -4,6 +4,7 @@ import { SERVER_USER, type TenantUid } from '../machinery/api/identity.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import type { TelemetryClient } from '../protocol/telemetry.ts';
+import { sleep } from '../util/delay.ts';
 import { documentCache } from './aggregation/documents.ts';
 import { createApp, createLoopbackApp } from './app.ts';
 import { Auditor } from './audit/index.ts';
@@ -25,7 +26,7 @@ import { TENANCY_GROUP } from './tenants/cluster-resource.ts';
 
 const clock = {
   now: () => Date.now(),
-  sleep: (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms)),
+  sleep,
 };
 
 type Keep = (work: Promise<unknown>) => void;

@@ -1,6 +1,8 @@
 /** How long an item waits after a run that did not finish it. */
+
 import type { Controller } from '../protocol/control-loops.ts';
 import type { WorkItem } from '../protocol/keyspace.ts';
+import { backoff } from '../util/delay.ts';
 
 type Queue = Controller | WorkItem['loop'];
 
@@ -36,7 +38,7 @@ export interface Retry {
 /** `tries` counts from 1. An item that `waits` is woken by writes, so its timer is only a backstop. */
 export function retryOf(loop: Queue, tries: number, waits: boolean, now: number): Retry {
   const ceiling = CEILINGS_MS[loop] ?? RARE_MS;
-  const doubled = FIRST_DELAY_MS * 2 ** (tries - 1);
+  const doubled = backoff(FIRST_DELAY_MS, tries - 1);
   const isPatient = !waits && ceiling < RARE_MS && tries * ceiling <= PATIENCE_MS;
   const delay = isPatient ? Math.min(doubled, ceiling) : doubled;
   // Rare retries share their times, so that many stuck items wake the cluster no more often than one.

@@ -10,6 +10,7 @@ import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
 import { LOCAL_INGRESS_DOMAIN, labelBelow } from '../machinery/meta/ingress.ts';
 import type { Store, WatchStream } from '../protocol/keyspace.ts';
 import { FIRST_RUNNING } from '../protocol/launcher.ts';
+import { sleep } from '../util/delay.ts';
 import { observer } from './observer.ts';
 
 type Note = () => void;
@@ -53,7 +54,7 @@ export class RunningCluster {
     if (this.#first === undefined) queueMicrotask(this.#endTurn);
     this.#first ??= name;
     // The requests of one batch would advance in lockstep, and the last would be blamed.
-    if (name !== this.#first) return new Promise((next) => setTimeout(next, 0)).then(() => this.serve(request, serve));
+    if (name !== this.#first) return sleep(0).then(() => this.serve(request, serve));
     return serve(this.begin(name, request));
   }
 

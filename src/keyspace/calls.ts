@@ -20,6 +20,7 @@ import {
 import { isOverloaded, isRetryable, logPlatformError } from '../protocol/platform-errors.ts';
 import { noteSpendingLimit } from '../protocol/spending-limit.ts';
 import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../protocol/storage-fault.ts';
+import { backoff } from '../util/delay.ts';
 import { elapsedSince } from '../util/elapsed.ts';
 import { ResponseTooLargeError } from './bounded-get.ts';
 import { noteLatency } from './nearby.ts';
@@ -239,7 +240,7 @@ export class Calls {
 
   #backOff(failures: number): Promise<void> {
     const { random, sleep } = this.#surroundings;
-    const ceiling = Math.min(MAX_BACKOFF_MS, BACKOFF_MS * 2 ** failures);
+    const ceiling = backoff(BACKOFF_MS, failures, MAX_BACKOFF_MS);
     return sleep(ceiling / 2 + (random() * ceiling) / 2);
   }
 }

@@ -1,14 +1,10 @@
 import { atRevision } from '../protocol/at-revision.ts';
-import { type Keyspace, type Operation, PLAIN_META } from '../protocol/keyspace.ts';
-import { decodeLayout, encodeLayout, LAYOUT_KEY, type Layout } from '../protocol/layout.ts';
+import { putJson, readJson } from '../protocol/json-record.ts';
+import type { Keyspace, Operation } from '../protocol/keyspace.ts';
+import { LAYOUT_KEY, type Layout } from '../protocol/layout.ts';
 import type { Location } from '../protocol/placement.ts';
 
-export const putLayout = (layout: Layout): Operation => ({
-  type: 'put',
-  key: LAYOUT_KEY,
-  value: encodeLayout(layout),
-  meta: PLAIN_META,
-});
+export const putLayout = (layout: Layout): Operation => putJson(LAYOUT_KEY, layout);
 
 /** Reads and changes the {@link Layout} record of one shard. */
 export class LayoutStore {
@@ -27,11 +23,10 @@ export class LayoutStore {
   async update<T extends Layout | undefined>(change: (layout: Layout | undefined) => T): Promise<T> {
     const key = LAYOUT_KEY;
     for (;;) {
-      const [record] = (await this.#shard.get([key], { type: 'linearizable' })).records;
-      const before = record && decodeLayout(record.value);
+      const { value: before, revision } = (await readJson<Layout>(this.#shard, key)) ?? {};
       const after = change(before);
       if (after === undefined || JSON.stringify(after) === JSON.stringify(before)) return after;
-      const condition = atRevision(key, record?.modRevision);
+      const condition = atRevision(key, revision);
       if ((await this.#shard.propose({ conditions: [condition], operations: [putLayout(after)] })).ok) return after;
     }
   }

@@ -1,5 +1,7 @@
 /** Reads a collection in byte-bounded pages, under the isolate's memory budget. */
+
 import type { Keyspace, ListPage, ListRequest, StoredRecord } from '../protocol/keyspace.ts';
+import { sleep } from '../util/delay.ts';
 import { isolateMemory, type MemoryBudget, type Reservation } from '../util/memory-budget.ts';
 
 export const PAGE_BYTES = 1 << 20;
@@ -55,7 +57,7 @@ export function requestAfter(request: ListRequest, page: ListPage, snapshot = tr
 }
 
 /** A call to a replica in the same process can complete without the runtime polling its sockets; a timer cannot. */
-export const yieldToOthers = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 0));
+export const yieldToOthers = (): Promise<void> => sleep(0);
 
 export class Pages implements AsyncIterableIterator<ListPage, undefined> {
   readonly #keyspace: Pick<Keyspace, 'list'>;

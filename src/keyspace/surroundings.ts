@@ -1,3 +1,5 @@
+import { sleep } from '../util/delay.ts';
+
 /** What the client takes from its surroundings, so that tests may replace it. */
 export interface Surroundings {
   now(): number;
@@ -8,5 +10,5 @@ export interface Surroundings {
 export const WORKER: Surroundings = {
   now: () => Date.now(),
   random: () => Math.random(),
-  sleep: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+  sleep,
 };

@@ -1,5 +1,7 @@
 /** The frames of one watch socket on their way to the reader, under the memory budget. */
+
 import { FRAME_BYTES, WATCH_WINDOW } from '../protocol/watch.ts';
+import { sleep } from '../util/delay.ts';
 import { type MemoryBudget, MemoryExhaustedError, type Reservation } from '../util/memory-budget.ts';
 
 /** This much is accepted even when the budget is full, so that small events never wait for large ones. */
@@ -87,7 +89,7 @@ export class WatchInbox {
         granted.release();
       } catch (error) {
         if (!(error instanceof MemoryExhaustedError)) throw error;
-        await new Promise((resolve) => setTimeout(resolve, READER_GRACE_MS));
+        await sleep(READER_GRACE_MS);
       }
     }
   }

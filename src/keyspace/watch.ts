@@ -8,6 +8,7 @@ import {
 } from '../protocol/keyspace.ts';
 import { isOverloaded } from '../protocol/platform-errors.ts';
 import { decodeFrame, encodeControl, WATCH_WINDOW, type WatchStart } from '../protocol/watch.ts';
+import { backoff } from '../util/delay.ts';
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { Freshness } from './freshness.ts';
 import { locateReplicas } from './nearest.ts';
@@ -165,7 +166,7 @@ class ReplicaWatch implements WatchStream, SocketListener {
           throw (
             lossOf(this.#route, now()) ?? new UnavailableError('no replica could serve the watch', { cause: error })
           );
-        const ceiling = Math.min(MAX_BACKOFF_MS, 20 * 2 ** failures);
+        const ceiling = backoff(20, failures, MAX_BACKOFF_MS);
         await sleep(random() * ceiling);
       }
     }

@@ -3,7 +3,9 @@
  *
  *     format u8 (1) | terminating u8 | data key id u32 | nonce (12) | AES-256-GCM ciphertext | tag (16)
  */
+
 import { Buffer } from 'node:buffer';
+import { parseJsonBytes } from '../util/json-bytes.ts';
 
 /** Values below this prefix are encrypted like Secrets. Their first byte must not be {@link FORMAT}. */
 const ENCRYPTED_PREFIX = '/gunwale/encrypted/';
@@ -44,6 +46,6 @@ export const dataKeyIdOf = (value: Uint8Array): number =>
 export function isTerminating(value: Uint8Array): boolean {
   if (value[0] === FORMAT) return value[1] === 1;
   if (!Buffer.from(value.buffer, value.byteOffset, value.length).includes('"deletionTimestamp"')) return false;
-  const object = JSON.parse(new TextDecoder().decode(value)) as { metadata?: { deletionTimestamp?: string } };
+  const object = parseJsonBytes<{ metadata?: { deletionTimestamp?: string } }>(value);
   return object.metadata?.deletionTimestamp !== undefined;
 }

@@ -3,8 +3,11 @@
  * The epoch is the revision of a policy record, so every check of the policy revision also covers it.
  * Only a request's first write compares clocks, and skew matters only if it exceeds the duration of the restore.
  */
+
+import { parseJsonBytes } from '../util/json-bytes.ts';
 import { atRevision } from './at-revision.ts';
-import { type Condition, type Operation, PLAIN_META, type Revision, type StoredRecord } from './keyspace.ts';
+import { putJson } from './json-record.ts';
+import type { Condition, Operation, Revision, StoredRecord } from './keyspace.ts';
 
 export const EPOCH_KEY = '/gunwale/settings/epoch';
 /** On a call of the control loops: the epoch in which its work began. */
@@ -19,18 +22,15 @@ export interface Epoch {
 
 export const FIRST_EPOCH: Epoch = { revision: 0, beganAt: -Infinity };
 
-/** It goes in a batch that also writes the settings, which makes requests in progress notice it. */
-export const beginEpoch = (beganAt: number): Operation => ({
-  type: 'put',
-  key: EPOCH_KEY,
-  // Earlier releases parse it as a policy object, and ignore it for having no kind.
-  value: new TextEncoder().encode(JSON.stringify({ beganAt })),
-  meta: PLAIN_META,
-});
+/**
+ * It goes in a batch that also writes the settings, which makes requests in progress notice it. Earlier releases parse it as
+ * a policy object, and ignore it for having no kind.
+ */
+export const beginEpoch = (beganAt: number): Operation => putJson(EPOCH_KEY, { beganAt });
 
 export const parseEpoch = ({ value, modRevision }: StoredRecord): Epoch => ({
   revision: modRevision,
-  beganAt: (JSON.parse(new TextDecoder().decode(value)) as Pick<Epoch, 'beganAt'>).beganAt,
+  beganAt: parseJsonBytes<Pick<Epoch, 'beganAt'>>(value).beganAt,
 });
 
 export const inEpoch = (revision: Revision): Condition => atRevision(EPOCH_KEY, revision === 0 ? undefined : revision);

@@ -1,4 +1,5 @@
 /** How an empty object becomes a replica: rare, hence JSON. */
+import { parseJsonBytes } from '../util/json-bytes.ts';
 import type { Group } from './group.ts';
 
 /**
@@ -18,7 +19,7 @@ export interface Forwarding {
 
 /** What a refusal says of the group's voters, if anything. */
 export function forwardingIn({ status, payload }: { status: string; payload: Uint8Array }): Forwarding | undefined {
-  return status === 'ok' || payload.length === 0 ? undefined : JSON.parse(new TextDecoder().decode(payload));
+  return status === 'ok' || payload.length === 0 ? undefined : parseJsonBytes<Forwarding>(payload);
 }
 
 /** All that a purged replica keeps. */

@@ -1,4 +1,3 @@
-/** The record in which a shard keeps the locations of its replicas. `default` has none until it is first moved. */
 import { type Location, locationOf, type Placement } from './placement.ts';
 
 export const LAYOUT_KEY = '/gunwale/layout';
@@ -13,9 +12,6 @@ export interface Layout {
   /** Members up to this id are to be replaced even where they are in the right location. */
   replaceThrough?: number;
 }
-
-export const encodeLayout = (layout: Layout): Uint8Array => new TextEncoder().encode(JSON.stringify(layout));
-export const decodeLayout = (value: Uint8Array): Layout => JSON.parse(new TextDecoder().decode(value)) as Layout;
 
 /** In ascending order. */
 export const recordedIds = (layout: Layout | undefined): number[] => Object.keys(layout?.locations ?? {}).map(Number);

@@ -2,6 +2,7 @@
  * Which ControlLoops object runs a cluster's controllers. The record is policy, so every check of the policy revision also
  * fences the earlier generations.
  */
+import { parseJson, putJson } from './json-record.ts';
 import { type Condition, type Keyspace, type Operation, PLAIN_META, type StoredRecord } from './keyspace.ts';
 import type { Location } from './placement.ts';
 
@@ -21,14 +22,12 @@ export const FIRST_GENERATION: Generation = { number: 0, startedAt: 0 };
 
 /** Earlier releases parse it as a policy object, and ignore it for having no kind. */
 export const putGeneration = (generation: Generation): Operation => ({
-  type: 'put',
-  key: GENERATION_KEY,
-  value: new TextEncoder().encode(JSON.stringify(generation)),
+  ...putJson(GENERATION_KEY, generation),
   meta: { ...PLAIN_META, fields: { number: String(generation.number) } },
 });
 
 export const parseGeneration = (record: Pick<StoredRecord, 'value'> | undefined): Generation =>
-  record === undefined ? FIRST_GENERATION : (JSON.parse(new TextDecoder().decode(record.value)) as Generation);
+  parseJson<Generation>(record) ?? FIRST_GENERATION;
 
 export const readGeneration = async (keyspace: Keyspace): Promise<number> =>
   parseGeneration((await keyspace.get([GENERATION_KEY], { type: 'linearizable' })).records[0]).number;

@@ -3,6 +3,7 @@
  * as many bytes unread as the receiver has granted, so a stalled stream blocks no other and holds bounded memory.
  */
 
+import { jsonBytes, parseJsonBytes } from '../util/json-bytes.ts';
 import type { CallOptions } from './tunnel.ts';
 
 const TYPES = ['open', 'head', 'data', 'end', 'reset', 'credit', 'ack'] as const;
@@ -73,7 +74,7 @@ export class Stream {
   }
 
   sendHead(head: object): void {
-    if (!this.#finished) this.#send('head', encoder.encode(JSON.stringify(head)));
+    if (!this.#finished) this.#send('head', jsonBytes(head));
   }
 
   /** Sends the chunks as the peer grants credit, then ends this direction. A failure of the source resets the stream. */
@@ -192,7 +193,7 @@ export class Multiplexer {
   open(head: object): Stream {
     this.#nextId = (this.#nextId + 1) >>> 0;
     const stream = this.#add(this.#nextId, head);
-    this.#send(this.#nextId, 'open', encoder.encode(JSON.stringify(head)));
+    this.#send(this.#nextId, 'open', jsonBytes(head));
     return stream;
   }
 
@@ -245,7 +246,7 @@ function uint32(bytes: Uint8Array, at: number): number {
 
 function parseHead(payload: Uint8Array): unknown {
   try {
-    return JSON.parse(decoder.decode(payload));
+    return parseJsonBytes(payload);
   } catch {
     throw new ProtocolError('a head is not JSON');
   }

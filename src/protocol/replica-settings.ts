@@ -1,5 +1,7 @@
 /** The settings that replicas use. The full schema would load the API server into their isolates. */
+
 import * as v from 'valibot';
+import { jsonBytes } from '../util/json-bytes.ts';
 
 export const DEFAULT_COMPACTION_SECONDS = 300;
 /** The default storage quota, and the largest on Cloudflare. The rest of an object's 10 GB is room for deletions. */
@@ -27,7 +29,7 @@ export function replicaSettings(config = '{}'): StorageLimits & { together: bool
 }
 
 export function encodeStorageLimits({ compactionIntervalSeconds, storageQuotaBytes }: StorageLimits): Uint8Array {
-  return new TextEncoder().encode(JSON.stringify({ compactionIntervalSeconds, storageQuotaBytes }));
+  return jsonBytes({ compactionIntervalSeconds, storageQuotaBytes });
 }
 
 /** Events may take a database to this share of its quota. The rest is kept for the other resources. */

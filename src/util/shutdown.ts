@@ -1,4 +1,5 @@
 /** The steps of a graceful shutdown inside the isolate. Only `gunwale start` announces one; Cloudflare gives no notice. */
+import { sleep } from './delay.ts';
 import { settledElsewhere } from './settled-elsewhere.ts';
 
 /** With a grace period, watches end at least this fast, as in kube-apiserver. */
@@ -47,7 +48,7 @@ export class Shutdown {
     let count = 0;
     for (const end of this.#watches) {
       end();
-      if (++count % perStep === 0) await new Promise((resolve) => setTimeout(resolve, 1000 / STEPS_PER_SECOND));
+      if (++count % perStep === 0) await sleep(1000 / STEPS_PER_SECOND);
     }
   }
 

@@ -2,6 +2,7 @@ import { at, mapOf, objectAt, objectsAt, text } from '../../machinery/api/fields
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
 import { plainError } from '../../machinery/status/status.ts';
+import { sleep } from '../../util/delay.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { secretNames } from '../authz/node-relations.ts';
 import type { Attributes, Plugin, RequestContext } from '../context/context.ts';
@@ -31,7 +32,7 @@ async function accountOf(attributes: Attributes, name: string): Promise<KubeObje
   const known = found.get(ctx);
   if (known?.metadata.name === name && known.metadata.namespace === namespace) return known;
   for (let attempt = 1; attempt <= (name === DEFAULT ? ATTEMPTS : 1); attempt++) {
-    if (attempt > 1) await new Promise((resolve) => setTimeout(resolve, WAIT_MS));
+    if (attempt > 1) await sleep(WAIT_MS);
     const account = await lookUp(ctx, accounts, namespace, name);
     if (account === undefined) continue;
     found.set(ctx, account);

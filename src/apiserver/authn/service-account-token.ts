@@ -4,6 +4,7 @@ import { isEnabled } from '../../machinery/api/features.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { ExpiringCache } from '../../util/cache.ts';
+import { parseJsonBytes } from '../../util/json-bytes.ts';
 import type { Config } from '../config/index.ts';
 import { issuersOf } from '../config/service-accounts.ts';
 import { apiAudiences } from './audiences.ts';
@@ -109,7 +110,7 @@ async function verifiedPayload(token: string, candidates: readonly VerificationK
   for (const key of candidates) {
     try {
       const { payload } = await compactVerify(token, key.publicKey, { algorithms: [key.alg] });
-      return JSON.parse(new TextDecoder().decode(payload)) as JsonObject;
+      return parseJsonBytes<JsonObject>(payload);
     } catch {
       // Another key may have signed it.
     }

@@ -1,11 +1,12 @@
 import { isEnabled } from '../../machinery/api/features.ts';
 import { StatusError, unauthorized } from '../../machinery/status/status.ts';
+import { sleep as realSleep } from '../../util/delay.ts';
 import { type Filter, timed } from '../audit/filter.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import { isMonitoringPath } from '../metrics/paths.ts';
 import { unreachable } from '../outbound/index.ts';
 import { isSingleOperation } from '../policy/credential.ts';
-import { pause, refuse } from '../request/stage.ts';
+import { refuse } from '../request/stage.ts';
 import { identityHeaderFilter } from './identity-headers.ts';
 import { impersonate } from './impersonation.ts';
 import { ModeMemory, newModeCache } from './impersonation-memory.ts';
@@ -16,7 +17,7 @@ import type { AuthenticationDeps } from './types.ts';
 export const authentication: Filter<{ metrics: Metrics }> = (deps) => {
   const withoutIdentity = identityHeaderFilter(deps.config.authentication.requestHeader);
   return async (c, next) => {
-    const { config, now, outbound = unreachable, sleep = pause } = deps;
+    const { config, now, outbound = unreachable, sleep = realSleep } = deps;
     let invalid = false;
     const asked: AuthenticationDeps = {
       config,

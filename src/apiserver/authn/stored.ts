@@ -1,10 +1,9 @@
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Keyspace, StoredRecord } from '../../protocol/keyspace.ts';
-
-const decoder = new TextDecoder();
+import { parseJsonBytes } from '../../util/json-bytes.ts';
 
 export const parseRecord = (record: StoredRecord | undefined): KubeObject | undefined =>
-  record && (JSON.parse(decoder.decode(record.value)) as KubeObject);
+  record && parseJsonBytes<KubeObject>(record.value);
 
 /** Reads objects by key, confirmed by a quorum; undefined where there is none. */
 export async function readStored(keyspace: Keyspace, keys: string[]): Promise<(KubeObject | undefined)[]> {

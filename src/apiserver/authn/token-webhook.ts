@@ -3,6 +3,7 @@ import type { UserInfo } from '../../machinery/api/identity.ts';
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
 import { ExpiringCache, hex } from '../../util/cache.ts';
+import { jsonBytes } from '../../util/json-bytes.ts';
 import type { Config } from '../config/index.ts';
 import { ReviewError, sendReview } from '../outbound/review-client.ts';
 import { apiAudiences } from './audiences.ts';
@@ -41,7 +42,7 @@ function answersOf(config: Config): ExpiringCache<JsonObject> {
 
 /** A name for a token and what it is asked for: a digest, so that no token is kept. */
 async function keyOf(token: string, audiences: readonly string[]): Promise<string> {
-  const bytes = new TextEncoder().encode(JSON.stringify([token, audiences]));
+  const bytes = jsonBytes([token, audiences]);
   return hex(await crypto.subtle.digest('SHA-256', bytes));
 }
 

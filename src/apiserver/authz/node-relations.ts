@@ -2,6 +2,7 @@ import { recordsOf } from '../../keyspace/pages.ts';
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
+import { parseJsonBytes } from '../../util/json-bytes.ts';
 
 /** Kinds of objects that a node may be related to. */
 export type RelatedKind =
@@ -16,11 +17,10 @@ export type RelatedKind =
   | 'resourceslices'
   | 'volumeattachments';
 
-const decoder = new TextDecoder();
 const VOLUMES = '/registry/persistentvolumes/';
 const MIRROR = 'kubernetes.io/config.mirror';
 
-const read = (value: Uint8Array) => JSON.parse(decoder.decode(value)) as KubeObject;
+const read = (value: Uint8Array) => parseJsonBytes<KubeObject>(value);
 
 async function readOne(keyspace: Keyspace, key: string): Promise<KubeObject | undefined> {
   const [record] = (await keyspace.get([key], { type: 'linearizable' })).records;

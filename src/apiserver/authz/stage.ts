@@ -3,12 +3,13 @@ import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/
 import { INGRESS_LINKS_PATH } from '../../machinery/meta/ingress.ts';
 import { fenceOf } from '../../protocol/fence.ts';
 import { isAgentPath } from '../../protocol/tunnel.ts';
+import { sleep as realSleep } from '../../util/delay.ts';
 import { type Filter, timed } from '../audit/filter.ts';
 import { policySizeCheck } from '../flowcontrol/limits/policy-size.ts';
 import { unreachable } from '../outbound/index.ts';
 import type { Verdict } from '../policy/authorizer.ts';
 import { RequestPolicy } from '../policy/guard.ts';
-import { pause, refuse } from '../request/stage.ts';
+import { refuse } from '../request/stage.ts';
 import { isSignInPath } from '../tenants/sign-in.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { attributesOf } from './attributes.ts';
@@ -30,7 +31,7 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
   keep,
   now,
   outbound = unreachable,
-  sleep = pause,
+  sleep = realSleep,
 }) => {
   const chain = authorizerChain(config.authorization, { outbound, sleep }, now, config);
   const anonymousBudget = unauthenticatedBudget();

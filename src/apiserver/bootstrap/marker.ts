@@ -4,6 +4,7 @@ import type { KeyspaceView } from '../../keyspace/view.ts';
 import { type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
+import { jsonBytes, parseJsonBytes } from '../../util/json-bytes.ts';
 import { isGatedLoop, runsLoop } from '../config/active-loops.ts';
 import { rootCA } from '../config/agents.ts';
 import { apisDigest, digest, MARKER } from '../config/bootstrap-marker.ts';
@@ -75,7 +76,7 @@ export const isSynced = (synced: Synced | undefined, config: Config): boolean =>
 
 export function parseMarker(record: StoredRecord | undefined): Marker | undefined {
   if (record === undefined) return undefined;
-  const { version, synced, gatedLoops = [] } = JSON.parse(new TextDecoder().decode(record.value)) as StoredMarker;
+  const { version, synced, gatedLoops = [] } = parseJsonBytes<StoredMarker>(record.value);
   return { version, ...(synced && { synced: { ...synced, loops: [...synced.loops, ...gatedLoops] } }) };
 }
 
@@ -84,7 +85,7 @@ export function markerOperation(synced: Synced | undefined): Operation {
     isGatedLoop(loop) ? 'gatedLoops' : 'loops',
   );
   const stored = { version: VERSION, synced: synced && { ...synced, loops }, gatedLoops };
-  const value = new TextEncoder().encode(JSON.stringify(stored));
+  const value = jsonBytes(stored);
   return { type: 'put', key: MARKER, value, meta: PLAIN_META };
 }
 

@@ -1,7 +1,9 @@
 /** What readers need of the record that says which settings a cluster's default objects reflect. */
+
 import { createHash } from 'node:crypto';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import type { StoredRecord } from '../../protocol/keyspace.ts';
+import { parseJsonBytes } from '../../util/json-bytes.ts';
 import type { ApiSettings } from './served-apis.ts';
 
 export const MARKER = '/gunwale/bootstrap';
@@ -14,4 +16,4 @@ export const apisDigest = ({ runtimeConfig, featureGates, kubernetesVersion }: A
   digest(runtimeConfig, featureGates, ...(kubernetesVersion === DEFAULT_RELEASE ? [] : [kubernetesVersion]));
 
 export const apisDigestIn = ({ value }: StoredRecord): string | undefined =>
-  (JSON.parse(new TextDecoder().decode(value)) as { synced?: { apis: string } }).synced?.apis;
+  parseJsonBytes<{ synced?: { apis: string } }>(value).synced?.apis;

@@ -1,5 +1,6 @@
 import type { RequestInfo, TenantUid } from '../../machinery/api/identity.ts';
 import type { ClaimSeats } from '../../protocol/seats.ts';
+import { sleep } from '../../util/delay.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import type { FlowMetrics } from '../metrics/flow-metrics.ts';
 import type { Classification, FlowIndex } from '../policy/flow-schemas.ts';
@@ -179,7 +180,7 @@ export class FlowControl {
  * The runtime reads the network only when nothing is ready to run. Without this pause, a level whose requests need no
  * network would empty its whole queue before a request of another level is seen.
  */
-const pollNetwork = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 0));
+const pollNetwork = (): Promise<void> => sleep(0);
 
 /** Counts a refusal of a level; gives the seconds after which its client should try again. */
 function refused({ refusals }: Tenant, level: string, now: number): number {

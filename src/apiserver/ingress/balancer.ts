@@ -1,11 +1,12 @@
 /** Chooses the pod for a request, and another if that one is gone. */
+
 import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
+import { sleep } from '../../util/delay.ts';
 import type { Config } from '../config/index.ts';
 import { isAuthorized } from '../nodes/outbound.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
 import { isGlobalUnicast } from '../proxy/target.ts';
-import { pause } from '../request/stage.ts';
 import { DeliveryError, mayReconnect, nodeUnreachable, wasUnreachable } from './delivery.ts';
 import { Page } from './page.ts';
 import { podOf } from './pods.ts';
@@ -89,7 +90,7 @@ export async function balance(exchange: Exchange, cached: NamespaceRoutes): Prom
   for (const [round, pauseMs] of [...ROUNDS_MS, ...RECONNECT_ROUNDS_MS].entries()) {
     if (round >= ROUNDS_MS.length && !failedAgents.some(mayReconnect)) break;
     if (pauseMs > 0 && !(failure instanceof DeliveryError)) break;
-    if (pauseMs > 0) await pause(pauseMs);
+    if (pauseMs > 0) await sleep(pauseMs);
     const routes = round === 0 ? cached : await exchange.routes.of(cached.namespace, 'fresh');
     let attempts = 0;
     for await (const candidate of candidates(exchange, routes)) {

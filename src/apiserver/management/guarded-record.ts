@@ -1,18 +1,7 @@
 import { atRevision } from '../../protocol/at-revision.ts';
+import { putJson } from '../../protocol/json-record.ts';
 import type { Operation, Revision } from '../../protocol/keyspace.ts';
 import type { Tenant } from '../tenants/tenant.ts';
-import { parseJson } from './operation-state.ts';
-import { putJson } from './snapshots/writer.ts';
-
-export interface Stored<T> {
-  value: T;
-  revision: Revision;
-}
-
-export async function readJson<T>(tenant: Tenant, key: string): Promise<Stored<T> | undefined> {
-  const [record] = (await tenant.keyspace().get([key], { type: 'linearizable' })).records;
-  return record && { value: parseJson<T>(record)!, revision: record.modRevision };
-}
 
 /** The progress of a long operation. Each change is conditional on the last, because a client's requests make them too. */
 export abstract class GuardedRecord<T extends object> {

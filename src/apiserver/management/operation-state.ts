@@ -1,7 +1,8 @@
 /** The management operations that exclude each other, and which one a cluster is in. */
+
 import { withCause } from '../../machinery/status/server-causes.ts';
 import { conflict, type StatusError } from '../../machinery/status/status.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import { parseJson } from '../../protocol/json-record.ts';
 import { LAYOUT_KEY, type Layout } from '../../protocol/layout.ts';
 import { OPERATION_KEY } from '../../protocol/operation.ts';
 import { CLUSTER_RESOURCE } from '../tenants/cluster-resource.ts';
@@ -60,9 +61,6 @@ const OPERATIONS: Record<OperationKind, { name: string; isUnfinished(progress: P
   // Its check changes nothing, and the change is one write.
   version: { name: 'change of version', isUnfinished: () => false },
 };
-
-export const parseJson = <T>(record: StoredRecord | undefined): T | undefined =>
-  record && (JSON.parse(new TextDecoder().decode(record.value)) as T);
 
 export async function operationInProgress(tenant: Tenant): Promise<OperationKind | undefined> {
   const keys = [OPERATION_KEY, RESTORE_KEY, REBUILD_KEY, ENCRYPTION_KEY, LAYOUT_KEY];

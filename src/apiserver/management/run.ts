@@ -6,18 +6,12 @@
 import type { RunFence } from '../../keyspace/fence.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
 import { atRevision } from '../../protocol/at-revision.ts';
+import { parseJson, putJson } from '../../protocol/json-record.ts';
 import type { Revision, StoredRecord } from '../../protocol/keyspace.ts';
 import { OPERATION_KEY, runNumberOf, SupersededError } from '../../protocol/operation.ts';
 import { ifAbsent } from '../tenants/settings.ts';
 import type { Tenant } from '../tenants/tenant.ts';
-import {
-  type OperationKind,
-  type OperationRecord,
-  operationConflict,
-  operationInProgress,
-  parseJson,
-} from './operation-state.ts';
-import { putJson } from './snapshots/writer.ts';
+import { type OperationKind, type OperationRecord, operationConflict, operationInProgress } from './operation-state.ts';
 
 const ATTEMPTS = 5;
 

@@ -2,11 +2,13 @@
  * The storage limit of `system`. It binds every object of every client but the operator and the Cluster controller. Once it
  * is reached, writes are charged to their client's share of a reserve, in a record that commits with them.
  */
+
 import { Buffer } from 'node:buffer';
 import { shardSize } from '../../keyspace/size.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { jsonText } from '../../machinery/codec/json.ts';
 import { atRevision } from '../../protocol/at-revision.ts';
+import { parseJson, putJson } from '../../protocol/json-record.ts';
 import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { type Account, FairShares } from '../../util/fair-shares.ts';
 import { isSuperuser } from '../authz/index.ts';
@@ -18,7 +20,6 @@ import type { Deployment } from '../tenants/tenant.ts';
 import { eachRecord } from './lifecycle/objects.ts';
 import { ownerId } from './lifecycle/owners.ts';
 import { mayEscalate } from './lifecycle/privileges.ts';
-import { putJson } from './snapshots/writer.ts';
 
 const RESERVE_KEY = '/gunwale/storage-reserve';
 const RESERVE_SHARE = 1 / 4;
@@ -61,7 +62,7 @@ function reserveCharge(
   bytes: number,
   reserve: number,
 ): Charge | undefined {
-  const ledger: Ledger = record === undefined ? [] : JSON.parse(new TextDecoder().decode(record.value));
+  const ledger = parseJson<Ledger>(record) ?? [];
   const shares = new FairShares();
   for (const entry of ledger) shares.add(...entry);
   if (!shares.fitsReserve(account, bytes, reserve)) return undefined;

@@ -1,3 +1,4 @@
+import { parseJsonBytes } from '../../util/json-bytes.ts';
 import type { EgressPolicy } from './destinations.ts';
 import type { OutboundRequest } from './types.ts';
 
@@ -100,6 +101,6 @@ export function encodeTarget(target: EgressTarget | EgressClose): string {
 /** Throws if the text is no target. */
 export function decodeTarget(text: string): EgressTarget | EgressClose {
   const bytes = Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
-  const sent = JSON.parse(new TextDecoder().decode(bytes)) as EgressTarget | EgressClose | { guarded: EgressTarget };
+  const sent = parseJsonBytes<EgressTarget | EgressClose | { guarded: EgressTarget }>(bytes);
   return 'guarded' in sent ? sent.guarded : sent;
 }

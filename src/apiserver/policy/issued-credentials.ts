@@ -1,5 +1,7 @@
 /** The records of issued credentials. They are policy, so every isolate caches them and notices a revocation. */
+
 import type { Revision, StoredRecord } from '../../protocol/keyspace.ts';
+import { parseJsonBytes } from '../../util/json-bytes.ts';
 import type { CredentialInfo } from '../tenants/credentials.ts';
 
 export const CREDENTIALS_PREFIX = '/gunwale/settings/credentials/';
@@ -36,7 +38,7 @@ export interface IssuedCredential extends StoredCredential {
 }
 
 export function parseCredential({ value, modRevision }: StoredRecord): IssuedCredential {
-  return { ...(JSON.parse(new TextDecoder().decode(value)) as StoredCredential), revision: modRevision };
+  return { ...parseJsonBytes<StoredCredential>(value), revision: modRevision };
 }
 
 export const remainingMs = ({ expiresAt }: CredentialInfo, now: Date): number => Date.parse(expiresAt) - now.getTime();

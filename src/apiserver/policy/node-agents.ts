@@ -1,5 +1,7 @@
 /** The records of nodes that have joined through an agent. They are policy, so routing a call costs no read. */
+
 import type { StoredRecord } from '../../protocol/keyspace.ts';
+import { parseJsonBytes } from '../../util/json-bytes.ts';
 
 export const AGENTS_PREFIX = '/gunwale/settings/agents/';
 
@@ -15,5 +17,4 @@ export interface NodeAgent {
   joinedAt: string;
 }
 
-export const parseAgent = ({ value }: StoredRecord): NodeAgent =>
-  JSON.parse(new TextDecoder().decode(value)) as NodeAgent;
+export const parseAgent = ({ value }: StoredRecord): NodeAgent => parseJsonBytes<NodeAgent>(value);

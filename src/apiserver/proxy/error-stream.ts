@@ -1,4 +1,5 @@
 import { internalError, type StatusError } from '../../machinery/status/status.ts';
+import { jsonBytes } from '../../util/json-bytes.ts';
 import { offeredProtocols } from '../authn/websocket-protocol.ts';
 import type { RequestContext } from '../context/context.ts';
 import { COMMAND_PROTOCOL, STREAM_SETUP_MS } from '../outbound/egress-protocol.ts';
@@ -50,7 +51,7 @@ function failedStreams({ status: { kind: _, apiVersion: __, ...status } }: Statu
   const { 0: client, 1: server } = new WebSocketPair();
   server.accept();
   const timer = setTimeout(() => {
-    server.send(Uint8Array.of(ERROR_CHANNEL, ...new TextEncoder().encode(JSON.stringify(status))));
+    server.send(Uint8Array.of(ERROR_CHANNEL, ...jsonBytes(status)));
     server.close(NORMAL_CLOSURE);
   }, STREAM_SETUP_MS);
   for (const event of ['close', 'error'] as const) server.addEventListener(event, () => clearTimeout(timer));

@@ -1,5 +1,6 @@
 /** The connections over which a watch reaches its client: chunked HTTP or a WebSocket. */
 
+import { sleep } from '../../util/delay.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 import type { SharedAnswer } from '../context/fan-out.ts';
 import { gzipMember, StoredGzip } from '../request/gzip-source.ts';
@@ -102,8 +103,7 @@ export class WebSocketTransport implements WatchTransport {
     try {
       this.#send(bytes);
       // A WebSocket has no drain event.
-      for (let ms = 1; this.#isCongested(); ms = Math.min(2 * ms, MAX_POLL_MS))
-        await new Promise((resolve) => setTimeout(resolve, ms));
+      for (let ms = 1; this.#isCongested(); ms = Math.min(2 * ms, MAX_POLL_MS)) await sleep(ms);
     } finally {
       copy.release();
     }

@@ -43,8 +43,6 @@ export type Stage<Deps = object, Variables = object> = (
   deps: Deps,
 ) => MiddlewareHandler<{ Variables: RequestVariables & Variables }>;
 
-export const pause = (milliseconds: number) => new Promise<void>((resolve) => setTimeout(resolve, milliseconds));
-
 export const auditId: Stage<{ now: () => Date }> = (deps) => async (c, next) => {
   c.set('received', deps.now());
   c.set('url', requestUrl(c.req.raw.url));

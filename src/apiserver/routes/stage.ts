@@ -1,6 +1,7 @@
 import type { Context } from 'hono';
 import { wrap } from '../../keyspace/view.ts';
 import { type Keyspace, OutcomeUnknownError, OverloadedError } from '../../protocol/keyspace.ts';
+import { sleep as realSleep } from '../../util/delay.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import { enabledPlugins } from '../admission/plugins.ts';
 import { type Filter, type FilterVariables, timed } from '../audit/filter.ts';
@@ -14,7 +15,7 @@ import { handlerDeadline } from '../request/deadline.ts';
 import { answerError, plainInternalError } from '../request/error-response.ts';
 import { UnreadablePathError } from '../request/info.ts';
 import { releaseMemory, reservingReads } from '../request/memory.ts';
-import { pause, type RequestVariables } from '../request/stage.ts';
+import type { RequestVariables } from '../request/stage.ts';
 import type { AppDeps } from './deps.ts';
 import { confirmedBy, serveResource } from './dispatch.ts';
 import { serveNonResource } from './non-resource.ts';
@@ -75,7 +76,7 @@ function streamMetrics(
 function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): RequestContext {
   const [tenant, info, policy, record] = [c.get('tenant'), c.get('info'), c.get('policy'), c.get('audit')];
   const request = c.req.raw;
-  const { now, metrics, config, outbound = unreachable, sleep = pause } = deps;
+  const { now, metrics, config, outbound = unreachable, sleep = realSleep } = deps;
   const { longRunning, watchEvents } = streamMetrics(deps, info, request.method);
   const listed: RequestContext['listed'] = (page, more) => deps.flowControl.listed(tenant, info, page, more);
   const keyspace = record === undefined ? policy.keyspace : timedKeyspace(policy.keyspace, record);

@@ -1,8 +1,10 @@
 /** Maps cluster names and uids to their storage: plain records in the shard of `system`, and an isolate's cache of them. */
+
 import { LRUCache } from 'lru-cache';
 import { readFrom } from '../../keyspace/shared-round.ts';
 import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
+import { putJson } from '../../protocol/json-record.ts';
 import {
   type Batch,
   type Condition,
@@ -13,6 +15,7 @@ import {
   type Revision,
 } from '../../protocol/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
+import { jsonBytes, parseJsonBytes } from '../../util/json-bytes.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 import { PacedReads } from './paced-reads.ts';
 import { ifAbsent } from './settings.ts';
@@ -37,19 +40,12 @@ async function readRefs(keyspace: Keyspace, keys: string[], from?: Revision): Pr
 }
 
 const refsIn = (result: GetResult | undefined): (TenantRef | undefined)[] =>
-  (result?.records ?? []).map((record) => record && JSON.parse(new TextDecoder().decode(record.value)));
+  (result?.records ?? []).map((record) => record && parseJsonBytes(record.value));
 
 /** Commits only while `ref` has the name. */
 export const successorBatch = (originalUid: string, ref: TenantRef): Batch => ({
   conditions: [{ type: 'field', key: nameKey(ref.name), field: 'uid', value: ref.uid }],
-  operations: [
-    {
-      type: 'put',
-      key: successorKey(originalUid),
-      value: new TextEncoder().encode(JSON.stringify(ref)),
-      meta: PLAIN_META,
-    },
-  ],
+  operations: [putJson(successorKey(originalUid), ref)],
 });
 
 /** The entries of these uids, or of their successors. */
@@ -150,7 +146,7 @@ export class Directory {
 
   async publish({ name, uid, placement, members }: TenantRef, conditions: Condition[] = []): Promise<boolean> {
     const ref = { name, uid, placement, members };
-    const value = new TextEncoder().encode(JSON.stringify(ref));
+    const value = jsonBytes(ref);
     const meta = { ...PLAIN_META, fields: { uid } };
     const operations = [nameKey(name), uidKey(uid)].map((key): Operation => ({ type: 'put', key, value, meta }));
     const { ok } = await this.#keyspace().records.propose({ conditions, operations });

@@ -1,6 +1,6 @@
 import { tooManyRequests } from '../../machinery/status/status.ts';
+import { sleep } from '../../util/delay.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
-import { pause } from '../request/stage.ts';
 
 const BURST = 10;
 const INTERVAL_MS = 500;
@@ -39,7 +39,7 @@ export class PacedReads<K, V> {
       else if (polls === 0 && this.#waiting.size >= MAX_WAITING) break;
       else {
         if (queues) this.#waiting.add(waiter);
-        await pause(POLL_MS);
+        await sleep(POLL_MS);
       }
     }
     if (waiter.result === undefined) throw tooManyRequests('too many cluster lookups, please try again later', 1);

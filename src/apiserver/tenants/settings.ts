@@ -18,6 +18,7 @@ import { traitsOfName } from '../../protocol/cluster-traits.ts';
 import { ShardAbsentError } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
+import { jsonBytes, parseJsonBytes } from '../../util/json-bytes.ts';
 import { frontProxyError } from '../config/authn/front-proxy.ts';
 import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';
 import { keptProtections, type Protection } from '../config/protections.ts';
@@ -185,7 +186,7 @@ export function frontProxyChangeError(settings: object, before: object | undefin
 
 /** Why a deployment cannot hold these settings of any cluster; undefined if it can. */
 export function capacityError(settings: Record<string, unknown>): StatusError | undefined {
-  if (new TextEncoder().encode(JSON.stringify(settings)).length > MAX_SETTINGS_BYTES)
+  if (jsonBytes(settings).length > MAX_SETTINGS_BYTES)
     return requestEntityTooLarge(`the settings exceed ${MAX_SETTINGS_BYTES} bytes`);
   if (Number(settings.storageQuotaBytes) > MAX_QUOTA_BYTES)
     return badRequest('storageQuotaBytes may be at most 8 GiB, because a Durable Object holds 10 GB');
@@ -239,7 +240,7 @@ export async function encryptSettings(
 ): Promise<Uint8Array> {
   const encoder = new TextEncoder();
   const version = formatOf(stored);
-  const jwe = new CompactEncrypt(encoder.encode(JSON.stringify(stored))).setProtectedHeader({ ...HEADER, version });
+  const jwe = new CompactEncrypt(jsonBytes(stored)).setProtectedHeader({ ...HEADER, version });
   return encoder.encode(await jwe.encrypt((await settingsKeys(rootKey, tenant))[0]!));
 }
 
@@ -266,7 +267,7 @@ export async function decryptSettingsWith(value: Uint8Array, keys: Uint8Array[])
         'GUNWALE_ROOT_KEY is not the root key that this cluster was created with: upload the original one with "wrangler secret put GUNWALE_ROOT_KEY".',
       ),
     );
-  return withKnownRelease(JSON.parse(decoder.decode(opened.plaintext)) as StoredSettings);
+  return withKnownRelease(parseJsonBytes<StoredSettings>(opened.plaintext));
 }
 
 /** Throws 503 for a release that this code lacks. */
@@ -279,11 +280,11 @@ export function withKnownRelease<T extends Pick<StoredSettings, 'kubernetesVersi
 
 /** A deployment without a root key stores nothing but the version, as plain JSON. Older code refuses such a record. */
 export const encodeVersionOnly = ({ kubernetesVersion, fence }: StoredSettings): Uint8Array =>
-  new TextEncoder().encode(JSON.stringify({ kubernetesVersion, fence }));
+  jsonBytes({ kubernetesVersion, fence });
 
 /** Undefined for an encrypted record. */
 export function decodeVersionOnly(value: Uint8Array): Pick<StoredSettings, 'kubernetesVersion' | 'fence'> | undefined {
   if (value[0] !== '{'.charCodeAt(0)) return undefined;
-  const { kubernetesVersion, fence } = JSON.parse(new TextDecoder().decode(value)) as StoredSettings;
+  const { kubernetesVersion, fence } = parseJsonBytes<StoredSettings>(value);
   return withKnownRelease({ kubernetesVersion, fence });
 }

@@ -6,8 +6,10 @@
 import type { JWK } from 'jose';
 import type { KeyspaceView } from '../../../keyspace/view.ts';
 import { atRevision } from '../../../protocol/at-revision.ts';
-import { PLAIN_META, type Revision } from '../../../protocol/keyspace.ts';
+import { putJson } from '../../../protocol/json-record.ts';
+import type { Revision } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
+import { parseJsonBytes } from '../../../util/json-bytes.ts';
 import { digest } from '../static-token.ts';
 
 const PREFIX = '/gunwale/provider-keys/';
@@ -67,8 +69,7 @@ export class StoredKeys {
       const { key, copy, revision } = await this.#read(keyspace);
       this.#known = copy;
       if (covers(copy, wanted)) return;
-      const value = new TextEncoder().encode(JSON.stringify(wanted));
-      const put = { type: 'put', key, value, meta: PLAIN_META, ttlSeconds: LIFETIME_MS / 1000 } as const;
+      const put = { ...putJson(key, wanted), ttlSeconds: LIFETIME_MS / 1000 };
       await keyspace.records.propose({ conditions: [atRevision(key, revision)], operations: [put] });
     } catch (error) {
       logPlatformError("storing a provider's keys", error);
@@ -80,7 +81,7 @@ export class StoredKeys {
     const [record] = (await keyspace.passive.records.get([key], { type: 'any' })).records;
     return {
       key,
-      ...(record && { copy: JSON.parse(new TextDecoder().decode(record.value)), revision: record.modRevision }),
+      ...(record && { copy: parseJsonBytes<Copy>(record.value), revision: record.modRevision }),
     };
   }
 }

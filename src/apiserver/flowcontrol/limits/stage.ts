@@ -2,12 +2,13 @@ import { LRUCache } from 'lru-cache';
 import { ANONYMOUS, type UserInfo } from '../../../machinery/api/identity.ts';
 import type { StatusError } from '../../../machinery/status/status.ts';
 import { NoSpaceError } from '../../../protocol/keyspace.ts';
+import { sleep as realSleep } from '../../../util/delay.ts';
 import type { Account } from '../../../util/fair-shares.ts';
 import type { MemoryShare } from '../../../util/memory-share.ts';
 import { TokenBucket } from '../../../util/token-bucket.ts';
 import type { Filter } from '../../audit/filter.ts';
 import { endsOnce } from '../../request/ends-once.ts';
-import { type Observed, pause } from '../../request/stage.ts';
+import type { Observed } from '../../request/stage.ts';
 import { afterBody } from '../../request/streamed-response.ts';
 import { accountOf } from '../../tenants/client-account.ts';
 import { rateExceeded, shareExceeded, storageExceeded } from './errors.ts';
@@ -38,7 +39,7 @@ function memoryOf({ memory, classes }: Allowance, [name = '']: Account): MemoryS
 }
 
 /** The operator's limits. They come before priority and fairness, which a cluster's own administrators configure. */
-export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now, sleep = pause }) => {
+export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now, sleep = realSleep }) => {
   if (config.limits === undefined || loopback !== undefined) return (_, next) => next();
   const { requestsPerSecond, storage } = config.limits;
   const { uid } = config.tenant;

@@ -2,6 +2,7 @@
 
 import type { Release } from '../../../machinery/api/releases.ts';
 import { conflict } from '../../../machinery/status/status.ts';
+import { readJson } from '../../../protocol/json-record.ts';
 import type { Operation } from '../../../protocol/keyspace.ts';
 import { compactEveryShard } from '../../../protocol/keyspace.ts';
 import type { Placement } from '../../../protocol/placement.ts';
@@ -9,7 +10,7 @@ import { REVISIONS_PER_MS } from '../../../protocol/recovery.ts';
 import { CLUSTER_RESOURCE } from '../../tenants/cluster-resource.ts';
 import { underlyingState } from '../../tenants/settings.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
-import { GuardedRecord, readJson } from '../guarded-record.ts';
+import { GuardedRecord } from '../guarded-record.ts';
 import { REBUILD_KEY } from '../operation-state.ts';
 import type { RebuildRequest, RebuildStatus } from './protocol.ts';
 
@@ -25,7 +26,7 @@ export class Progress extends GuardedRecord<Rebuild> {
   protected readonly key: string = REBUILD_KEY;
 
   static async read(tenant: Tenant): Promise<Progress | undefined> {
-    const stored = await readJson<Rebuild>(tenant, REBUILD_KEY);
+    const stored = await readJson<Rebuild>(tenant.keyspace(), REBUILD_KEY);
     return stored && new Progress(tenant, stored.value, stored.revision);
   }
 

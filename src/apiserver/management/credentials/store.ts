@@ -4,6 +4,7 @@ import type { KeyspaceView } from '../../../keyspace/view.ts';
 import type { TenantUid } from '../../../machinery/api/identity.ts';
 import { unauthorized } from '../../../machinery/status/status.ts';
 import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
+import { jsonBytes } from '../../../util/json-bytes.ts';
 import { generateToken, tokenHash } from '../../authn/issued-token-format.ts';
 import type { Config } from '../../config/index.ts';
 import { originalUidOf } from '../../config/original-uid.ts';
@@ -72,7 +73,7 @@ export async function newCredential(
 ): Promise<{ id: string; token: string; operation: Operation }> {
   const { id, token } = await generateToken(config);
   const stored: StoredCredential = { id, ...info, hash: await tokenHash(originalUidOf(config), token) };
-  const value = new TextEncoder().encode(JSON.stringify(stored));
+  const value = jsonBytes(stored);
   return { id, token, operation: { type: 'put', key: credentialKey(id), value, meta: PLAIN_META } };
 }
 

@@ -1,10 +1,11 @@
 /** Moves a cluster to a new data key. Its progress is a record in the cluster, and every phase can be repeated. */
 
-import { type Operation, PLAIN_META, REGISTRY_PREFIX, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { putJson, readJson } from '../../../protocol/json-record.ts';
+import { type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { parseJsonBytes } from '../../../util/json-bytes.ts';
 import { keyVersionOf, withNewKey } from '../../tenants/encryption/settings.ts';
 import { ifAbsent } from '../../tenants/settings.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
-import { readJson } from '../guarded-record.ts';
 import { ENCRYPTION_KEY } from '../operation-state.ts';
 import type { StepResult } from '../operations.ts';
 import { commitTo } from '../snapshots/writer.ts';
@@ -24,16 +25,11 @@ export interface Advance extends StepResult {
 
 function store(progress: Progress | undefined): Operation {
   if (progress === undefined) return { type: 'delete', key: ENCRYPTION_KEY };
-  return {
-    type: 'put',
-    key: ENCRYPTION_KEY,
-    value: new TextEncoder().encode(JSON.stringify(progress)),
-    meta: PLAIN_META,
-  };
+  return putJson(ENCRYPTION_KEY, progress);
 }
 
 export const isMigrating = async (tenant: Tenant): Promise<boolean> =>
-  (await readJson(tenant, ENCRYPTION_KEY).catch(ifAbsent)) !== undefined;
+  (await readJson(tenant.keyspace(), ENCRYPTION_KEY).catch(ifAbsent)) !== undefined;
 
 /** One bounded step toward data key `version`, through a fenced handle. A migration in progress finishes first. */
 export async function advanceMigration(tenant: Tenant, version: number, eraser: Eraser): Promise<Advance> {
@@ -56,7 +52,7 @@ async function begin(tenant: Tenant, version: number): Promise<Advance> {
 }
 
 async function runPhase(tenant: Tenant, record: StoredRecord, eraser: Eraser): Promise<Advance & { next?: Progress }> {
-  const progress = JSON.parse(new TextDecoder().decode(record.value)) as Progress;
+  const progress = parseJsonBytes<Progress>(record.value);
   switch (progress.phase) {
     case 'rewrite': {
       const page = await rewritePage(tenant.keyspace(), record.createRevision, progress.cursor);

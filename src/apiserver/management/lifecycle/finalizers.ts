@@ -1,5 +1,8 @@
 /** An owner's finalizers delay the owner's own deletion of a Cluster, but not the operator's or the TTL's. */
+
+import { readJson } from '../../../protocol/json-record.ts';
 import { PLAIN_META } from '../../../protocol/keyspace.ts';
+import { jsonBytes } from '../../../util/json-bytes.ts';
 import type { Attributes, RequestContext } from '../../context/context.ts';
 import {
   CLUSTER_FINALIZER,
@@ -10,7 +13,6 @@ import {
 } from '../../tenants/cluster-resource.ts';
 import { finalizerWait } from '../../tenants/conditions.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
-import { readJson } from '../guarded-record.ts';
 import type { RunResult } from '../operations.ts';
 import { expiryOf } from './expiry.ts';
 import { callSystem, OPERATOR, readCluster, retryOnConflict } from './objects.ts';
@@ -62,7 +64,7 @@ export async function overruleFinalizers({ ctx, old, dryRun }: Attributes): Prom
   const { name, uid } = cluster.metadata;
   const finalizers = ownerFinalizers(cluster);
   if (dryRun || finalizers.length === 0 || !(await mayEscalate(ctx, name))) return;
-  const value = new TextEncoder().encode(JSON.stringify({ uid, finalizers } satisfies Overruled));
+  const value = jsonBytes({ uid, finalizers } satisfies Overruled);
   await ctx.keyspace.propose({
     conditions: [],
     operations: [
@@ -72,7 +74,7 @@ export async function overruleFinalizers({ ctx, old, dryRun }: Attributes): Prom
 }
 
 export async function isOverruled({ system }: Deployment, { metadata }: ClusterObject): Promise<boolean> {
-  const record = await readJson<Overruled>(system, overruledKey(metadata.name));
+  const record = await readJson<Overruled>(system.keyspace(), overruledKey(metadata.name));
   return record !== undefined && record.value.uid === metadata.uid;
 }
 
@@ -91,7 +93,7 @@ async function release(deployment: Deployment, current: ClusterObject): Promise<
   const { name, uid } = current.metadata;
   let cluster = current;
   const [key, owners, expiry] = [overruledKey(name), ownerFinalizers(cluster), expiryOf(cluster)];
-  const record = owners.length > 0 ? await readJson<Overruled>(system, key) : undefined;
+  const record = owners.length > 0 ? await readJson<Overruled>(system.keyspace(), key) : undefined;
   const overruled = record !== undefined && record.value.uid === uid ? record.value.finalizers : [];
   const isExpired = expiry <= deployment.now().getTime();
   const released = new Set(isExpired ? owners : overruled);

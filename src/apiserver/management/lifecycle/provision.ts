@@ -3,6 +3,7 @@
 import { withFounders } from '../../../keyspace/founders.ts';
 import { putLayout } from '../../../keyspace/layout-store.ts';
 import { enqueue, WAKE_LOOPS } from '../../../protocol/controller-work.ts';
+import { putJson } from '../../../protocol/json-record.ts';
 import type { Revision } from '../../../protocol/keyspace.ts';
 import { firstLayout } from '../../../protocol/layout.ts';
 import { OPERATION_KEY, SupersededError } from '../../../protocol/operation.ts';
@@ -16,7 +17,6 @@ import { settingsStatus } from '../settings/status.ts';
 import { applyShards } from '../shards/step.ts';
 import { cloneInto } from '../snapshots/clone.ts';
 import { beginOperation } from '../snapshots/jobs.ts';
-import { putJson } from '../snapshots/writer.ts';
 import { sourceOf } from './clone-source.ts';
 import { initialRef, publishedTenant } from './objects.ts';
 import { applySettings, withSpec } from './spec-settings.ts';

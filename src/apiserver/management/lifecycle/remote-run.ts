@@ -7,6 +7,7 @@ import { type LoopsInstance, loopsName, loopsObject } from '../../../protocol/lo
 import type { Location } from '../../../protocol/placement.ts';
 import { logPlatformError, repeatIfRetryable } from '../../../protocol/platform-errors.ts';
 import { within } from '../../../protocol/within.ts';
+import { jsonBytes } from '../../../util/json-bytes.ts';
 import type { RunResult } from '../operations.ts';
 import type { RunTarget } from './run-target.ts';
 
@@ -60,7 +61,7 @@ export function runResponse(run: Promise<RunResult>): Response {
   const sent = run.catch((error: unknown): SentResult => ({ dueAt: null, failed: true, error: String(error) }));
   const body = new ReadableStream({
     async pull(controller) {
-      controller.enqueue(new TextEncoder().encode(JSON.stringify(await sent)));
+      controller.enqueue(jsonBytes(await sent));
       controller.close();
     },
   });

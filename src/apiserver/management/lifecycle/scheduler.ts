@@ -1,5 +1,6 @@
 import type { Keyspace, Operation } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
+import { backoff } from '../../../util/delay.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { RunResult } from '../operations.ts';
 import { admitRuns, type Slot } from './run-slots.ts';
@@ -244,7 +245,7 @@ export class ClusterScheduler {
     const keyspace = this.#deployment.system.keyspace();
     const timers = await timersOf(keyspace, name);
     const earlierFailures = trigger === 'change' ? 0 : (timers[0]?.failures ?? 0);
-    const retryAt = failed ? this.#now() + Math.min(FIRST_RETRY_MS * 2 ** earlierFailures, MAX_RETRY_MS) : Infinity;
+    const retryAt = failed ? this.#now() + backoff(FIRST_RETRY_MS, earlierFailures, MAX_RETRY_MS) : Infinity;
     const next = { name, dueAt: Math.min(dueAt, retryAt), failures: failed ? earlierFailures + 1 : 0 };
     const operations = [...rows.map(done), ...replaceTimers(timers, next)];
     if (operations.length > 0) await this.#writer.propose({ conditions: [], operations });

@@ -8,6 +8,7 @@ import { estimateValues, MAX_VALUES, treeSize } from '../../../machinery/codec/l
 import { dnsLabelErrors } from '../../../machinery/meta/names.ts';
 import { causes, type StatusCause } from '../../../machinery/status/status.ts';
 import { LOCATIONS_WITHIN } from '../../../protocol/placement.ts';
+import { jsonBytes } from '../../../util/json-bytes.ts';
 import { durationMilliseconds } from '../../config/authz/configuration.ts';
 import { expressionLimitError } from '../../config/expression-limits.ts';
 import { advertiseError, serviceRanges } from '../../config/fields/network.ts';
@@ -145,7 +146,7 @@ function settingsErrors(
     const why = 'set the settings of "default" with the flags of "gunwale deploy" or "gunwale start"';
     return [causes.forbidden('spec.settings', why)];
   }
-  if (new TextEncoder().encode(JSON.stringify(settings)).length > MAX_SETTINGS_BYTES)
+  if (jsonBytes(settings).length > MAX_SETTINGS_BYTES)
     return [causes.forbidden('spec.settings', `may be at most ${MAX_SETTINGS_BYTES} bytes as JSON`)];
   const stored = treeSize((old?.spec.settings ?? {}) as JsonValue).values;
   if (

@@ -3,14 +3,16 @@
  * they store a hold, and the writes of users without `escalate` wait until it is lifted or has expired. Only writes that
  * were past that check can still win.
  */
+
 import { LRUCache } from 'lru-cache';
 import { tooManyRequests } from '../../../machinery/status/status.ts';
+import { putJson } from '../../../protocol/json-record.ts';
+import { sleep } from '../../../util/delay.ts';
+import { parseJsonBytes } from '../../../util/json-bytes.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes, Charge, Plugin } from '../../context/context.ts';
-import { pause } from '../../request/stage.ts';
 import { type ClusterObject, TENANCY_GROUP } from '../../tenants/cluster-resource.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
-import { putJson } from '../snapshots/writer.ts';
 import { ownerOf } from './objects.ts';
 import { mayEscalate } from './privileges.ts';
 
@@ -50,7 +52,7 @@ async function holdAfterConflicts(attributes: Attributes, { system }: Deployment
 
 async function isHeld({ system }: Deployment, uid: string): Promise<boolean> {
   const [record] = (await system.keyspace().get([holdKey(uid)], { type: 'leader' })).records;
-  return record !== undefined && JSON.parse(new TextDecoder().decode(record.value)).until > Date.now();
+  return record !== undefined && parseJsonBytes<{ until: number }>(record.value).until > Date.now();
 }
 
 async function waitOrLift({ ctx, old, dryRun }: Attributes, deployment: Deployment): Promise<Charge | undefined> {
@@ -63,7 +65,7 @@ async function waitOrLift({ ctx, old, dryRun }: Attributes, deployment: Deployme
   if (await mayEscalate(ctx, name)) return lift;
   ctx.policy.bare.replicas.unlock();
   for (const waitMs of WAITS_MS) {
-    await pause(waitMs);
+    await sleep(waitMs);
     if (!(await isHeld(deployment, uid))) return undefined;
   }
   throw tooManyRequests('the operator is changing this cluster, please try again', 1);

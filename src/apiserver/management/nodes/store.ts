@@ -8,7 +8,8 @@ import {
   tooManyRequests,
   unauthorized,
 } from '../../../machinery/status/status.ts';
-import { type Operation, PLAIN_META } from '../../../protocol/keyspace.ts';
+import { putJson } from '../../../protocol/json-record.ts';
+import type { Operation } from '../../../protocol/keyspace.ts';
 import { elapsedSince, isFromFuture } from '../../../util/elapsed.ts';
 import { keys } from '../../authn/stored.ts';
 import { inBatches, type Tunnels } from '../../nodes/tunnel.ts';
@@ -28,12 +29,7 @@ const MAX_AGENTS = 1_000;
 /** Each renewal changes the policy of the whole cluster, so a node may not repeat it at will. */
 const RENEWAL_INTERVAL_MS = 60_000;
 
-const putAgent = (agent: NodeAgent): Operation => ({
-  type: 'put',
-  key: agentKey(agent.name),
-  value: new TextEncoder().encode(JSON.stringify(agent)),
-  meta: PLAIN_META,
-});
+const putAgent = (agent: NodeAgent): Operation => putJson(agentKey(agent.name), agent);
 
 async function issue(
   { config, now }: NodeStore,

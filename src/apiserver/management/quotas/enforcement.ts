@@ -5,6 +5,7 @@
 
 import { atRevision } from '../../../protocol/at-revision.ts';
 import type { Keyspace } from '../../../protocol/keyspace.ts';
+import { sleep } from '../../../util/delay.ts';
 import { refusal } from '../../admission/chain.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes, Charge, Plugin } from '../../context/context.ts';
@@ -105,7 +106,7 @@ async function reserve(write: Write): Promise<Charge> {
   try {
     const { conditions, operations } = await reservation.reserve({ ...increase(before, after), uid });
     for (let attempt = 0; !(await fits(write, await reservation.earlier())); attempt++) {
-      if (attempt < WAITS_MS.length) await new Promise((resolve) => setTimeout(resolve, WAITS_MS[attempt]));
+      if (attempt < WAITS_MS.length) await sleep(WAITS_MS[attempt]!);
       else await reservation.revokeEarlier();
     }
     if (after.creationsPerDay > 0) operations.push(recordCreation(owner.id, cluster.metadata.uid!, write.now));

@@ -1,8 +1,10 @@
 /** Bounds how often a user without `escalate` has all of a cluster read or written. The storage limit bounds each time. */
+
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { forbidden, tooManyRequests } from '../../../machinery/status/status.ts';
 import { atRevision } from '../../../protocol/at-revision.ts';
 import { traitsOfName } from '../../../protocol/cluster-traits.ts';
+import { parseJson, putJson } from '../../../protocol/json-record.ts';
 import { isSuperuser } from '../../authz/index.ts';
 import type { Attributes } from '../../context/context.ts';
 import { CLUSTER_RESOURCE, type ClusterObject, type ClusterSpec, versionOf } from '../../tenants/cluster-resource.ts';
@@ -12,7 +14,6 @@ import { readCluster } from '../lifecycle/objects.ts';
 import { ownerId } from '../lifecycle/owners.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';
 import { differs } from '../lifecycle/validation.ts';
-import { putJson } from '../snapshots/writer.ts';
 
 const ATTEMPTS = 64;
 
@@ -50,7 +51,7 @@ export async function admitOperation(caller: Caller, kind: keyof typeof KINDS): 
   let [record] = (await keyspace.get([key], { type: 'linearizable' })).records;
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const at = deployment.now().getTime();
-    const last: Bucket = record ? JSON.parse(new TextDecoder().decode(record.value)) : { used: 0, at };
+    const last = parseJson<Bucket>(record) ?? { used: 0, at };
     const used = Math.max(0, Math.min(last.used, limit) - (Math.max(0, at - last.at) * limit) / DAY_MS) + 1;
     if (used > limit) {
       if (await caller.mayEscalate()) return;

@@ -7,9 +7,11 @@
  */
 
 import { atRevision } from '../../../protocol/at-revision.ts';
+import { putJson } from '../../../protocol/json-record.ts';
 import { type Batch, type Keyspace, PLAIN_META, type Revision, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { parseJsonBytes } from '../../../util/json-bytes.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
-import { deletesOf, putJson } from '../snapshots/writer.ts';
+import { deletesOf } from '../snapshots/writer.ts';
 import type { Amounts } from './amounts.ts';
 import { touch } from './records.ts';
 
@@ -53,7 +55,7 @@ export class Reservation {
   async earlier(): Promise<Reserved[]> {
     const all = await Array.fromAsync(eachRecord(this.#keyspace, { prefix: this.#prefix }));
     this.#earlier = all.filter(({ modRevision }) => modRevision < this.#revision);
-    return this.#earlier.map(({ value }) => JSON.parse(new TextDecoder().decode(value)) as Reserved);
+    return this.#earlier.map(({ value }) => parseJsonBytes<Reserved>(value));
   }
 
   async revokeEarlier(): Promise<void> {

@@ -5,6 +5,7 @@ import { visitPage } from '../../../keyspace/single-page.ts';
 import { shardSize } from '../../../keyspace/size.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
+import { putJson, readJson } from '../../../protocol/json-record.ts';
 import {
   compactEveryShard,
   type Operation,
@@ -17,11 +18,10 @@ import type { Steps } from '../../../util/steps.ts';
 import type { Config } from '../../config/index.ts';
 import { formatBytes } from '../../tenants/limits.ts';
 import type { Deployment, Tenant } from '../../tenants/tenant.ts';
-import { readJson } from '../guarded-record.ts';
 import type { Entry } from '../snapshots/entries.ts';
 import { revisionAt } from '../snapshots/reader.ts';
 import { addObject, type CopySize, eventsFit, fitsQuota, storedBytes } from '../snapshots/storage-limit.ts';
-import { clearPrefix, commitTo, operationsOf, putJson, writeEntries } from '../snapshots/writer.ts';
+import { clearPrefix, commitTo, operationsOf, writeEntries } from '../snapshots/writer.ts';
 import { type ShardOwner, unlessGivenUp } from './availability.ts';
 import { currentRef, homeOf } from './shard-map.ts';
 
@@ -103,7 +103,7 @@ export async function closeShard(source: Tenant, prefix: string): Promise<Revisi
 export async function* copyResources(job: Resharding, change: MapChange, eventsHaveRoom?: boolean): Steps<void> {
   const { deployment, tenant } = job;
   const config = await tenant.config();
-  const stored = (await readJson<Position>(tenant, POSITION_KEY))?.value;
+  const stored = (await readJson<Position>(tenant.keyspace(), POSITION_KEY))?.value;
   const copied = { ...stored?.copied };
   const dropsEvents = stored?.dropsEvents ?? !(eventsHaveRoom ?? (yield* checkRoom(job, change)));
   const save = (): Promise<unknown> =>

@@ -2,9 +2,10 @@
 
 import type { Release } from '../../../machinery/api/releases.ts';
 import { applyConflict } from '../../../machinery/status/status.ts';
+import { readJson } from '../../../protocol/json-record.ts';
 import { STAGING_PREFIX } from '../../../protocol/keyspace.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
-import { GuardedRecord, readJson } from '../guarded-record.ts';
+import { GuardedRecord } from '../guarded-record.ts';
 import { RESTORE_KEY } from '../operation-state.ts';
 import type { Findings } from '../versions/check.ts';
 import type { ReadState } from './format.ts';
@@ -60,7 +61,7 @@ export class RestoreRecord extends GuardedRecord<Restore> {
   protected readonly key: string = RESTORE_KEY;
 
   static async read(tenant: Tenant): Promise<RestoreRecord | undefined> {
-    const stored = await readJson<Restore>(tenant, RESTORE_KEY);
+    const stored = await readJson<Restore>(tenant.keyspace(), RESTORE_KEY);
     return stored && new RestoreRecord(tenant, stored.value, stored.revision);
   }
 

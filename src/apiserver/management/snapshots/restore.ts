@@ -4,6 +4,7 @@ import { gunzipSync } from 'node:zlib';
 import { visitPage } from '../../../keyspace/single-page.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import { beginEpoch } from '../../../protocol/epoch.ts';
+import { putJson } from '../../../protocol/json-record.ts';
 import {
   compactEveryShard,
   type Operation,
@@ -40,7 +41,7 @@ import {
   VERSION_CHANGED,
 } from './restore-record.ts';
 import { eventsFit, fitsQuota, isEvent } from './storage-limit.ts';
-import { clearObjects, commitTo, deletesOf, PART_MEMORY, putJson, writeEntries } from './writer.ts';
+import { clearObjects, commitTo, deletesOf, PART_MEMORY, writeEntries } from './writer.ts';
 
 const TIMED_OUT: Partial<Record<RestoreStatus['phase'], string>> = {
   Uploading: 'the upload timed out',

@@ -6,13 +6,8 @@ import type { ShardView } from '../../../keyspace/view.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { ENCRYPTION_OVERHEAD } from '../../../protocol/encrypted-value.ts';
-import {
-  compactEveryShard,
-  type Operation,
-  PLAIN_META,
-  REGISTRY_PREFIX,
-  type StoredRecord,
-} from '../../../protocol/keyspace.ts';
+import { putJson } from '../../../protocol/json-record.ts';
+import { compactEveryShard, type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../../protocol/keyspace.ts';
 import { MAX_VALUE } from '../../../protocol/value-limit.ts';
 import type { Steps } from '../../../util/steps.ts';
 import { bootstrapObjects } from '../../bootstrap/objects.ts';
@@ -27,7 +22,6 @@ import { ttlOf, workOfPut } from '../../resources/meta.ts';
 import { workloadWork } from '../../resources/workload-triggers/index.ts';
 import type { Tenant } from '../../tenants/tenant.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
-import { jsonLine } from './format.ts';
 import { isBootstrapToken } from './reader.ts';
 
 /** What writing one part takes, as bytes, text, tree, records and proposal. */
@@ -52,13 +46,6 @@ export const commitTo =
   (tenant: Tenant): Commit =>
   (operations) =>
     tenant.keyspace().propose({ conditions: [], operations });
-
-export const putJson = (key: string, value: object): Extract<Operation, { type: 'put' }> => ({
-  type: 'put',
-  key,
-  value: jsonLine(value),
-  meta: PLAIN_META,
-});
 
 export const deletesOf = (records: StoredRecord[]): Operation[] => records.map(({ key }) => ({ type: 'delete', key }));
 

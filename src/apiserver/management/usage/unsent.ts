@@ -1,12 +1,13 @@
 /** Readings wait in `system` while the ledger is unreachable, so that no change or deletion of a cluster waits for it. */
 
 import { CircuitBreaker } from '../../../protocol/circuit-breaker.ts';
+import { putJson } from '../../../protocol/json-record.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
 import { LEDGER_NAME, type LedgerClient, type Reading } from '../../../protocol/usage.ts';
 import { within } from '../../../protocol/within.ts';
+import { parseJsonBytes } from '../../../util/json-bytes.ts';
 import type { Deployment } from '../../tenants/tenant.ts';
 import type { StepResult } from '../operations.ts';
-import { putJson } from '../snapshots/writer.ts';
 
 const PREFIX = '/gunwale/unsent-usage/';
 const TIMEOUT_MS = 3_000;
@@ -45,7 +46,7 @@ export async function sendUnsent(deployment: Deployment, ledger: LedgerClient): 
     consistency: { type: 'linearizable' },
   });
   for (const { key, value } of records) {
-    const reading = JSON.parse(new TextDecoder().decode(value)) as Reading;
+    const reading = parseJsonBytes<Reading>(value);
     if ((await tryRecord(deployment, ledger, reading)) === undefined) return { dueAt: now + RETRY_MS };
     await keyspace.propose({ conditions: [], operations: [{ type: 'delete', key }] });
   }

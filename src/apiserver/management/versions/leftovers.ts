@@ -1,11 +1,12 @@
 /** After a rollback, removes from storage what the newer release wrote by itself. */
 
 import { decodeStored } from '../../../machinery/codec/stored.ts';
+import { putJson } from '../../../protocol/json-record.ts';
 import type { Condition, Keyspace, Operation, StoredRecord } from '../../../protocol/keyspace.ts';
+import { parseJsonBytes } from '../../../util/json-bytes.ts';
 import { allSteps, type Steps } from '../../../util/steps.ts';
 import type { ApiSettings } from '../../config/served-apis.ts';
 import { workOfDelete, workOfPut } from '../../resources/meta.ts';
-import { putJson } from '../snapshots/writer.ts';
 import { isRollback, type VersionChange } from './change.ts';
 import { adaptEntry } from './objects.ts';
 import { scanObjects } from './scan.ts';
@@ -30,7 +31,7 @@ function operationFor(change: VersionChange, record: StoredRecord): Operation | 
 /** `current` has the cluster's gates as they are now. Returns the condition that no later change has taken over. */
 export async function* removeLeftovers(keyspace: Keyspace, current: ApiSettings): Steps<Condition | undefined> {
   const [marker] = (await keyspace.get([KEY], { type: 'linearizable' })).records;
-  const stored = marker && (JSON.parse(new TextDecoder().decode(marker.value)) as VersionChange);
+  const stored = marker && parseJsonBytes<VersionChange>(marker.value);
   if (marker === undefined || stored?.to.kubernetesVersion !== current.kubernetesVersion) return undefined;
   const change = { from: stored.from, to: current };
   const unfinished = { type: 'revision', key: KEY, revision: marker.modRevision } as const;

@@ -6,6 +6,7 @@ import { encodeStored } from '../../../machinery/codec/stored.ts';
 import { invalid, type StatusError } from '../../../machinery/status/status.ts';
 import { validateCreate } from '../../../machinery/validation/index.ts';
 import type { Condition, Operation } from '../../../protocol/keyspace.ts';
+import { jsonBytes } from '../../../util/json-bytes.ts';
 import { normalizeAddress } from '../../config/fields/network.ts';
 import { ALLOCATOR_LABEL } from '../../resources/controlled.ts';
 import { keyOf, NODE_PORT_PREFIX, portKey } from '../../resources/keys.ts';
@@ -14,13 +15,12 @@ import { readConfirmed, type Scope } from '../../resources/scope.ts';
 import { familyOf } from './ranges.ts';
 
 const addresses = builtins.get('networking.k8s.io/v1')!.get('ipaddresses')!;
-const encoder = new TextEncoder();
 
 /** Where the IPAddress of a cluster address is stored. */
 export const addressKey = (address: string): string => keyOf(addresses, '', normalizeAddress(address));
 
 export function portRecord(port: number, namespace: string, name: string): Operation {
-  const value = encoder.encode(JSON.stringify({ namespace, name }));
+  const value = jsonBytes({ namespace, name });
   const tag = { storageVersion: '', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
   return { type: 'put', key: portKey(port), value, meta: { labels: {}, fields: {}, terms: [], tag } };
 }

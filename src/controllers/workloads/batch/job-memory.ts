@@ -2,6 +2,7 @@
 
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { backoff } from '../../../util/delay.ts';
 import type { Cluster } from '../../cluster.ts';
 import { type Ending, type JobPod, limitsEachIndex } from './job-pods.ts';
 import type { Progress, Verdict } from './job-progress.ts';
@@ -39,7 +40,7 @@ export const remember = (cluster: Cluster, job: KubeObject, { streak, decision }
 
 export const forget = (cluster: Cluster, item: string): Promise<void> => cluster.notes.set(keyOf(item), undefined);
 
-export const delayAfter = (failures: number): number => Math.min(FIRST_DELAY_MS * 2 ** (failures - 1), MAX_DELAY_MS);
+export const delayAfter = (failures: number): number => backoff(FIRST_DELAY_MS, failures - 1, MAX_DELAY_MS);
 
 export const retryTime = ({ failures, lastFailure }: Streak = NONE): number =>
   failures === 0 ? 0 : lastFailure + delayAfter(failures);

@@ -8,6 +8,7 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
+import { backoff } from '../../../util/delay.ts';
 import { failedAs, isRejection } from '../../api-error.ts';
 import { type Cluster, pathTo } from '../../cluster.ts';
 import { pathOf, unlessMissing } from '../../connection.ts';
@@ -65,7 +66,7 @@ async function avoidCollision(cluster: Cluster, deployment: KubeObject, name: st
   const collisions = collisionsOf(deployment);
   if (owner?.uid === deployment.metadata.uid) {
     if (hasTemplate) return 'later';
-    const wait = created + Math.min(1000 * 2 ** collisions, MAX_COLLISION_DELAY_MS) - cluster.now;
+    const wait = created + backoff(1000, collisions, MAX_COLLISION_DELAY_MS) - cluster.now;
     if (collisions >= PROMPT_COLLISIONS && wait > 0) return { again: wait };
   }
   await cluster.updateStatus(deployments, deployment, { ...mapOf(deployment.status), collisionCount: collisions + 1 });

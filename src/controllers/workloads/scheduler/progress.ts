@@ -1,4 +1,5 @@
 /** What the scheduler remembers between runs: the writes in progress, and the pods whose writes failed. */
+import { backoff } from '../../../util/delay.ts';
 import type { Cluster } from '../../cluster.ts';
 import type { Decision } from './plan.ts';
 import { increase } from './snapshot.ts';
@@ -126,7 +127,7 @@ export class Progress {
     if (result === 'written') return void this.#backoffs.delete(uid);
     const failures = (this.#backoffs.get(uid)?.failures ?? 0) + 1;
     const isFirstRace = result === 'outdated' && failures === 1;
-    const delay = isFirstRace ? 0 : Math.min(FIRST_DELAY_MS * 2 ** (failures - 1), MAX_DELAY_MS);
+    const delay = isFirstRace ? 0 : backoff(FIRST_DELAY_MS, failures - 1, MAX_DELAY_MS);
     this.#backoffs.set(uid, { failures, failedAt: now, until: now + delay, hold: holdAfter(decision, result) });
   }
 

@@ -5,12 +5,12 @@ import { operationInProgress } from '../../../../../src/apiserver/management/ope
 import type { StepResult } from '../../../../../src/apiserver/management/operations.ts';
 import { reconcilePlacement } from '../../../../../src/apiserver/management/placement/step.ts';
 import { reshard } from '../../../../../src/apiserver/management/shards/reshard.ts';
-import { putJson } from '../../../../../src/apiserver/management/snapshots/writer.ts';
 import type { ClusterObject } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { ShardMembers } from '../../../../../src/keyspace/members.ts';
 import { ShardMove } from '../../../../../src/keyspace/move.ts';
 import { WORKER } from '../../../../../src/keyspace/surroundings.ts';
 import { shardRoute } from '../../../../../src/keyspace/tenant-routes.ts';
+import { putJson } from '../../../../../src/protocol/json-record.ts';
 import { SupersededError } from '../../../../../src/protocol/operation.ts';
 import type { Placement } from '../../../../../src/protocol/placement.ts';
 import { allSteps } from '../../../../../src/util/steps.ts';
