@@ -1,4 +1,5 @@
 // Throughput of the deploy bundle on bare workerd (a), beside kube-apiserver over three etcd members (b).
+
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,6 +7,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Command, InvalidArgumentError } from 'commander';
 import { program } from '../runner/requirements.ts';
+import { medianBy } from '../support/median.ts';
 import { positive } from './arguments.ts';
 import { residentMiB, type Server } from './processes.ts';
 import { buildReference, startReference } from './reference.ts';
@@ -88,7 +90,7 @@ async function compare(): Promise<void> {
   printRow('workload', 'server', ['ops/s', 'p50 ms', 'p99 ms', 'CPU µs/op']);
   for (const workload of options.only) {
     const runs = await measure(workload);
-    const medians = runs.map((all) => all.toSorted((a, b) => a.perSecond - b.perSecond)[all.length >> 1]!);
+    const medians = runs.map((all) => medianBy(all, ({ perSecond }) => perSecond));
     for (const [i, { perSecond, p50ms, p99ms, cpuMicros }] of medians.entries()) {
       const cells = [perSecond, p50ms, p99ms, cpuMicros].map((figure) => figure?.toFixed(1) ?? '-');
       printRow(workload, SERVER_NAMES[i]!, cells);

@@ -1,4 +1,5 @@
 // `npm run bench:cp`: kubectl cp through the agent's tunnel on the edge rig, and directly through the reference.
+
 import { randomBytes } from 'node:crypto';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +8,7 @@ import { integer } from '../edge/flags.ts';
 import { run } from '../node/run.ts';
 import { kubectlProgram, startTestbed, type TestbedOptions } from '../node/testbed.ts';
 import { deployFileServer } from '../node/workload.ts';
+import { median } from '../support/median.ts';
 
 const { megabytes, copies, kubelet } = new Command('npm run bench:cp --')
   .option('--megabytes <N>', 'size of the smaller file; the larger is ten times that', integer(1, 200), 50)
@@ -39,7 +41,7 @@ async function medianSeconds(action: () => Promise<unknown>): Promise<number> {
     await action();
     seconds.push((performance.now() - started) / 1000);
   }
-  return seconds.sort((a, b) => a - b)[copies >> 1]!;
+  return median(seconds);
 }
 
 async function measure(server: TestbedOptions['server']): Promise<Measurement[]> {

@@ -1,8 +1,10 @@
 // What matching admission policies cost a create: processor time of a ConfigMap's create with 0, 1 and 5 of them, as ratios.
 // The pipeline runs in memory, without replicas and disks, so that nothing else is measured.
 // Run it by policies.ts.
+
 import { parseArgs } from 'node:util';
 import { type TestApp, testApp } from '../support/app.ts';
+import { median } from '../support/median.ts';
 
 const { values } = parseArgs({
   options: { rounds: { type: 'string', default: '15' }, creates: { type: 'string', default: '200' } },
@@ -65,8 +67,6 @@ async function costOf(app: TestApp): Promise<number> {
   const { user, system } = process.cpuUsage(before);
   return (user + system) / creates;
 }
-
-const median = (figures: number[]) => figures.toSorted((a, b) => a - b)[figures.length >> 1]!;
 
 for (const kind of ['validating', 'mutating'] as const) {
   const apps = await Promise.all(COUNTS.map((count) => withPolicies(kind, count)));

@@ -2,6 +2,7 @@
 // usage: fairness.ts [--seconds N] [--rounds N] [--connections N] [--objects N] [--processes N] [--alone]
 // Fails where the other user's 99th percentile is above kube-apiserver's under the same flood, or above 5 times that of
 // the idle server. `--alone`: without kube-apiserver.
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { Api } from '../e2e/api.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
+import { median } from '../support/median.ts';
 import type { Answers, Flood } from './flood.ts';
 import type { Server } from './processes.ts';
 import { buildReference, startReference } from './reference.ts';
@@ -141,8 +143,4 @@ function sorted(numbers: readonly number[]): number[] {
 
 function percentile(numbers: readonly number[]): number {
   return sorted(numbers)[Math.floor(numbers.length * 0.99)]!;
-}
-
-function median(numbers: readonly number[]): number {
-  return sorted(numbers)[Math.floor(numbers.length / 2)]!;
 }

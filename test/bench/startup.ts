@@ -1,10 +1,12 @@
 // CPU time of a new isolate: the deploy bundle beside the release's, on bare workerd, less an empty Worker's. Linux only.
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Bundle, buildBundle } from '../edge/bundle.ts';
+import { median } from '../support/median.ts';
 import { releaseFolder } from '../support/release.ts';
 import { WORKERD, writeModules } from './workerd.ts';
 
@@ -48,8 +50,7 @@ for (let round = 0; round < ROUNDS; round++)
   rounds.push({ empty: await measure(empty), release: await measure(release), current: await measure(current) });
 
 for (const phase of ['startup', 'firstRequest'] as const) {
-  const median = (name: string) =>
-    rounds.map((round) => round[name]![phase] - round.empty![phase]).sort((a, b) => a - b)[ROUNDS >> 1]!;
-  const [ours, theirs] = [median('current'), median('release')];
+  const medianOf = (name: string) => median(rounds.map((round) => round[name]![phase] - round.empty![phase]));
+  const [ours, theirs] = [medianOf('current'), medianOf('release')];
   console.log(`${phase}: ${ours.toFixed(0)} ms, release ${theirs.toFixed(0)} ms, ratio ${(ours / theirs).toFixed(2)}`);
 }

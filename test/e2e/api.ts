@@ -3,6 +3,7 @@ import { Agent, type AgentOptions, request } from 'node:https';
 import { networkInterfaces } from 'node:os';
 import { URL } from 'node:url';
 import { parse } from 'yaml';
+import { pollUntil } from '../support/poll.ts';
 
 /** A JSON tree whose shape the test knows better than a type would. */
 // biome-ignore lint/suspicious/noExplicitAny: answers are looked into, not worked on
@@ -206,11 +207,7 @@ export function connectionOf(kubeconfig: string): { server: URL; tls: AgentOptio
 
 /** Asks until the answer is yes; throws after a minute. */
 export async function until(good: () => boolean | Promise<boolean>, what: string, seen = () => ''): Promise<void> {
-  const deadline = Date.now() + WAIT_MS;
-  while (!(await good())) {
-    if (Date.now() > deadline) throw new Error(`waited in vain for ${what}; seen: ${seen()}`);
-    await pause(20);
-  }
+  await pollUntil(() => `${what}; seen: ${seen()}`, good, { timeoutMs: WAIT_MS, intervalMs: 20 });
 }
 
 export const pause = (milliseconds: number) => new Promise((resolve) => setTimeout(resolve, milliseconds));

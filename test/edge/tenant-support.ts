@@ -1,5 +1,5 @@
 /** Creates, reaches and deletes clusters on a rig through the management API. */
-import { setTimeout as sleep } from 'node:timers/promises';
+
 import {
   CLUSTERS_PATH,
   type ClusterObject,
@@ -8,6 +8,7 @@ import {
 } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { isSettled } from '../../src/apiserver/tenants/conditions.ts';
 import { tenantUidOf } from '../../src/protocol/placement.ts';
+import { pollUntil } from '../support/poll.ts';
 import type { FetchOptions } from './platform/index.ts';
 import type { Rig } from './rig.ts';
 
@@ -76,17 +77,14 @@ export function awaitCluster(
   return poll(rig, name, (status, cluster) => status === 200 && done(cluster));
 }
 
-async function poll(
-  rig: Rig,
-  name: string,
-  done: (status: number, body: ClusterObject) => boolean,
-): Promise<ClusterObject> {
-  for (const deadline = Date.now() + TIMEOUT_MS; ; await sleep(POLL_MS)) {
+function poll(rig: Rig, name: string, done: (status: number, body: ClusterObject) => boolean): Promise<ClusterObject> {
+  let body: ClusterObject;
+  const what = (): string =>
+    [`cluster ${name}: ${JSON.stringify(body)}`, ...rig.logs.slice(-5).map(({ message }) => message)].join('\n');
+  const attempt = async (): Promise<ClusterObject | false> => {
     const response = await systemOf(rig).fetch(`${CLUSTERS_PATH}/${name}`, { isolate: 0 });
-    const body = await response.json<ClusterObject>();
-    if (done(response.status, body)) return body;
-    if (Date.now() < deadline) continue;
-    const logs = rig.logs.slice(-5).map(({ message }) => message);
-    throw new Error([`Timed out waiting for cluster ${name}: ${JSON.stringify(body)}`, ...logs].join('\n'));
-  }
+    body = await response.json<ClusterObject>();
+    return done(response.status, body) && body;
+  };
+  return pollUntil(what, attempt, { timeoutMs: TIMEOUT_MS, intervalMs: POLL_MS });
 }

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '../runner/execute.ts';
+import { retry } from '../support/poll.ts';
 
 export interface RunOptions {
   input?: string;
@@ -22,15 +22,11 @@ export function run([program, ...args]: Command, { input, cwd, env }: RunOptions
 const WAIT_MS = 240_000;
 
 /** Repeats `attempt` until it resolves with anything but `false`. */
-export async function eventually<T>(what: string, attempt: () => Promise<T | false> | T | false): Promise<T> {
-  let cause: unknown;
-  for (const deadline = Date.now() + WAIT_MS; Date.now() < deadline; await sleep(500)) {
-    try {
-      const value = await attempt();
-      if (value !== false) return value;
-    } catch (error) {
-      cause = error;
-    }
-  }
-  throw new Error(`Timed out waiting for ${what}.`, { cause });
+export function eventually<T>(what: string, attempt: () => Promise<T | false> | T | false): Promise<T> {
+  const checked = async (): Promise<T> => {
+    const value = await attempt();
+    if (value === false) throw new Error('not yet');
+    return value;
+  };
+  return retry(what, checked, { timeoutMs: WAIT_MS, intervalMs: 500 });
 }

@@ -1,11 +1,11 @@
 /** Fills a cluster with running Deployments. The controllers and a kubelet make two, and the others are copies. */
 
 import { randomUUID } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { at, mapOf } from '../../../src/machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../src/machinery/api/object.ts';
 import type { Rig } from '../../edge/rig.ts';
 import type { RigCluster } from '../../edge/tenant-support.ts';
+import { pollUntil } from '../../support/poll.ts';
 import { copy, importBulkLoad, NODE_STATUS, type Sizes } from './cluster.ts';
 import { Kubelet, nodeName, podAddress } from './kubelet.ts';
 import { failures } from './report.ts';
@@ -30,9 +30,13 @@ export const appOf = (index: number, { namespaces }: Sizes): { name: string; nam
   namespace: `ns-${index % namespaces}`,
 });
 
-export async function until(what: string, holds: () => boolean | Promise<boolean>, ms = 1000): Promise<void> {
-  for (const deadline = Date.now() + WAIT_MS; !(await holds()); await sleep(ms))
-    if (Date.now() > deadline || failures.length > 100) throw new Error(`Gave up waiting until ${what}.`);
+export async function until(what: string, holds: () => boolean | Promise<boolean>, intervalMs = 1000): Promise<void> {
+  const attempt = async (): Promise<boolean> => {
+    if (await holds()) return true;
+    if (failures.length > 100) throw new Error(`Gave up waiting until ${what}.`);
+    return false;
+  };
+  await pollUntil(`this: ${what}`, attempt, { timeoutMs: WAIT_MS, intervalMs });
 }
 
 export function podSpec(mounted?: string): JsonObject {

@@ -1,7 +1,6 @@
 // Kubernetes' JavaScript client does its CRUD, watch and patch round trip against the cluster of KUBECONFIG.
 
 import { randomBytes } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
 import {
   ApiException,
   AppsV1Api,
@@ -17,6 +16,7 @@ import {
   Watch,
 } from '@kubernetes/client-node';
 import { Tally } from '../../faults/tally.ts';
+import { pollUntil } from '../../support/poll.ts';
 
 const PATIENCE_MS = 30_000;
 const config = new KubeConfig();
@@ -32,11 +32,8 @@ function equal(what: string, got: unknown, wanted: unknown): void {
   if (a !== b) throw new Error(`${what}: got ${a}, wanted ${b}`);
 }
 
-async function eventually(what: string, holds: () => boolean): Promise<void> {
-  for (const deadline = Date.now() + PATIENCE_MS; !holds(); await sleep(20)) {
-    if (Date.now() > deadline) throw new Error(`never: ${what}`);
-  }
-}
+const eventually = (what: string, holds: () => boolean): Promise<unknown> =>
+  pollUntil(`this: ${what}`, holds, { timeoutMs: PATIENCE_MS, intervalMs: 20 });
 
 /** The status that a request was refused with. */
 async function refusal(request: Promise<unknown>): Promise<number> {

@@ -1,11 +1,12 @@
 /** What users expect. Each check throws until it holds, and may be repeated. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
 import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { isSettled } from '../../../src/apiserver/tenants/conditions.ts';
 import { within } from '../../../src/protocol/within.ts';
+import { retry } from '../../support/poll.ts';
 import { CORE, deploy, named } from '../api-support.ts';
 import { DEFAULT_REGIONS } from '../platform/index.ts';
 import { systemOf } from '../tenant-support.ts';
@@ -122,13 +123,9 @@ export async function startWatches({ rig }: Site, history: History): Promise<Che
   };
 }
 
-/** Repeats a check. Throws its last error at the deadline. */
-export async function eventually(check: Check, deadline: number): Promise<void> {
-  for (; ; await sleep(1_000)) {
-    try {
-      return await within(Math.max(20_000, deadline - Date.now()), check());
-    } catch (error) {
-      if (Date.now() >= deadline) throw error;
-    }
-  }
-}
+/** Repeats a check. Throws with its last error at the deadline. */
+export const eventually = (check: Check, deadline: number): Promise<void> =>
+  retry('a check to pass', () => within(Math.max(20_000, deadline - Date.now()), check()), {
+    timeoutMs: deadline - Date.now(),
+    intervalMs: 1_000,
+  });

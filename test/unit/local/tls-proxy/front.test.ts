@@ -1,3 +1,4 @@
+import { pollUntil } from '../../../support/poll.ts';
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -138,10 +139,8 @@ function http1(): Promise<TLSSocket> {
   });
 }
 
-async function eventually(good: () => boolean): Promise<void> {
-  for (let tries = 0; tries < 100 && !good(); tries++) await sleep(10);
-  expect(good()).toBe(true);
-}
+const eventually = (good: () => boolean): Promise<unknown> =>
+  pollUntil(String(good), good, { timeoutMs: 60_000, intervalMs: 10 });
 
 describe('a method that the runtime does not know', () => {
   test('reaches the Worker as one that the API does not know, over HTTP/2', async () => {
