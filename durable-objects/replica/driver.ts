@@ -36,7 +36,7 @@ import { Refusal } from './refusal.ts';
 import { PAIRS, type Report, Reports } from './reports.ts';
 import { RoundTrips } from './round-trips.ts';
 import { SeatLedger } from './seat-ledger.ts';
-import type { Staging } from './state-sink.ts';
+import type { Staging } from './sql-staging.ts';
 import { StoredLayout } from './stored-layout.ts';
 import { TailView } from './tail-view.ts';
 import { StateTransfer, type TransferOwner } from './transfer.ts';

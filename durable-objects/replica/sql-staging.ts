@@ -1,7 +1,16 @@
 import type { Storage } from '../keyspace/storage.ts';
 import { firstRow, type Sql } from './sql.ts';
 import { SqlStorage } from './sql-storage.ts';
-import type { Staging } from './state-sink.ts';
+
+/** Where a state is built beside the live one. What a broken-off transfer has written is there again after a restart. */
+export interface Staging {
+  /** The store to build in, empty at first. */
+  open(): Storage;
+  /** Drops it. */
+  discard(): void;
+  /** Puts it in the place of the live store, within a transaction of the caller's; the new live store. */
+  install(): Storage;
+}
 
 /** The tables of the state machine, which a transferred state replaces. */
 export const STATE_TABLES = [

@@ -3,16 +3,7 @@ import { concatBytes } from '../../src/util/bytes.ts';
 import type { Answered } from '../keyspace/outcomes.ts';
 import { type Changes, FIRST_SCALARS, type Storage, type Version, type WorkRow } from '../keyspace/storage.ts';
 import { type Position, START, type StateChunk, type StateHead, type StateRequest, type VersionRow } from './chunks.ts';
-
-/** Where a state is built beside the live one. What a broken-off transfer has written is there again after a restart. */
-export interface Staging {
-  /** The store to build in, empty at first. */
-  open(): Storage;
-  /** Drops it. */
-  discard(): void;
-  /** Puts it in the place of the live store, within a transaction of the caller's; the new live store. */
-  install(): Storage;
-}
+import type { Staging } from './sql-staging.ts';
 
 /** Answers that are written as one row of the store. */
 const ANSWERS_AT_ONCE = 10_000;

@@ -2,7 +2,8 @@ import type { Storage } from '../keyspace/storage.ts';
 import type { RawNode } from '../raft/node.ts';
 import type { Index, NodeId } from '../raft/types.ts';
 import { decodeChunk, decodeStateRequest, encodeStateRequest, type StateHead } from './chunks.ts';
-import { type Staging, StateSink } from './state-sink.ts';
+import type { Staging } from './sql-staging.ts';
+import { StateSink } from './state-sink.ts';
 import { StateSource } from './state-source.ts';
 
 /** Calls in a row that may fail before a transfer is given up, until the leader announces it again. */

@@ -56,7 +56,8 @@ export function instrumentsOf(env: Bindings, shards: () => ShardedTenant, keep: 
 
 export interface ServerOptions
   extends Instruments,
-    Pick<AppDeps, 'config' | 'stored' | 'keyspace' | 'settingsRevision' | 'fanOut' | 'deployment' | 'onError'> {
+    Pick<AppDeps, 'config' | 'stored' | 'keyspace' | 'settingsRevision' | 'fanOut' | 'onError'>,
+    Pick<AppDeps, 'management' | 'deployment'> {
   shards: () => ShardedTenant;
   keep: Keep;
 }

@@ -1,5 +1,6 @@
 import { resyncIfStale } from '../apiserver/bootstrap/marker.ts';
 import type { Config } from '../apiserver/config/index.ts';
+import { management } from '../apiserver/management/hooks.ts';
 import { currentPolicy, forgetPolicy, passivePolicy, policyFor } from '../apiserver/policy/bundle.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import type { ReplayableRequest } from '../apiserver/request/replayable.ts';
@@ -274,6 +275,7 @@ export class TenantRuntime {
       shards: this.shards,
       settingsRevision: this.#hasKeys || revision > 0 ? revision : undefined,
       onError: this.noteError,
+      management,
       deployment,
       fanOut,
       keep,

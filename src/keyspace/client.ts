@@ -28,9 +28,9 @@ import { NearbyReader } from './nearby-reader.ts';
 import { locateReplicas } from './nearest.ts';
 import { majorityPolicyRevision } from './passive.ts';
 import { withPreconditions } from './preconditions.ts';
+import { readFrom } from './read-from.ts';
 import { resumedPage } from './resumed-page.ts';
 import type { Route } from './route.ts';
-import { readFrom } from './shared-round.ts';
 import type { Surroundings } from './surroundings.ts';
 import { openWatch } from './watch.ts';
 

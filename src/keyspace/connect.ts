@@ -2,6 +2,7 @@
 
 import type { Bindings } from '../protocol/bindings.ts';
 import type { ClaimSeats } from '../protocol/seats.ts';
+import { cachesOf } from './caches.ts';
 import { Client } from './client.ts';
 import { combineShards, latestInMain } from './combine.ts';
 import { InTurn, type Platform } from './in-turn.ts';
@@ -30,7 +31,7 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
   const connect = (name: string) => {
     const route = routeTo(name);
     const platform: Platform = { keep, timeout: (ms, callback) => realTime.timeout(ms * route.timeoutScale, callback) };
-    const { lines, floor, lists: memory, feeds, recent, inputs } = route.memory;
+    const { lines, floor, lists: memory, feeds, recent, inputs } = cachesOf(route.memory);
     const hasNearbyReplica = () => nearbyReplica(route, WORKER.now()) !== undefined;
     const client = clientOf(route);
     const cached = wrap(client.records, new Remembering(client.records, recent, WORKER.now, hasNearbyReplica));
@@ -48,7 +49,7 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
   const confirmation = { keep, readIdle: () => idlePolicyRevision(main) };
   const openPassive: OpenShard = (name) => {
     const route = routeTo(name);
-    return { view: clientOf(route, 'passive'), floor: route.memory.floor };
+    return { view: clientOf(route, 'passive'), floor: cachesOf(route.memory).floor };
   };
   const passive = combineShards(tenant, openPassive, { isPassive: true }).parts;
   const awaitApplied = async (): Promise<number> => {

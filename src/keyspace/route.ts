@@ -10,17 +10,12 @@ import type { Answer } from '../protocol/messages.ts';
 import { call, OPERATIONS, type ReplicaOperation, type TypedResponse } from '../protocol/operations.ts';
 import { deployedPlacement, isSpread, type Location, locationOf, type Placement } from '../protocol/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
+import { isolateMemory, type MemoryBudget } from '../util/memory-budget.ts';
 import type { Settlement } from '../util/settled-elsewhere.ts';
-import { AdmissionInputs } from './admission-inputs.ts';
 import { Contact } from './contact.ts';
-import { Feeds } from './feeds.ts';
 import { found } from './founding.ts';
-import type { Lines } from './in-turn.ts';
 import { joinStep } from './join.ts';
-import { RecentRecords } from './recent-records.ts';
 import { SharedLink } from './shared-link.ts';
-import { ListMemory } from './shared-lists.ts';
-import { type Floor, unknownFloor } from './side-shard.ts';
 import { impatientLink } from './silence.ts';
 
 /** What an isolate remembers of a shard. */
@@ -46,16 +41,8 @@ export interface ShardMemory {
   layout?: Layout;
   /** When to ask for the members again at the earliest. */
   learnAt: number;
-  /** Changes that wait for each other, by the record's key; only those of requests under way. */
-  lines: Lines;
-  lists: ListMemory;
-  /** Records that were read or written last. */
-  recent: RecentRecords;
-  inputs: AdmissionInputs;
-  /** Streams of events that watches under way share. */
-  feeds: Feeds;
-  /** What is known of the shard's policy floor, where it is not `main`. */
-  floor: Floor;
+  /** Covers the frames that watches have received and not yet delivered. */
+  budget: MemoryBudget;
   /** Connections to replicas, by id. */
   channels: Map<number, SharedLink>;
   /** Measured round trips to replicas in ms, and when to measure again; see `nearest.ts`. */
@@ -247,22 +234,16 @@ export function locationIn({ memory, placement }: Route, id: number): Location |
 
 /** The memory of an isolate that has not heard of the shard yet. */
 export function newMemory(): ShardMemory {
-  const [avoid, lines] = [new Map(), new Map()];
   return {
     leader: 0,
     contact: new Contact(),
     seen: 0,
     policySeen: 0,
     ahead: 0,
-    avoid,
+    avoid: new Map(),
     members: undefined,
     learnAt: 0,
-    lines,
-    lists: new ListMemory(),
-    recent: new RecentRecords(),
-    inputs: new AdmissionInputs(),
-    feeds: new Feeds(),
-    floor: unknownFloor(),
+    budget: isolateMemory,
     channels: new Map(),
     roundTrips: new Map(),
     measureAt: 0,

@@ -1,15 +1,7 @@
-import {
-  type Consistency,
-  FutureRevisionError,
-  type Keyspace,
-  keysOf,
-  LEASES_PREFIX,
-  type Revision,
-} from '../protocol/keyspace.ts';
+import { type Consistency, type Keyspace, keysOf, LEASES_PREFIX, type Revision } from '../protocol/keyspace.ts';
+import { readFrom } from './read-from.ts';
 import { mayLeaveMain } from './shards.ts';
 import { type KeyspaceView, type LatestRevision, wrap } from './view.ts';
-
-const LINEARIZABLE: Consistency = { type: 'linearizable' };
 
 /**
  * Lets the linearizable reads of one task share the quorum round of its first read or write. The later ones accept any state
@@ -92,18 +84,5 @@ export class SharedRound {
     );
     if (expiries === this.#expiries) this.#floor = Math.max(this.#floor ?? 0, result.revision) || undefined;
     return result;
-  }
-}
-
-/** Reads a state at or after `revision`. A quorum confirms the read if there is no revision, or the replica stays behind it. */
-export async function readFrom<T>(
-  revision: Revision | undefined,
-  read: (consistency: Consistency) => Promise<T>,
-): Promise<T> {
-  try {
-    return await read(revision ? { type: 'notOlderThan', revision } : LINEARIZABLE);
-  } catch (error) {
-    if (revision && error instanceof FutureRevisionError) return read(LINEARIZABLE);
-    throw error;
   }
 }

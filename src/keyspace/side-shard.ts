@@ -21,8 +21,8 @@ import { GENERATION_KEY } from '../protocol/loops-generation.ts';
 import { STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { SUSPENDED_KEY } from '../protocol/suspension.ts';
 import { type Confirmed, type PolicyConfirmation, unconfirmed } from './policy-confirmation.ts';
+import { readFrom } from './read-from.ts';
 import { isExpendable, prefixesOf, type ShardSpec } from './shards.ts';
-import { readFrom } from './shared-round.ts';
 import type { ShardView } from './view.ts';
 
 /** Below it lie the uids of namespaces that take nothing more. */

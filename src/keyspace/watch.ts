@@ -70,7 +70,7 @@ class ReplicaWatch implements WatchStream, SocketListener {
     this.#request = request;
     this.#start = request.start;
     this.#signal = signal;
-    this.#inbox = new WatchInbox(route.memory.feeds.budget);
+    this.#inbox = new WatchInbox(route.memory.budget);
     signal.addEventListener('abort', this.close);
     if (signal.aborted) this.close();
   }

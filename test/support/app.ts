@@ -2,6 +2,7 @@ import { documentCache } from '../../src/apiserver/aggregation/documents.ts';
 import { createApp, createLoopbackApp } from '../../src/apiserver/app.ts';
 import { parseConfig } from '../../src/apiserver/config/index.ts';
 import { FlowControl } from '../../src/apiserver/flowcontrol/index.ts';
+import { management } from '../../src/apiserver/management/hooks.ts';
 import { FlowMetrics } from '../../src/apiserver/metrics/flow-metrics.ts';
 import { Metrics } from '../../src/apiserver/metrics/metrics.ts';
 import type { Outbound } from '../../src/apiserver/outbound/index.ts';
@@ -51,6 +52,7 @@ export async function testApp(
   const all: AppDeps = {
     config,
     keyspace: () => viewOf(keyspace),
+    management,
     metrics: new Metrics(new Date()),
     flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
     now: () => new Date(),

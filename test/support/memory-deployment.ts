@@ -5,6 +5,7 @@ import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { IsolateDeployment } from '../../src/deployment/deployment.ts';
 import type { Isolates } from '../../src/deployment/environment.ts';
 import { errorResponse, Router } from '../../src/deployment/router.ts';
+import { cachesOf } from '../../src/keyspace/caches.ts';
 import { latestInMain } from '../../src/keyspace/combine.ts';
 import { PurgeError } from '../../src/keyspace/purge.ts';
 import type { OpenShard } from '../../src/keyspace/sharded.ts';
@@ -79,7 +80,7 @@ export class MemoryDeployment extends IsolateDeployment {
           );
           return {
             view: ((name === 'main' && decorate) || partsOf)(keyspace),
-            floor: memory.shard(name).floor,
+            floor: cachesOf(memory.shard(name)).floor,
           };
         };
         const latestRevision = latestInMain(tenant.shards, () => storage.shards.get(uid)?.latestRevision() ?? 0);

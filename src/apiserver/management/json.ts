@@ -1,4 +1,4 @@
-/** JSON bodies of the management API's subresources. */
+/** JSON bodies of Gunwale's own routes, which are not Kubernetes objects. */
 import * as v from 'valibot';
 import { badRequest } from '../../machinery/status/status.ts';
 import { readBody } from '../context/body.ts';

@@ -3,7 +3,8 @@ import type { KeyspaceView } from '../../keyspace/view.ts';
 import type { TenantUid, UserInfo } from '../../machinery/api/identity.ts';
 import type { DocumentCache } from '../aggregation/documents.ts';
 import type { FilterDeps } from '../audit/filter.ts';
-import type { RequestContext } from '../context/context.ts';
+import type { Config } from '../config/index.ts';
+import type { Plugin, RequestContext } from '../context/context.ts';
 import type { FanOut } from '../context/fan-out.ts';
 import type { FlowControl } from '../flowcontrol/index.ts';
 import type { Metrics } from '../metrics/metrics.ts';
@@ -11,7 +12,22 @@ import type { Reporters } from '../metrics/reporters.ts';
 import type { MetricSources } from '../metrics/sources.ts';
 import type { Tunnels } from '../nodes/tunnel.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
+import type { VersionFence } from '../tenants/settings.ts';
 import type { Deployment } from '../tenants/tenant.ts';
+
+type Serve = (ctx: RequestContext) => Promise<Response>;
+
+/** What `src/management` adds to the pipeline. It builds on the pipeline, so the pipeline cannot import it. */
+export interface Management {
+  /** The admission plugin that holds while a cluster changes its version. */
+  versionFence(config: Config, fence: VersionFence): Plugin;
+  /** Wraps `serve`, the ordinary handler of a resource request to `system`. */
+  serveSystem(ctx: RequestContext, deployment: Deployment, serve: Serve): Promise<Response>;
+  agent(): Promise<
+    Record<`serve${'Nodes' | 'Join' | 'Credential' | 'Settings' | 'Tunnel' | 'AgentStream'}`, PathHandler>
+  >;
+  signIn(): Promise<Record<`serve${'Link' | 'SignIn' | 'SignOut'}`, PathHandler>>;
+}
 
 /** What the pipeline is made of; functions and values, so that tests give their own. */
 export interface AppDeps extends FilterDeps, Reporters {
@@ -20,6 +36,7 @@ export interface AppDeps extends FilterDeps, Reporters {
   keyspace: (tenant: TenantUid) => KeyspaceView;
   /** The replicas of a tenant's shard, for its operator; absent where there are none. */
   members?: (tenant: TenantUid, shard: string) => ShardMembers | undefined;
+  management: Management;
   metrics: Metrics;
   sources?: MetricSources;
   flowControl: FlowControl;

@@ -23,14 +23,14 @@ interface Route {
 
 /** Loads a module of handlers on first use. */
 const lazy =
-  <Name extends string>(load: () => Promise<Record<Name, PathHandler>>) =>
+  <Name extends string>(load: (deps: AppDeps) => Promise<Record<Name, PathHandler>>) =>
   (name: Name): PathHandler =>
-  async (...args) =>
-    (await load())[name](...args);
+  async (ctx, policy, deps) =>
+    (await load(deps))[name](ctx, policy, deps);
 
-const agent = lazy(() => import('./agent.ts'));
+const agent = lazy(({ management }) => management.agent());
 const ingressLinks = lazy(() => import('./ingress-links.ts'));
-const signIn = lazy(() => import('./sign-in.ts'));
+const signIn = lazy(({ management }) => management.signIn());
 const serveMetrics: PathHandler = async (...args) => (await import('./metrics.ts')).serveMetrics(...args);
 const serveOverview: PathHandler = async (ctx, _policy, deps) =>
   (await import('./overview.ts')).serveOverview(ctx, deps);

@@ -8,7 +8,6 @@ import { type Filter, type FilterVariables, timed } from '../audit/filter.ts';
 import type { AuditRecord } from '../audit/index.ts';
 import { AuthorizerError } from '../authz/index.ts';
 import type { Plugin, RequestContext } from '../context/context.ts';
-import { versionFence } from '../management/versions/fence.ts';
 import { unreachable } from '../outbound/index.ts';
 import { createNamespace } from '../registry/create-namespace.ts';
 import { handlerDeadline } from '../request/deadline.ts';
@@ -25,15 +24,13 @@ export type Env = { Variables: RequestVariables & FilterVariables };
 const OBJECT_VERBS: ReadonlySet<string> = new Set(['get', 'create', 'update', 'patch', 'delete']);
 
 export const dispatch: Filter<AppDeps> = (deps) => {
+  const { deployment, management } = deps;
   const fence = deps.stored?.fence;
   const enabled = enabledPlugins(deps.config);
-  const plugins = fence === undefined ? enabled : [...enabled, versionFence(deps.config, fence)];
-  const { deployment } = deps;
+  const plugins = fence === undefined ? enabled : [...enabled, management.versionFence(deps.config, fence)];
   const serveOrdinary = (ctx: RequestContext): Promise<Response> => serveResource(ctx, deps.config);
   const serve: typeof serveOrdinary =
-    deployment === undefined
-      ? serveOrdinary
-      : async (ctx) => (await import('../management/api.ts')).serveManagement(ctx, deployment, serveOrdinary);
+    deployment === undefined ? serveOrdinary : (ctx) => management.serveSystem(ctx, deployment, serveOrdinary);
   return async (c) => {
     const ctx = contextOf(c, deps, plugins);
     if (!ctx.info.isResourceRequest) return serveNonResource(ctx, c.get('policy'), deps);

@@ -7,6 +7,7 @@ import { bootstrapObjects } from '../../../src/apiserver/bootstrap/objects.ts';
 import { createdFrom, identityOf, putObject } from '../../../src/apiserver/bootstrap/records.ts';
 import { type Config, parseConfig } from '../../../src/apiserver/config/index.ts';
 import { FlowControl } from '../../../src/apiserver/flowcontrol/index.ts';
+import { management } from '../../../src/apiserver/management/hooks.ts';
 import { FlowMetrics } from '../../../src/apiserver/metrics/flow-metrics.ts';
 import { Metrics } from '../../../src/apiserver/metrics/metrics.ts';
 import { type Outbound, unreachable } from '../../../src/apiserver/outbound/index.ts';
@@ -30,6 +31,7 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
       config,
       keyspace,
       metrics: new Metrics(now()),
+      management,
       flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
       now,
       outbound,

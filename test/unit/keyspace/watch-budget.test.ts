@@ -1,6 +1,5 @@
 /** The Worker's watch client against a hub, with a small memory budget. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Feeds } from '../../../src/keyspace/feeds.ts';
 import type { Route } from '../../../src/keyspace/route.ts';
 import { openWatch } from '../../../src/keyspace/watch.ts';
 import type { WatchRequest, WatchStream } from '../../../src/protocol/keyspace.ts';
@@ -18,7 +17,7 @@ class Replica extends WatchedShard {
   peak = 0;
   responds = true;
   readonly #route = {
-    memory: { feeds: new Feeds(this.budget) },
+    memory: { budget: this.budget },
     link: () => ({ upgrade: async () => ({ webSocket: this.#accept() }) }),
     members: [1],
     spread: () => [1],

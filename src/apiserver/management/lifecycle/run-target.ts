@@ -1,5 +1,5 @@
 /** What `system` needs to know of a Cluster to dispatch a run. It keeps this in memory while the run waits. */
-import { readFrom } from '../../../keyspace/shared-round.ts';
+import { readFrom } from '../../../keyspace/read-from.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
 import type { Location } from '../../../protocol/placement.ts';
 import { type ClusterObject, isBuiltIn } from '../../tenants/cluster-resource.ts';

@@ -3,6 +3,7 @@ import { createApp, stages } from '../../../../src/apiserver/app.ts';
 import { CONTROLLER_HEADER } from '../../../../src/apiserver/authn/loopback.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
 import { FlowControl } from '../../../../src/apiserver/flowcontrol/index.ts';
+import { management } from '../../../../src/apiserver/management/hooks.ts';
 import { FlowMetrics } from '../../../../src/apiserver/metrics/flow-metrics.ts';
 import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
 import { ADMIN, testApp } from '../../../support/app.ts';
@@ -129,6 +130,7 @@ it('authenticates clients even if their app is given a loopback identity', async
     config: parseConfig(JSON.stringify({ tenant: { uid: 'clients', name: 'default', replicas: [1] } })),
     keyspace: () => viewOf(keyspace),
     metrics: new Metrics(new Date()),
+    management,
     flowControl: new FlowControl(600, { now: Date.now, metrics: new FlowMetrics() }),
     now: () => new Date(),
     loopback: ADMIN,
