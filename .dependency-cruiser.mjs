@@ -3,24 +3,17 @@ const within = (folder, names) => names.map((name) => `${folder}/${name}`);
 const order = [
   'util',
   'protocol',
-  'keyspace',
+  ...within('keyspace', ['shared', 'routing', 'client', 'layers', 'admin', 'combine', 'connect']),
   ...within('machinery', ['api', 'status', 'meta']),
   ...within('machinery', ['codec', 'cel', 'certificates', 'extensions', 'apply', 'validation', 'printers']),
   // Services, filters, object handling, handlers, and the pipeline that joins them.
   ...within('apiserver', ['outbound', 'request', 'config', 'metrics', 'tenants']),
   ...within('apiserver', ['policy', 'audit', 'flowcontrol', 'authz', 'authn']),
   ...within('apiserver', ['context', 'resources', 'admission']),
-  ...within('apiserver', [
-    'nodes',
-    'proxy',
-    'ingress',
-    'aggregation',
-    'discovery',
-    'registry',
-    'bootstrap',
-    'management',
-  ]),
+  ...within('apiserver', ['nodes', 'proxy', 'ingress', 'aggregation', 'discovery', 'registry', 'bootstrap']),
   ...within('apiserver', ['routes', 'app', 'server']),
+  'management',
+  'controllers/runtime',
   'controllers',
   'deployment',
   'worker',
@@ -33,9 +26,13 @@ const order = [
   'console',
 ];
 
+/** The folders of `durable-objects/replica`, lowest first. */
+const replicaOrder = ['sql', 'driver', 'operations', 'object'];
+
 const src = (names) => `^src/(${names.join('|')})(/|\\.ts$)`;
 const forbid = (name, from, to) => ({ name, severity: 'error', from, to });
 const upTo = (name) => order.slice(0, order.indexOf(name) + 1);
+const replica = (names) => `^durable-objects/replica/(${names.join('|')})/`;
 const CONTROL_LOOPS = '^durable-objects/control-loops/';
 
 // Each module belongs to one runtime. Node.js and the browser may share the Worker's modules below the controllers.
@@ -75,13 +72,23 @@ export default {
       { path: '^durable-objects/', pathNot: '^durable-objects/$1/' },
     ),
     forbid('upward-from-replica', { path: '^durable-objects/replica/' }, { path: '^durable-objects/[^/]+$' }),
+    forbid('folder-without-layer', { path: '^durable-objects/replica/', pathNot: replica(replicaOrder) }, {}),
+    ...replicaOrder
+      .slice(0, -1)
+      .map((name, index) =>
+        forbid(
+          `upward-from-replica/${name}`,
+          { path: replica([name]) },
+          { path: replica(replicaOrder.slice(index + 1)) },
+        ),
+      ),
 
     forbid('worker-imports-node', { path: WORKER }, { dependencyTypes: ['core'], pathNot: IN_WORKERD }),
     forbid('worker-imports-node', { path: WORKER }, NODE),
     forbid('worker-imports-node', { path: WORKER }, { path: NODE_PACKAGES }),
     forbid('action-imports-package', { path: src(['action']) }, { path: 'node_modules/', reachable: true }),
     forbid('node-imports-worker', NODE, { path: [...WORKER_ONLY, '^cloudflare:'] }),
-    forbid('shared-imports-worker', { path: src(upTo('apiserver/server')) }, { path: '^cloudflare:' }),
+    forbid('shared-imports-worker', { path: src(upTo('management')) }, { path: '^cloudflare:' }),
     forbid('server-imports-browser', { pathNot: BROWSER }, { path: BROWSER_PACKAGES }),
     forbid(
       'browser-imports-server',

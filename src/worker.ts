@@ -28,7 +28,7 @@ export const ControlLoops = requiringName(
 class ConnectedTelemetry extends TelemetryObject {
   constructor(ctx: DurableObjectState, env: Bindings) {
     super(ctx, async () => (await import('./deployment/index.ts')).connectAuditWebhook(env, ctx.id), {
-      readFootprint: async (uid, map) => (await import('./keyspace/footprint.ts')).readFootprint(env, uid, map),
+      readFootprint: async (uid, map) => (await import('./keyspace/admin/footprint.ts')).readFootprint(env, uid, map),
       record: async (reading) => ledgerClient(env)?.record(reading),
     });
   }

@@ -1,4 +1,4 @@
-import type { WorkQueue } from '../../src/controllers/work-queue.ts';
+import type { WorkQueue } from '../../src/controllers/runtime/work-queue.ts';
 import { EpochEndedError } from '../../src/protocol/epoch.ts';
 import type { Keyspace, Operation } from '../../src/protocol/keyspace.ts';
 

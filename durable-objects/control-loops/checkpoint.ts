@@ -2,7 +2,7 @@
  * Replicates what a successor needs of the stored state: the write budget, the work that is set aside, and the reported
  * health. Delays, notes and the record of attempts are safe to lose.
  */
-import type { LoopConnection, Succession } from '../../src/controllers/connection.ts';
+import type { LoopConnection, Succession } from '../../src/controllers/runtime/connection.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import type { WriteBudget } from './budget/write-budget.ts';
 import { StoredState } from './stored-state.ts';

@@ -1,5 +1,5 @@
 import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
-import type { LoopConnection } from '../../src/controllers/connection.ts';
+import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
 import { isStandIn } from '../../src/protocol/loops-object.ts';
 import type { ControlLoopsObject } from './index.ts';

@@ -1,10 +1,10 @@
-import { ClusterScheduler } from '../../src/apiserver/management/lifecycle/scheduler.ts';
-import type { LoopConnection } from '../../src/controllers/connection.ts';
 import { handleRow, rowOf } from '../../src/controllers/dispatch.ts';
-import { resultOf } from '../../src/controllers/outcome.ts';
-import { type Job, STALL_MS, StepPool } from '../../src/controllers/step-pool.ts';
-import { Task } from '../../src/controllers/task.ts';
-import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/work-queue.ts';
+import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
+import { resultOf } from '../../src/controllers/runtime/outcome.ts';
+import { type Job, STALL_MS, StepPool } from '../../src/controllers/runtime/step-pool.ts';
+import { Task } from '../../src/controllers/runtime/task.ts';
+import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/runtime/work-queue.ts';
+import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
 import { QUEUES } from '../../src/protocol/control-loops.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { GENERATION_HEADER, ReplacedError } from '../../src/protocol/loops-generation.ts';

@@ -1,8 +1,8 @@
-import { reconcileHere } from '../../src/apiserver/management/lifecycle/reconcile.ts';
-import { runResponse } from '../../src/apiserver/management/lifecycle/remote-run.ts';
-import type { RunResult } from '../../src/apiserver/management/operations.ts';
 import { CLUSTER_FINALIZER } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
+import { reconcileHere } from '../../src/management/lifecycle/reconcile.ts';
+import { runResponse } from '../../src/management/lifecycle/remote-run.ts';
+import type { RunResult } from '../../src/management/operations.ts';
 import { tenantOfName } from '../../src/protocol/loops-object.ts';
 import { Attempts } from './attempts.ts';
 import { ClusterRuns, clusterOfTenant } from './cluster-runs.ts';

@@ -1,5 +1,5 @@
 import type { LoopMetrics } from '../../src/apiserver/metrics/loop-metrics.ts';
-import type { Result } from '../../src/controllers/outcome.ts';
+import type { Result } from '../../src/controllers/runtime/outcome.ts';
 import type { QueueStats } from '../../src/protocol/stats.ts';
 
 interface Item {

@@ -1,11 +1,11 @@
 import type { Config } from '../../src/apiserver/config/index.ts';
 import { type ConnectionQueue, withQueue } from '../../src/apiserver/outbound/connection-queue.ts';
 import { IsolateLimitError } from '../../src/apiserver/tenants/isolate-errors.ts';
-import type { LoopConnection } from '../../src/controllers/connection.ts';
-import { RunReads } from '../../src/controllers/reads.ts';
-import type { PodOwner, Run, RunConnection } from '../../src/controllers/run.ts';
-import { type Slice, StepMeter, stepsOfBytes } from '../../src/controllers/step-meter.ts';
-import { wrap } from '../../src/keyspace/view.ts';
+import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
+import { RunReads } from '../../src/controllers/runtime/reads.ts';
+import type { PodOwner, Run, RunConnection } from '../../src/controllers/runtime/run.ts';
+import { type Slice, StepMeter, stepsOfBytes } from '../../src/controllers/runtime/step-meter.ts';
+import { wrap } from '../../src/keyspace/shared/view.ts';
 import { proposeFenced, setFence } from '../../src/protocol/fence.ts';
 import type { Batch, Keyspace, ProposeResult, Revision } from '../../src/protocol/keyspace.ts';
 import {

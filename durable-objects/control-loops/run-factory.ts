@@ -1,11 +1,11 @@
 import { ConnectionQueue } from '../../src/apiserver/outbound/connection-queue.ts';
-import { Cluster } from '../../src/controllers/cluster.ts';
-import type { LoopConnection } from '../../src/controllers/connection.ts';
-import { EventFilter } from '../../src/controllers/event-filter.ts';
-import { Notes } from '../../src/controllers/notes.ts';
-import { Slice } from '../../src/controllers/step-meter.ts';
-import { ViewCache } from '../../src/controllers/view-cache.ts';
-import { ViewStore } from '../../src/controllers/view-store.ts';
+import { Cluster } from '../../src/controllers/runtime/client.ts';
+import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
+import { EventFilter } from '../../src/controllers/runtime/event-filter.ts';
+import { Notes } from '../../src/controllers/runtime/notes.ts';
+import { Slice } from '../../src/controllers/runtime/step-meter.ts';
+import { ViewCache } from '../../src/controllers/runtime/view-cache.ts';
+import { ViewStore } from '../../src/controllers/runtime/view-store.ts';
 import { FIRST_EPOCH } from '../../src/protocol/epoch.ts';
 import type { Revision } from '../../src/protocol/keyspace.ts';
 import { placementOf } from './budget/consumers.ts';

@@ -1,6 +1,6 @@
 import { builtinRow } from '../../src/apiserver/admission/lookup.ts';
-import type { Cluster } from '../../src/controllers/cluster.ts';
-import type { Row } from '../../src/controllers/work-queue.ts';
+import type { Cluster } from '../../src/controllers/runtime/client.ts';
+import type { Row } from '../../src/controllers/runtime/work-queue.ts';
 import { CONTROLLERS } from '../../src/protocol/control-loops.ts';
 import { controllerWork } from '../../src/protocol/controller-work.ts';
 import type { WorkItem } from '../../src/protocol/keyspace.ts';

@@ -1,4 +1,4 @@
-import type { SizeReports } from '../../src/controllers/connection.ts';
+import type { SizeReports } from '../../src/controllers/runtime/connection.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 
 const KEY = 'reportedSize';

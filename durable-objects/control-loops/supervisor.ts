@@ -1,7 +1,7 @@
 import type { LoopHealth } from '../../src/apiserver/tenants/conditions.ts';
-import type { Cluster } from '../../src/controllers/cluster.ts';
-import type { LoopConnection } from '../../src/controllers/connection.ts';
-import type { Row } from '../../src/controllers/work-queue.ts';
+import type { Cluster } from '../../src/controllers/runtime/client.ts';
+import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
+import type { Row } from '../../src/controllers/runtime/work-queue.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { isFromFuture } from '../../src/util/elapsed.ts';
 import { Attempts, attemptKey } from './attempts.ts';

@@ -1,5 +1,5 @@
 import { membersClient, seatClaimer } from '../keyspace/connect.ts';
-import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
+import type { ShardedTenant } from '../keyspace/routing/tenant-routes.ts';
 import { SERVER_USER, type TenantUid } from '../machinery/api/identity.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';

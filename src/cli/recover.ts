@@ -1,6 +1,6 @@
 /** `gunwale replicas recover`: rebuilds a Raft group that has lost its quorum. */
 
-import type { RecoveryPlan, RecoveryProgress, ReplicaState } from '../keyspace/recovery.ts';
+import type { RecoveryPlan, RecoveryProgress, ReplicaState } from '../keyspace/admin/recovery.ts';
 import { UsageError } from '../local/usage.ts';
 import { RECOVERY_GUIDE } from '../protocol/keyspace.ts';
 import type { Client } from './client.ts';

@@ -1,4 +1,4 @@
-import { MAIN } from '../keyspace/shards.ts';
+import { MAIN } from '../keyspace/shared/shards.ts';
 import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 import type { Members as Membership } from '../protocol/members.ts';

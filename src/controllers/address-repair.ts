@@ -5,10 +5,10 @@ import { familyOf } from '../apiserver/registry/services/ranges.ts';
 import { ALLOCATOR_LABEL, isAllocatorAddress } from '../apiserver/resources/controlled.ts';
 import { at, mapOf, text, texts } from '../machinery/api/fields.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
-import { type Cluster, core } from './cluster.ts';
-import { pathOf } from './connection.ts';
-import { warn } from './events.ts';
-import type { Outcome } from './outcome.ts';
+import { type Cluster, core } from './runtime/client.ts';
+import { pathOf } from './runtime/connection.ts';
+import { warn } from './runtime/events.ts';
+import type { Outcome } from './runtime/outcome.ts';
 import { ipAddresses } from './service-cidrs.ts';
 
 const component = 'ipallocator-repair-controller';

@@ -9,7 +9,7 @@ import {
   serviceFault,
   withAvailability,
 } from '../apiserver/resources/api-service-availability.ts';
-import { recordsOf } from '../keyspace/pages.ts';
+import { recordsOf } from '../keyspace/shared/pages.ts';
 import {
   type AggregatedVersion,
   AUTOMANAGED_LABEL,
@@ -20,9 +20,9 @@ import {
 import type { KubeObject } from '../machinery/api/object.ts';
 import { builtins, type Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import type { Cluster } from './cluster.ts';
-import { pathOf, unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
+import type { Cluster } from './runtime/client.ts';
+import { pathOf, unlessMissing } from './runtime/connection.ts';
+import type { Outcome } from './runtime/outcome.ts';
 
 /** Priorities of groups of custom resources. */
 const PRIORITIES = { groupPriorityMinimum: 1000, versionPriority: 100 };

@@ -3,9 +3,9 @@ import { BOOTSTRAP_TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { mapOf, text } from '../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
 import { parseRfc3339 } from '../machinery/api/time.ts';
-import { type Cluster, core, fieldIs, pathTo } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
-import { stepsOfBytes } from './step-meter.ts';
+import { type Cluster, core, fieldIs, pathTo } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
+import { stepsOfBytes } from './runtime/step-meter.ts';
 
 const configMaps = core('configmaps');
 const SIGNATURE_PREFIX = 'jws-kubeconfig-';

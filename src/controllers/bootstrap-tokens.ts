@@ -1,8 +1,8 @@
 import { mapOf, text } from '../machinery/api/fields.ts';
 import { parseRfc3339 } from '../machinery/api/time.ts';
-import type { Cluster } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
+import type { Cluster } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
+import type { Outcome } from './runtime/outcome.ts';
 
 /** Removes a bootstrap token once it has expired; one whose expiry cannot be read has. */
 export async function cleanBootstrapToken(cluster: Cluster, name: string): Promise<Outcome> {

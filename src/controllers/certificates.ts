@@ -16,9 +16,9 @@ import {
 import { SigningError, signRequest } from '../machinery/certificates/sign.ts';
 import { fail, X509Error } from '../machinery/certificates/x509/der.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
-import type { Cluster } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
+import type { Cluster } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
+import type { Outcome } from './runtime/outcome.ts';
 
 const PATH = '/apis/certificates.k8s.io/v1/certificatesigningrequests';
 const REVIEWS = '/apis/authorization.k8s.io/v1/subjectaccessreviews';

@@ -4,8 +4,8 @@ import { nameOf } from '../apiserver/resources/change.ts';
 import { isShutDown, nodeNameOf, owningPod } from '../apiserver/resources/controlled.ts';
 import { ephemeralClaimsOf, hasStopped, namedClaimsOf } from '../apiserver/resources/workload-triggers/attachments.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
-import { type Cluster, core } from './cluster.ts';
-import { readView } from './views.ts';
+import { type Cluster, core } from './runtime/client.ts';
+import { readView } from './runtime/views.ts';
 
 export interface ClaimUser {
   /** Enough for an event. */

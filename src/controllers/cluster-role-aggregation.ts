@@ -1,19 +1,19 @@
 /** Joins the rules of the roles that an aggregation rule selects into its role. */
 import { builtinRow } from '../apiserver/admission/lookup.ts';
 import { AGGREGATION_MANAGER } from '../apiserver/bootstrap/aggregated-roles.ts';
-import { PAGE_BYTES } from '../keyspace/pages.ts';
+import { PAGE_BYTES } from '../keyspace/shared/pages.ts';
 import { at, list, objects } from '../machinery/api/fields.ts';
 import { matchesLabelSelector, requirementsOf } from '../machinery/api/label-selector.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { MAX_BODY_BYTES } from '../machinery/codec/limits.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import type { Cluster } from './cluster.ts';
-import { pathOf, unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
-import type { Sliced } from './step-meter.ts';
-import { readView } from './views.ts';
-import { retryLater } from './write.ts';
+import type { Cluster } from './runtime/client.ts';
+import { pathOf, unlessMissing } from './runtime/connection.ts';
+import type { Outcome } from './runtime/outcome.ts';
+import type { Sliced } from './runtime/step-meter.ts';
+import { readView } from './runtime/views.ts';
+import { retryLater } from './runtime/write.ts';
 
 /** Roles may aggregate aggregated roles (view into edit into admin): so many turns at most. */
 const MAX_TURNS = 10;

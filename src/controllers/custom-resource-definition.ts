@@ -1,8 +1,8 @@
 import { CLEANUP_FINALIZER, namesDecided } from '../machinery/extensions/establish.ts';
-import type { Cluster } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
-import { pageByPage } from './task.ts';
+import type { Cluster } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
+import type { Outcome } from './runtime/outcome.ts';
+import { pageByPage } from './runtime/task.ts';
 
 const PATH = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions';
 /** Milliseconds in which the request that wrote a definition settles it itself. */

@@ -1,11 +1,11 @@
 import { ephemeralVolumesOf, isDeleting, owningPod } from '../apiserver/resources/controlled.ts';
 import { at, mapOf, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
-import { type Cluster, core } from './cluster.ts';
-import { pathOf } from './connection.ts';
-import { backOff, type EventText } from './events.ts';
-import type { Outcome } from './outcome.ts';
-import { tryWrite, writeAll } from './write.ts';
+import { type Cluster, core } from './runtime/client.ts';
+import { pathOf } from './runtime/connection.ts';
+import { backOff, type EventText } from './runtime/events.ts';
+import type { Outcome } from './runtime/outcome.ts';
+import { tryWrite, writeAll } from './runtime/write.ts';
 
 const claims = core('persistentvolumeclaims');
 

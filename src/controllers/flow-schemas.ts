@@ -2,10 +2,10 @@ import { conditionsOf, danglingCondition, levelOf } from '../apiserver/flowcontr
 import { mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
-import type { Cluster } from './cluster.ts';
-import { type ApiClient, unlessMissing } from './connection.ts';
-import { againIn, type Outcome } from './outcome.ts';
-import { retryLater } from './write.ts';
+import type { Cluster } from './runtime/client.ts';
+import { type ApiClient, unlessMissing } from './runtime/connection.ts';
+import { againIn, type Outcome } from './runtime/outcome.ts';
+import { retryLater } from './runtime/write.ts';
 
 const ROOT = '/apis/flowcontrol.apiserver.k8s.io/v1';
 const MANAGER = 'api-priority-and-fairness-config-consumer-v1';

@@ -1,9 +1,4 @@
 import { deepEqual, type JsonObject, type OwnerReference } from '../machinery/api/object.ts';
-import type { Cluster } from './cluster.ts';
-import { pathOf, unlessMissing } from './connection.ts';
-import { warn } from './events.ts';
-import { Resources } from './locate.ts';
-import type { Outcome } from './outcome.ts';
 import {
   type Dependent,
   deletesDependents,
@@ -12,7 +7,12 @@ import {
   Ownership,
   type Summary,
 } from './ownership.ts';
-import { retryLater, writeAll } from './write.ts';
+import type { Cluster } from './runtime/client.ts';
+import { pathOf, unlessMissing } from './runtime/connection.ts';
+import { warn } from './runtime/events.ts';
+import { Resources } from './runtime/locate.ts';
+import type { Outcome } from './runtime/outcome.ts';
+import { retryLater, writeAll } from './runtime/write.ts';
 
 const ORPHAN = 'orphan';
 /** Objects with dependents of their own take a page read each, so they are handled one at a time. */

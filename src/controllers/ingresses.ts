@@ -11,10 +11,10 @@ import { hasEdgeNames, ingressWork } from '../apiserver/resources/workload-trigg
 import { mapOf } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { INGRESS_CLASS, INGRESS_CONTROLLER, ingressClassOf, ruleHostsOf } from '../machinery/meta/ingress.ts';
-import type { Cluster } from './cluster.ts';
-import { pathOf } from './connection.ts';
-import { warn } from './events.ts';
-import { retryLater, tryWrite } from './write.ts';
+import type { Cluster } from './runtime/client.ts';
+import { pathOf } from './runtime/connection.ts';
+import { warn } from './runtime/events.ts';
+import { retryLater, tryWrite } from './runtime/write.ts';
 
 const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
 const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');

@@ -5,8 +5,8 @@ import { secretNames } from '../apiserver/authz/node-relations.ts';
 import { isDeleting, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { at, text } from '../machinery/api/fields.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
-import { type Cluster, core } from './cluster.ts';
-import { againIn, type Outcome } from './outcome.ts';
+import { type Cluster, core } from './runtime/client.ts';
+import { againIn, type Outcome } from './runtime/outcome.ts';
 import { accountOf, refersTo, secretsOf } from './service-account-tokens.ts';
 
 const secrets = core('secrets');

@@ -2,10 +2,10 @@
 import type { AggregatedVersion } from '../machinery/api/api-service.ts';
 import { mapOf, objects, text, texts } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
-import { ApiError } from './api-error.ts';
-import { type ApiClient, pathOf, unlessMissing } from './connection.ts';
 import { type ContentReport, countRemaining } from './namespace-conditions.ts';
-import { type Pause, pageByPage } from './task.ts';
+import { ApiError } from './runtime/api-error.ts';
+import { type ApiClient, pathOf, unlessMissing } from './runtime/connection.ts';
+import { type Pause, pageByPage } from './runtime/task.ts';
 
 const PAGE = 500;
 const BACKGROUND = { propagationPolicy: 'Background' };

@@ -1,8 +1,8 @@
 import { type ContentLoop, namespaceContent } from '../apiserver/bootstrap/namespace-content.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
-import type { Cluster } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
+import type { Cluster } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
+import type { Outcome } from './runtime/outcome.ts';
 
 /** Undefined if the ConfigMap is right, or cannot be changed. */
 function republished(current: KubeObject, wanted: KubeObject): KubeObject | undefined {

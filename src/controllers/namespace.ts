@@ -1,18 +1,18 @@
 import { collectionPrefix } from '../apiserver/resources/keys.ts';
-import { isEmpty, visitPage } from '../keyspace/single-page.ts';
+import { isEmpty, visitPage } from '../keyspace/shared/single-page.ts';
 import { isObject, type KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
 import type { StoredRecord } from '../protocol/keyspace.ts';
-import { ApiError, isLostRace } from './api-error.ts';
-import type { Cluster } from './cluster.ts';
-import { pathOf, unlessMissing } from './connection.ts';
-import { Resources } from './locate.ts';
 import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
 import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
-import { againIn, type Outcome } from './outcome.ts';
-import { pageByPage } from './task.ts';
-import { writeAll } from './write.ts';
+import { ApiError, isLostRace } from './runtime/api-error.ts';
+import type { Cluster } from './runtime/client.ts';
+import { pathOf, unlessMissing } from './runtime/connection.ts';
+import { Resources } from './runtime/locate.ts';
+import { againIn, type Outcome } from './runtime/outcome.ts';
+import { pageByPage } from './runtime/task.ts';
+import { writeAll } from './runtime/write.ts';
 
 const FINALIZER = 'kubernetes';
 /** Collections probed at a time. */

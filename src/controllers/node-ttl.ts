@@ -5,8 +5,8 @@ import { collectionPrefix } from '../apiserver/resources/keys.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
-import { type Cluster, core, pathTo } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
+import { type Cluster, core, pathTo } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
 
 const nodes = core('nodes');
 /** The ranges overlap, so that a cluster near a boundary does not rewrite all its nodes again and again. */

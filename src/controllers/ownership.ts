@@ -1,12 +1,12 @@
 /** The garbage collector's reads: owners and dependents, reduced to the metadata that it decides by. */
 
 import { keyOf } from '../apiserver/resources/keys.ts';
-import { isEmpty, type Query, visitPage } from '../keyspace/single-page.ts';
+import { isEmpty, type Query, visitPage } from '../keyspace/shared/single-page.ts';
 import type { OwnerReference } from '../machinery/api/object.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
 import type { Keyspace, Selector, StoredRecord } from '../protocol/keyspace.ts';
-import type { Location, Resources } from './locate.ts';
-import { type Pause, pageByPage } from './task.ts';
+import type { Location, Resources } from './runtime/locate.ts';
+import { type Pause, pageByPage } from './runtime/task.ts';
 
 export const FOREGROUND = 'foregroundDeletion';
 /** The size of an owner is unknown until it is read. */

@@ -1,8 +1,8 @@
 /** Deletes the expired PodCertificateRequests of a namespace. */
 import { servedRow } from '../apiserver/config/active-loops.ts';
 import { isDeleting, podCertificateRequestExpiry } from '../apiserver/resources/controlled.ts';
-import type { Cluster } from './cluster.ts';
-import { retryLater } from './write.ts';
+import type { Cluster } from './runtime/client.ts';
+import { retryLater } from './runtime/write.ts';
 
 export async function cleanPodCertificateRequests(cluster: Cluster, namespace: string): Promise<void> {
   const requests = servedRow(cluster.connection.config, 'podcertificaterequests');

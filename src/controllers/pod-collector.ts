@@ -5,9 +5,9 @@ import { at, objects } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
-import { type Cluster, core } from './cluster.ts';
-import { againIn, type Outcome } from './outcome.ts';
-import { writeAll } from './write.ts';
+import { type Cluster, core } from './runtime/client.ts';
+import { againIn, type Outcome } from './runtime/outcome.ts';
+import { writeAll } from './runtime/write.ts';
 
 const pods = core('pods');
 const NODE_GONE = {

@@ -5,9 +5,9 @@ import { withGates } from '../machinery/api/features.ts';
 import { at, int } from '../machinery/api/fields.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { spend } from '../util/work-meter.ts';
-import type { Cluster } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
-import type { Outcome } from './outcome.ts';
+import type { Cluster } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
+import type { Outcome } from './runtime/outcome.ts';
 
 const PATH = '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies';
 const MANAGER = 'validatingadmissionpolicy-status-controller';

@@ -14,8 +14,8 @@ import {
 import type { KubeObject } from '../machinery/api/object.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { addInto, only, type ResourceList } from '../machinery/api/resource-lists.ts';
-import type { Cluster } from './cluster.ts';
-import { readView } from './views.ts';
+import type { Cluster } from './runtime/client.ts';
+import { readView } from './runtime/views.ts';
 
 const podResource = builtinRow('v1', 'pods');
 const claimResource = builtinRow('resource.k8s.io/v1', 'resourceclaims');

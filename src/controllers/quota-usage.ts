@@ -9,10 +9,10 @@ import { releaseOf } from '../machinery/api/releases.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { add, addInto, listOf, type ResourceList } from '../machinery/api/resource-lists.ts';
 import { stringifyJson } from '../machinery/codec/json.ts';
-import type { Cluster } from './cluster.ts';
 import { countDevices } from './quota-devices.ts';
-import { filterSliced, stepsOfBytes } from './step-meter.ts';
-import { readKeys, readView } from './views.ts';
+import type { Cluster } from './runtime/client.ts';
+import { filterSliced, stepsOfBytes } from './runtime/step-meter.ts';
+import { readKeys, readView } from './runtime/views.ts';
 
 export interface Usage {
   used: ResourceList;

@@ -12,12 +12,12 @@ import {
 import { at, mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
-import { ApiError, goneError } from './api-error.ts';
-import { type Cluster, core, pathTo } from './cluster.ts';
-import { pathOf, unlessMissing } from './connection.ts';
-import { warn } from './events.ts';
-import type { Outcome } from './outcome.ts';
-import { writeAll } from './write.ts';
+import { ApiError, goneError } from './runtime/api-error.ts';
+import { type Cluster, core, pathTo } from './runtime/client.ts';
+import { pathOf, unlessMissing } from './runtime/connection.ts';
+import { warn } from './runtime/events.ts';
+import type { Outcome } from './runtime/outcome.ts';
+import { writeAll } from './runtime/write.ts';
 
 const pods = core('pods');
 const claims = builtinRow('resource.k8s.io/v1', 'resourceclaims');

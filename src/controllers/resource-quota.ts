@@ -3,12 +3,12 @@ import type { KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { listOf, only, type ResourceList, sameList } from '../machinery/api/resource-lists.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
-import { isLostRace } from './api-error.ts';
-import { Cluster, core, pathTo } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
-import { Resources } from './locate.ts';
-import { againIn, type Outcome } from './outcome.ts';
 import { countUsage } from './quota-usage.ts';
+import { isLostRace } from './runtime/api-error.ts';
+import { Cluster, core, pathTo } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
+import { Resources } from './runtime/locate.ts';
+import { againIn, type Outcome } from './runtime/outcome.ts';
 
 const quotas = core('resourcequotas');
 /** How often a quota is counted again while others are charged to it. */

@@ -6,15 +6,15 @@
 import { isSynced, markerOperation, parseMarker, type Synced, syncedFor } from '../apiserver/bootstrap/marker.ts';
 import { startupWork } from '../apiserver/config/active-loops.ts';
 import { MARKER } from '../apiserver/config/bootstrap-marker.ts';
-import { finishRollback } from '../apiserver/management/versions/leftovers.ts';
 import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { keyOf } from '../apiserver/resources/keys.ts';
 import { workOfPut } from '../apiserver/resources/meta.ts';
+import { finishRollback } from '../management/versions/leftovers.ts';
 import { CONTROL_LOOPS, type LoopName } from '../protocol/control-loops.ts';
 import { controllerWork, parseControllerWork } from '../protocol/controller-work.ts';
-import type { Cluster } from './cluster.ts';
-import { Resources } from './locate.ts';
-import type { Outcome } from './outcome.ts';
+import type { Cluster } from './runtime/client.ts';
+import { Resources } from './runtime/locate.ts';
+import type { Outcome } from './runtime/outcome.ts';
 import { repairServerObjects } from './server-objects.ts';
 import { catchUpWorkloads } from './workloads/standby.ts';
 

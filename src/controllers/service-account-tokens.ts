@@ -6,8 +6,8 @@ import { ACCOUNT_NAME, TOKEN_SECRET } from '../apiserver/resources/controlled.ts
 import { mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { toBase64 } from '../util/base64.ts';
-import { type Cluster, core, fieldIs } from './cluster.ts';
-import { retryLater } from './write.ts';
+import { type Cluster, core, fieldIs } from './runtime/client.ts';
+import { retryLater } from './runtime/write.ts';
 
 const [secrets, accounts] = [core('secrets'), core('serviceaccounts')];
 const ACCOUNT_UID = 'kubernetes.io/service-account.uid';

@@ -10,10 +10,10 @@ import {
 import { at, condition } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
-import { type Cluster, pathTo } from './cluster.ts';
-import { unlessMissing } from './connection.ts';
-import { againIn, type Outcome } from './outcome.ts';
-import { retryLater } from './write.ts';
+import { type Cluster, pathTo } from './runtime/client.ts';
+import { unlessMissing } from './runtime/connection.ts';
+import { againIn, type Outcome } from './runtime/outcome.ts';
+import { retryLater } from './runtime/write.ts';
 
 export const serviceCidrs = builtinRow('networking.k8s.io/v1', 'servicecidrs');
 export const ipAddresses = builtinRow('networking.k8s.io/v1', 'ipaddresses');

@@ -14,7 +14,7 @@ import { isEnabled } from '../machinery/api/features.ts';
 import { at, condition, mapOf, text } from '../machinery/api/fields.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
 import { type ClaimUser, usersOf } from './claim-users.ts';
-import { type Cluster, core } from './cluster.ts';
+import { type Cluster, core } from './runtime/client.ts';
 import { conditionsOf, withCondition } from './workloads/nodes/objects.ts';
 
 const [claims, volumes] = [core('persistentvolumeclaims'), core('persistentvolumes')];

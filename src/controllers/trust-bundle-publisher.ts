@@ -5,10 +5,10 @@ import { rootCA } from '../apiserver/config/agents.ts';
 import { SERVING_SIGNER } from '../apiserver/resources/controlled.ts';
 import { at } from '../machinery/api/fields.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
-import { ApiError } from './api-error.ts';
-import { type Cluster, fieldIs } from './cluster.ts';
-import { pathOf, unlessMissing } from './connection.ts';
-import { writeAll } from './write.ts';
+import { ApiError } from './runtime/api-error.ts';
+import { type Cluster, fieldIs } from './runtime/client.ts';
+import { pathOf, unlessMissing } from './runtime/connection.ts';
+import { writeAll } from './runtime/write.ts';
 
 export async function publishTrustBundle(cluster: Cluster): Promise<void> {
   const { config } = cluster.connection;

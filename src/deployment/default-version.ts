@@ -1,10 +1,10 @@
 /** Changes of the version of `default` that do not come from its Cluster object. */
 
-import { betweenOperations } from '../apiserver/management/run.ts';
 import { ifAbsent } from '../apiserver/tenants/settings.ts';
 import type { SettingsChange } from '../apiserver/tenants/tenant.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { StatusError } from '../machinery/status/status.ts';
+import { betweenOperations } from '../management/run.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { IsolateDeployment } from './deployment.ts';
 
@@ -12,7 +12,7 @@ import type { IsolateDeployment } from './deployment.ts';
 export function reportVersion(deployment: IsolateDeployment): void {
   if (deployment.environment.rootKey === undefined) return;
   const report = async (): Promise<void> => {
-    const { liveCluster, updateStatus } = await import('../apiserver/management/lifecycle/status.ts');
+    const { liveCluster, updateStatus } = await import('../management/lifecycle/status.ts');
     const tenant = deployment.open(deployment.defaultRuntime.ref);
     const cluster = await liveCluster(deployment, tenant.ref).catch(ifAbsent);
     if (cluster === undefined) return;

@@ -5,7 +5,7 @@ import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts
 import type { FanOut } from '../apiserver/context/fan-out.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import type { Deployment } from '../apiserver/tenants/tenant.ts';
-import type { LoopConnection } from '../controllers/connection.ts';
+import type { LoopConnection } from '../controllers/runtime/connection.ts';
 import { keyspaceClient } from '../keyspace/connect.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { serviceUnavailable } from '../machinery/status/status.ts';

@@ -1,5 +1,5 @@
-import { mayLeaveMain } from '../keyspace/shards.ts';
-import type { KeyspaceView, PolicyView } from '../keyspace/view.ts';
+import { mayLeaveMain } from '../keyspace/shared/shards.ts';
+import type { KeyspaceView, PolicyView } from '../keyspace/shared/view.ts';
 import { isPolicyKey, type Keyspace, keysOf } from '../protocol/keyspace.ts';
 
 /** A view that waits for `loadMap` before any call that depends on the shard map. `open` uses what that has loaded. */

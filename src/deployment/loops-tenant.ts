@@ -3,10 +3,10 @@
 import type { Config } from '../apiserver/config/index.ts';
 import { currentPolicy, type PolicyBundle, policyAsOf, policyFor } from '../apiserver/policy/bundle.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
-import { collectWork } from '../keyspace/collect-work.ts';
-import { readFrom } from '../keyspace/read-from.ts';
-import { MAIN } from '../keyspace/shards.ts';
-import type { KeyspaceView } from '../keyspace/view.ts';
+import { collectWork } from '../keyspace/admin/collect-work.ts';
+import { readFrom } from '../keyspace/shared/read-from.ts';
+import { MAIN } from '../keyspace/shared/shards.ts';
+import type { KeyspaceView } from '../keyspace/shared/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { proposeFenced } from '../protocol/fence.ts';
 import type { Batch, Outbox, ProposeResult, Revision } from '../protocol/keyspace.ts';

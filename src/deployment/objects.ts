@@ -5,8 +5,8 @@ import { webhookBackend } from '../apiserver/audit/webhook.ts';
 import { clusterOutbound } from '../apiserver/nodes/outbound.ts';
 import { outboundOf } from '../apiserver/outbound/index.ts';
 import { currentPolicy, passivePolicy, policyFor } from '../apiserver/policy/bundle.ts';
-import type { LoopConnection, Succession } from '../controllers/connection.ts';
-import type { KeyspaceView } from '../keyspace/view.ts';
+import type { LoopConnection, Succession } from '../controllers/runtime/connection.ts';
+import type { KeyspaceView } from '../keyspace/shared/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import { codeVersionOf } from '../protocol/code-version.ts';
@@ -58,7 +58,7 @@ function reportsOf(tenant: LoopsTenant): Pick<LoopConnection, 'reportHealth' | '
   const send = async (bytes: number, shard?: string): Promise<boolean> => {
     const ref = tenant.ref ?? (await tenant.find());
     if (ref === undefined) return false;
-    const { reportSize } = await import('../apiserver/management/lifecycle/status.ts');
+    const { reportSize } = await import('../management/lifecycle/status.ts');
     // A successor reports unasked, and must not look for a missing Cluster object at every notification.
     return (await reportSize(deployment, ref, bytes, shard)) || generation > 0;
   };
@@ -67,7 +67,7 @@ function reportsOf(tenant: LoopsTenant): Pick<LoopConnection, 'reportHealth' | '
     async reportHealth(health) {
       const ref = tenant.ref ?? (await tenant.find());
       if (ref === undefined) return false;
-      const { reportLoopHealth } = await import('../apiserver/management/lifecycle/loop-health.ts');
+      const { reportLoopHealth } = await import('../management/lifecycle/loop-health.ts');
       return reportLoopHealth(deployment, ref, health);
     },
   };

@@ -1,5 +1,5 @@
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
-import { purgeShard } from '../keyspace/purge.ts';
+import { purgeShard } from '../keyspace/routing/purge.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { type LoopsInstance, loopsObject } from '../protocol/loops-object.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';

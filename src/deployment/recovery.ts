@@ -1,16 +1,16 @@
 /** The operator's route for a Raft group without a quorum. Authentication and routing must not need one either. */
 
 import * as v from 'valibot';
-import { announceRecovery } from '../apiserver/management/shards/members.ts';
 import { passivePolicy } from '../apiserver/policy/bundle.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { receiveBody } from '../apiserver/request/upload.ts';
-import { MembershipError } from '../keyspace/members.ts';
-import { ShardRecovery } from '../keyspace/recovery.ts';
-import { MAIN } from '../keyspace/shards.ts';
-import { WORKER } from '../keyspace/surroundings.ts';
-import { routeOf } from '../keyspace/tenant-routes.ts';
+import { MembershipError } from '../keyspace/admin/members.ts';
+import { ShardRecovery } from '../keyspace/admin/recovery.ts';
+import { routeOf } from '../keyspace/routing/tenant-routes.ts';
+import { WORKER } from '../keyspace/shared/dependencies.ts';
+import { MAIN } from '../keyspace/shared/shards.ts';
 import { badRequest, notFound } from '../machinery/status/status.ts';
+import { announceRecovery } from '../management/shards/members.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';

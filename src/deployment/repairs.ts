@@ -1,9 +1,9 @@
 /** Passes on what the router learns of a cluster's replicas: that their storage is lost, or that they have changed. */
 
-import { storeMembers } from '../apiserver/management/shards/members.ts';
 import { ifAbsent } from '../apiserver/tenants/settings.ts';
 import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
-import { MAIN } from '../keyspace/shards.ts';
+import { MAIN } from '../keyspace/shared/shards.ts';
+import { storeMembers } from '../management/shards/members.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import type { CreationRecord } from '../protocol/creation.ts';
 import type { Members } from '../protocol/members.ts';
@@ -28,7 +28,7 @@ export class Repairs {
   /** After a request that found no quorum. */
   checkStorage(runtime: TenantRuntime): void {
     if (runtime.deleted || !this.#isDue(runtime)) return;
-    const check = import('../apiserver/management/lifecycle/storage-loss.ts').then(({ checkStorage }) =>
+    const check = import('../management/lifecycle/storage-loss.ts').then(({ checkStorage }) =>
       checkStorage(this.#deployment, runtime.ref),
     );
     this.#inBackground("checking a cluster's storage", check);
@@ -53,7 +53,7 @@ export class Repairs {
   resumeRestore({ ref }: TenantRuntime): void {
     if (ref.name === 'system') return;
     const deployment = this.#deployment;
-    const resume = import('../apiserver/management/snapshots/resume.ts').then(({ resumeRestore }) =>
+    const resume = import('../management/snapshots/resume.ts').then(({ resumeRestore }) =>
       resumeRestore({ deployment, tenant: deployment.open(ref) }),
     );
     this.#inBackground('resuming a restore', resume);
@@ -76,7 +76,7 @@ export class Repairs {
     const entry = members && { ref, members };
     if (entry !== undefined) this.#unreported.set(ref.uid, entry);
     const report = async (): Promise<void> => {
-      const { reportMembers } = await import('../apiserver/management/placement/members.ts');
+      const { reportMembers } = await import('../management/placement/members.ts');
       await reportMembers(this.#deployment, ref, members).catch(ifAbsent);
       if (this.#unreported.get(ref.uid) === entry) this.#unreported.delete(ref.uid);
     };

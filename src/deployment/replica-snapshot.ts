@@ -1,8 +1,9 @@
 /** The operator's route for a snapshot from one replica. */
-import { snapshotResponse } from '../apiserver/management/snapshots/download.ts';
-import { ORIGINS_HEADER } from '../apiserver/management/snapshots/format.ts';
-import { ObjectReader, snapshotChunks } from '../apiserver/management/snapshots/reader.ts';
+
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import { snapshotResponse } from '../management/snapshots/download.ts';
+import { ORIGINS_HEADER } from '../management/snapshots/format.ts';
+import { ObjectReader, snapshotChunks } from '../management/snapshots/reader.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import { openReplicaSource } from './replica-source.ts';
 import type { TenantRuntime } from './runtime.ts';

@@ -1,19 +1,19 @@
 /** A cluster as its surviving replicas have it, for when no quorum can be had. Nothing here writes. */
 
-import type { ObjectSource } from '../apiserver/management/snapshots/reader.ts';
 import { readRef } from '../apiserver/tenants/directory.ts';
 import { DataKeys } from '../apiserver/tenants/encryption/data-keys.ts';
 import { encryptingKeyspace } from '../apiserver/tenants/encryption/keyspace.ts';
 import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
-import { MembershipError } from '../keyspace/members.ts';
-import { type RecoveryPlan, ShardRecovery } from '../keyspace/recovery.ts';
-import { ReplicaReader } from '../keyspace/replica-reader.ts';
-import type { Route } from '../keyspace/route.ts';
-import { MAIN, Placement, type ShardSpec } from '../keyspace/shards.ts';
-import { WORKER } from '../keyspace/surroundings.ts';
-import { routeOf } from '../keyspace/tenant-routes.ts';
+import { MembershipError } from '../keyspace/admin/members.ts';
+import { type RecoveryPlan, ShardRecovery } from '../keyspace/admin/recovery.ts';
+import { ReplicaReader } from '../keyspace/admin/replica-reader.ts';
+import type { Route } from '../keyspace/routing/route.ts';
+import { routeOf } from '../keyspace/routing/tenant-routes.ts';
+import { WORKER } from '../keyspace/shared/dependencies.ts';
+import { MAIN, Placement, type ShardSpec } from '../keyspace/shared/shards.ts';
 import { badRequest } from '../machinery/status/status.ts';
+import type { ObjectSource } from '../management/snapshots/reader.ts';
 import { type Keyspace, SETTINGS_KEY } from '../protocol/keyspace.ts';
 import type { ShardOrigin } from '../protocol/replica-view.ts';
 import type { IsolateDeployment } from './deployment.ts';

@@ -1,9 +1,9 @@
 /** The operator's route that checks a rollback to an earlier release of Gunwale. */
 
-import { respondJson } from '../apiserver/management/json.ts';
-import { checkRollback } from '../apiserver/management/rollback/check.ts';
+import { respondJson } from '../apiserver/context/json-body.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { requestUrl } from '../apiserver/request/url.ts';
+import { checkRollback } from '../management/rollback/check.ts';
 import type { IsolateDeployment } from './deployment.ts';
 
 export async function serveRollback(request: ClientRequest, deployment: IsolateDeployment): Promise<Response> {

@@ -8,7 +8,6 @@ import { requestInfo } from '../apiserver/request/info.ts';
 import { releaseMemory } from '../apiserver/request/memory.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import { decodedPath, pathPrefixOf, requestUrl, writtenPath } from '../apiserver/request/url.ts';
-import { serveCluster, serveVersion } from '../apiserver/routes/cluster.ts';
 import { serveCodeVersion, withCodeVersion } from '../apiserver/routes/code-version.ts';
 import { newEncryption } from '../apiserver/tenants/encryption/settings.ts';
 import { CLUSTERS } from '../apiserver/tenants/management.ts';
@@ -17,7 +16,7 @@ import { operatorTokens } from '../apiserver/tenants/root-key.ts';
 import { ifAbsent } from '../apiserver/tenants/settings.ts';
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
-import { MAIN } from '../keyspace/shards.ts';
+import { MAIN } from '../keyspace/shared/shards.ts';
 import type { RequestInfo } from '../machinery/api/identity.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../machinery/api/releases.ts';
 import { labelBelow } from '../machinery/meta/ingress.ts';
@@ -29,6 +28,7 @@ import {
   tooManyRequests,
   unauthorized,
 } from '../machinery/status/status.ts';
+import { serveCluster, serveVersion } from '../management/routes/cluster.ts';
 import { CreationRecordError } from '../protocol/creation.ts';
 import { StorageLostError } from '../protocol/keyspace.ts';
 import type { Members } from '../protocol/members.ts';
@@ -264,7 +264,7 @@ export class Router {
   }
 
   async #hasSystem(): Promise<boolean> {
-    const { isInstalled } = await import('../apiserver/management/lifecycle/install.ts');
+    const { isInstalled } = await import('../management/lifecycle/install.ts');
     const runtime = this.deployment.systemRuntime;
     const passive = runtime.view().passive.records;
     const found = await Promise.all([runtime.server(), isBootstrapped(passive), isInstalled(passive)]).catch(ifAbsent);
@@ -280,7 +280,7 @@ export class Router {
     await bootstrap(await systemRuntime.configOf(stored), system.ref.uid, system.keyspace(), new Date(), {
       withLoopResults: true,
     });
-    await (await import('../apiserver/management/lifecycle/install.ts')).installManagement(this.deployment);
+    await (await import('../management/lifecycle/install.ts')).installManagement(this.deployment);
     this.#systemCreated = true;
   }
 

@@ -1,6 +1,5 @@
 import { resyncIfStale } from '../apiserver/bootstrap/marker.ts';
 import type { Config } from '../apiserver/config/index.ts';
-import { management } from '../apiserver/management/hooks.ts';
 import { currentPolicy, forgetPolicy, passivePolicy, policyFor } from '../apiserver/policy/bundle.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import type { ReplayableRequest } from '../apiserver/request/replayable.ts';
@@ -23,11 +22,12 @@ import type { SettingsSource, TenantSource } from '../apiserver/tenants/settings
 import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
 import { configOf, type DeploymentConfig } from '../apiserver/tenants/tenant-config.ts';
-import { type ShardSpec, shardNames } from '../keyspace/shards.ts';
-import { TenantMemory } from '../keyspace/tenant-memory.ts';
-import type { ShardedTenant } from '../keyspace/tenant-routes.ts';
-import { ShardDeletedError } from '../keyspace/tombstone.ts';
-import { type KeyspaceView, partsOf, unauthenticatedBudget } from '../keyspace/view.ts';
+import { TenantMemory } from '../keyspace/routing/tenant-memory.ts';
+import type { ShardedTenant } from '../keyspace/routing/tenant-routes.ts';
+import { ShardDeletedError } from '../keyspace/routing/tombstone.ts';
+import { type ShardSpec, shardNames } from '../keyspace/shared/shards.ts';
+import { type KeyspaceView, partsOf, unauthenticatedBudget } from '../keyspace/shared/view.ts';
+import { management } from '../management/hooks.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
 import { EPOCH_HEADER, EpochEndedError } from '../protocol/epoch.ts';
 import { type Revision, type StoredRecord, UnavailableError } from '../protocol/keyspace.ts';

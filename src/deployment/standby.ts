@@ -1,10 +1,10 @@
 /** Both ends of the controllers' standby alarm; see `durable-objects/control-loops/standby.ts`. */
 
 import { ifAbsent } from '../apiserver/tenants/settings.ts';
-import { remindLeader } from '../keyspace/remind.ts';
-import type { Route } from '../keyspace/route.ts';
-import { MAIN } from '../keyspace/shards.ts';
-import { routeOf } from '../keyspace/tenant-routes.ts';
+import { remindLeader } from '../keyspace/client/remind.ts';
+import type { Route } from '../keyspace/routing/route.ts';
+import { routeOf } from '../keyspace/routing/tenant-routes.ts';
+import { MAIN } from '../keyspace/shared/shards.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { loopsObject } from '../protocol/loops-object.ts';
 import { type Location, replicaLocations } from '../protocol/placement.ts';

@@ -1,7 +1,7 @@
 /** Finds out whether a tenant is suspended without compiling its policy, which may be the reason for the suspension. */
 
 import { notePolicyRevision } from '../apiserver/policy/bundle.ts';
-import { type KeyspaceView, type PolicyView, wrap } from '../keyspace/view.ts';
+import { type KeyspaceView, type PolicyView, wrap } from '../keyspace/shared/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import {
   type Keyspace,

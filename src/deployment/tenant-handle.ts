@@ -3,8 +3,6 @@ import { isBootstrapped } from '../apiserver/bootstrap/index.ts';
 import { gateFields } from '../apiserver/config/fields/gates.ts';
 import type { Config } from '../apiserver/config/index.ts';
 import type { ApiSettings } from '../apiserver/config/served-apis.ts';
-import type { VersionChange } from '../apiserver/management/versions/change.ts';
-import type { Transition } from '../apiserver/management/versions/transition.ts';
 import { notePolicyRevision } from '../apiserver/policy/bundle.ts';
 import { CLUSTER_RESOURCE } from '../apiserver/tenants/cluster-resource.ts';
 import {
@@ -18,17 +16,19 @@ import {
 import type { TenantSource } from '../apiserver/tenants/settings-source.ts';
 import { shardsOf } from '../apiserver/tenants/settings-source.ts';
 import type { FirstBatch, SettingsChange, Tenant, TenantRef, UpdateOptions } from '../apiserver/tenants/tenant.ts';
-import { fenced, type RunFence } from '../keyspace/fence.ts';
-import type { ShardSpec } from '../keyspace/shards.ts';
-import { SharedRound } from '../keyspace/shared-round.ts';
-import type { KeyspaceView } from '../keyspace/view.ts';
+import { fenced, type RunFence } from '../keyspace/layers/fence.ts';
+import { SharedRound } from '../keyspace/layers/shared-round.ts';
+import type { ShardSpec } from '../keyspace/shared/shards.ts';
+import type { KeyspaceView } from '../keyspace/shared/view.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { badRequest, conflict, StatusError, tooManyRequests } from '../machinery/status/status.ts';
+import type { VersionChange } from '../management/versions/change.ts';
+import type { Transition } from '../management/versions/transition.ts';
 import { atRevision } from '../protocol/at-revision.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
 import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
 import { type Keyspace, type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
-import { OPERATION_KEY } from '../protocol/operation.ts';
+import { OPERATION_KEY } from '../protocol/operation-record.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
 import { allSteps, type Steps } from '../util/steps.ts';
@@ -62,7 +62,7 @@ const needsResync = (before: StoredSettings, after: StoredSettings): boolean =>
   after.state === undefined &&
   (before.state === 'restoring' || before.state === 'suspended' || configurationOf(before) !== configurationOf(after));
 
-const versions = () => import('../apiserver/management/versions/transition.ts');
+const versions = () => import('../management/versions/transition.ts');
 
 interface Existing {
   stored: StoredSettings;

@@ -1,12 +1,12 @@
 /** Makes one view of a tenant's shards. */
 
 import type { Revision } from '../protocol/keyspace.ts';
-import type { ConfirmationOptions } from './policy-confirmation.ts';
-import { type OpenShard, ShardedKeyspace } from './sharded.ts';
-import { MAIN, Placement, type ShardSpec } from './shards.ts';
-import type { ShardedTenant } from './tenant-routes.ts';
-import { ShardDeletedError, ShardRetiredError } from './tombstone.ts';
-import { intercept, type LatestRevision, partsOf, type Replicas, type ShardView } from './view.ts';
+import type { ConfirmationOptions } from './layers/policy-confirmation.ts';
+import { type OpenShard, ShardedKeyspace } from './layers/sharded.ts';
+import type { ShardedTenant } from './routing/tenant-routes.ts';
+import { ShardDeletedError, ShardRetiredError } from './routing/tombstone.ts';
+import { MAIN, Placement, type ShardSpec } from './shared/shards.ts';
+import { intercept, type LatestRevision, partsOf, type Replicas, type ShardView } from './shared/view.ts';
 
 type Combined = { parts: ShardView } & Pick<Replicas, 'outboxOf' | 'enforcePolicy'>;
 

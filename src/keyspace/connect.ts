@@ -2,26 +2,26 @@
 
 import type { Bindings } from '../protocol/bindings.ts';
 import type { ClaimSeats } from '../protocol/seats.ts';
-import { cachesOf } from './caches.ts';
-import { Client } from './client.ts';
+import { LayoutStore } from './admin/layout-store.ts';
+import { ShardMembers } from './admin/members.ts';
+import { Client } from './client/client.ts';
+import { awaitShard } from './client/replicated.ts';
+import { claimSeats } from './client/seats.ts';
 import { combineShards, latestInMain } from './combine.ts';
-import { InTurn, type Platform } from './in-turn.ts';
-import { LayoutStore } from './layout-store.ts';
-import { realTime } from './line.ts';
-import { ShardMembers } from './members.ts';
-import { nearbyReplica } from './nearby.ts';
-import { idlePolicyRevision } from './passive.ts';
-import { Remembering } from './recent-records.ts';
-import { awaitShard } from './replicated.ts';
-import type { Route } from './route.ts';
-import { claimSeats } from './seats.ts';
-import type { OpenShard } from './sharded.ts';
-import { isExpendable, MAIN, shardNames } from './shards.ts';
-import { SharedLists } from './shared-lists.ts';
-import { SharedWatches } from './shared-watches.ts';
-import { WORKER } from './surroundings.ts';
-import { routeOf, type ShardedTenant } from './tenant-routes.ts';
-import { type KeyspaceView, partsOf, type ShardView, wrap } from './view.ts';
+import { cachesOf } from './layers/caches.ts';
+import { InTurn, type Platform } from './layers/key-locking.ts';
+import { Remembering } from './layers/recent-records.ts';
+import type { OpenShard } from './layers/sharded.ts';
+import { SharedLists } from './layers/shared-lists.ts';
+import { SharedWatches } from './layers/shared-watches.ts';
+import { realTime } from './layers/write-queue.ts';
+import { nearbyReplica } from './routing/nearby.ts';
+import { idlePolicyRevision } from './routing/passive.ts';
+import type { Route } from './routing/route.ts';
+import { routeOf, type ShardedTenant } from './routing/tenant-routes.ts';
+import { WORKER } from './shared/dependencies.ts';
+import { isExpendable, MAIN, shardNames } from './shared/shards.ts';
+import { type KeyspaceView, partsOf, type ShardView, wrap } from './shared/view.ts';
 
 /** Makes a request's view of the keyspace of a tenant. `keep` is the runtime's `waitUntil`. */
 export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platform['keep']): () => KeyspaceView {

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import type { RequestListener } from 'node:http';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { MAIN, shardNames } from '../keyspace/shards.ts';
+import { MAIN, shardNames } from '../keyspace/shared/shards.ts';
 import { replicaName } from '../protocol/address.ts';
 import type { CreationRequest } from '../protocol/creation.ts';
 import { FOLDER_SHARDS_PATH, type FolderShardsRequest } from '../protocol/folder-shards.ts';

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { isShardedBy, MAIN, shardsFault } from '../keyspace/shards.ts';
+import { isShardedBy, MAIN, shardsFault } from '../keyspace/shared/shards.ts';
 import { DEFAULT_RELEASE, isRelease, RELEASES, type Release } from '../machinery/api/releases.ts';
 import { IGNORE_FILE, markDataFolder, writePrivately } from './files.ts';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from './kubeconfig.ts';

@@ -1,7 +1,7 @@
 /** Tells at a start whether a shard of `default` or `system` has lost its quorum, which waiting does not repair. */
 
-import type { RecoveryPlan } from '../keyspace/recovery.ts';
-import { MAIN } from '../keyspace/shards.ts';
+import type { RecoveryPlan } from '../keyspace/admin/recovery.ts';
+import { MAIN } from '../keyspace/shared/shards.ts';
 import { commandName } from './usage.ts';
 
 /** A replica that does not respond may be starting, or damaged. */

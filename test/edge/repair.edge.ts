@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { RecoveryPlan, RecoveryProgress } from '../../src/keyspace/recovery.ts';
+import type { RecoveryPlan, RecoveryProgress } from '../../src/keyspace/admin/recovery.ts';
 import type { Members } from '../../src/protocol/members.ts';
 import { decodeAnswer } from '../../src/protocol/messages.ts';
 import type { Fault } from './model.ts';

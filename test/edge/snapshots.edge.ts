@@ -2,13 +2,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CoreV1Api, KubeConfig, makeInformer } from '@kubernetes/client-node';
 import { afterAll, expect, it } from 'vitest';
-import type { ScheduledSnapshot } from '../../src/apiserver/management/snapshots/bucket.ts';
 import { clusterPath, systemClient } from '../../src/cli/management.ts';
 import { fromReplica } from '../../src/cli/snapshot/from-replica.ts';
 import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
+import type { ScheduledSnapshot } from '../../src/management/snapshots/bucket.ts';
 import { startRig } from './rig.ts';
 import { awaitCluster, type ClusterClient, createCluster, updateCluster } from './tenant-support.ts';
 

@@ -53,7 +53,7 @@ const SLOW_E2E = [
 ].map((name) => `test/e2e/${name}.e2e.ts`);
 const SLOW_CONSOLE = ['clusters', 'contents', 'overview'].map((name) => `test/console/${name}.browser.ts`);
 const SLOW_SCENARIOS = [
-  'apiserver/management/snapshots/epoch',
+  'management/snapshots/epoch',
   'controllers/denials/matrix',
   'controllers/set-aside',
   'controllers/workloads/failover-under-limit',
@@ -229,7 +229,7 @@ export function fullTier(): Groups {
       { ...suite('stall', node('test/faults/stall.ts')), requires: [program('taskset')] },
       suite('node-outage', node('test/faults/node-outage.ts')),
       {
-        ...suite('operations', vitest([], 'test/unit/apiserver/management/lifecycle/operations')),
+        ...suite('operations', vitest([], 'test/unit/management/lifecycle/operations')),
         env: { OPERATION_POINTS: '5' },
       },
       { ...suite('denials', vitest([], 'test/unit/controllers/denials')), env: { DENIALS: 'all' } },

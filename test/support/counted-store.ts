@@ -1,7 +1,7 @@
 import type { ListQuery } from '../../durable-objects/keyspace/list.ts';
 import { StateMachine } from '../../durable-objects/keyspace/state.ts';
-import { firstRow, type Sql } from '../../durable-objects/replica/sql.ts';
-import { SqlStorage } from '../../durable-objects/replica/sql-storage.ts';
+import { firstRow, type Sql } from '../../durable-objects/replica/sql/sql.ts';
+import { SqlStorage } from '../../durable-objects/replica/sql/storage.ts';
 import { encodeCompact, encodeEntry, encodeProposal, KIND, proposalId } from '../../src/protocol/commands.ts';
 import { type Operation, PLAIN_META, type RecordMeta, type Selector } from '../../src/protocol/keyspace.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';

@@ -1,4 +1,4 @@
-import type { Sliced } from '../../src/controllers/step-meter.ts';
+import type { Sliced } from '../../src/controllers/runtime/step-meter.ts';
 
 /** Runs a computation to its end without a meter. */
 export function finished<T>(computation: Sliced<T>): T {

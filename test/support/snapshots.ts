@@ -1,23 +1,17 @@
-import { startRun } from '../../src/apiserver/management/lifecycle/supersession.ts';
-import type { ManagedCluster, StepResult, SubresourceRequest } from '../../src/apiserver/management/operations.ts';
-import { cloneInto } from '../../src/apiserver/management/snapshots/clone.ts';
-import { snapshot } from '../../src/apiserver/management/snapshots/download.ts';
-import {
-  chunksOf,
-  joinLines,
-  jsonLine,
-  linesOf,
-  nextChecksum,
-} from '../../src/apiserver/management/snapshots/format.ts';
-import { beginOperation } from '../../src/apiserver/management/snapshots/jobs.ts';
-import { finishRestore } from '../../src/apiserver/management/snapshots/restore.ts';
-import type { RestoreStatus } from '../../src/apiserver/management/snapshots/restore-record.ts';
-import { restore } from '../../src/apiserver/management/snapshots/upload.ts';
 import { releaseMemory } from '../../src/apiserver/request/memory.ts';
 import { type ClusterObject, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
-import { recordsOf } from '../../src/keyspace/pages.ts';
+import { recordsOf } from '../../src/keyspace/shared/pages.ts';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
+import { startRun } from '../../src/management/lifecycle/supersession.ts';
+import type { ManagedCluster, StepResult, SubresourceRequest } from '../../src/management/operations.ts';
+import { cloneInto } from '../../src/management/snapshots/clone.ts';
+import { snapshot } from '../../src/management/snapshots/download.ts';
+import { chunksOf, joinLines, jsonLine, linesOf, nextChecksum } from '../../src/management/snapshots/format.ts';
+import { beginOperation } from '../../src/management/snapshots/jobs.ts';
+import { finishRestore } from '../../src/management/snapshots/restore.ts';
+import type { RestoreStatus } from '../../src/management/snapshots/restore-record.ts';
+import { restore } from '../../src/management/snapshots/upload.ts';
 import { REGISTRY_PREFIX } from '../../src/protocol/keyspace.ts';
 import type { MemoryDeployment, MemoryStorage } from './memory-deployment.ts';
 

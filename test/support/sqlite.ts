@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { DatabaseSync, type StatementSync } from 'node:sqlite';
-import { firstRow, migrate, type Sql } from '../../durable-objects/replica/sql.ts';
+import { firstRow, migrate, type Sql } from '../../durable-objects/replica/sql/sql.ts';
 
 const opened = new WeakMap<Sql, { database: DatabaseSync; statements: Map<string, StatementSync> }>();
 let migrated: Sql | undefined;

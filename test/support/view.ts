@@ -1,8 +1,14 @@
 import { combineShards } from '../../src/keyspace/combine.ts';
-import type { OpenShard } from '../../src/keyspace/sharded.ts';
-import { unknownFloor } from '../../src/keyspace/side-shard.ts';
-import type { ShardedTenant } from '../../src/keyspace/tenant-routes.ts';
-import { type KeyspaceView, type LatestRevision, partsOf, type ShardView, wrap } from '../../src/keyspace/view.ts';
+import type { OpenShard } from '../../src/keyspace/layers/sharded.ts';
+import { unknownFloor } from '../../src/keyspace/layers/side-shard.ts';
+import type { ShardedTenant } from '../../src/keyspace/routing/tenant-routes.ts';
+import {
+  type KeyspaceView,
+  type LatestRevision,
+  partsOf,
+  type ShardView,
+  wrap,
+} from '../../src/keyspace/shared/view.ts';
 import type { Store } from '../../src/protocol/keyspace.ts';
 
 /** The view of shards that are not replicated, so that a passive read is a normal one. */

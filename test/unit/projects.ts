@@ -9,12 +9,12 @@ import { join } from 'node:path';
 const SCENARIOS: Readonly<Record<string, string>> = {
   apiserver:
     'releases-side-by-side app/inherited-keys audit/limits discovery/openapi-large flowcontrol/shares policy/failed-revocation proxy/streams registry/delete-at-limit',
-  'apiserver/management':
+  management:
     'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
-  'apiserver/management/lifecycle':
+  'management/lifecycle':
     'operations/ guards/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
-  'apiserver/management/settings': 'protections',
-  'apiserver/management/usage': 'api',
+  'management/settings': 'protections',
+  'management/usage': 'api',
   'apiserver/tenants/encryption': 'migration root-key',
   cli: 'program server-certificates',
   controllers:
@@ -27,7 +27,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'durable-objects/replica':
     'cold-start cost deferral elections impaired limits loops-failover move quorum-loss recovery renewals round-trips state-transfer',
   harness: 'checks growth-search runner simulation-replay',
-  keyspace: 'founding',
+  keyspace: 'bootstrap',
   local: 'check terminal pki/token-flags tls-proxy/front tls-proxy/front-clients',
 };
 

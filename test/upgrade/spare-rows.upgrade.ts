@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { RETENTION } from '../../durable-objects/keyspace/retention.ts';
-import { firstRow } from '../../durable-objects/replica/sql.ts';
+import { firstRow } from '../../durable-objects/replica/sql/sql.ts';
 import { releaseFolder } from '../support/release.ts';
 import { Group } from '../support/replica-group.ts';
 

@@ -1,5 +1,5 @@
-import type { PodOwner } from '../../../src/controllers/run.ts';
-import type { Row } from '../../../src/controllers/work-queue.ts';
+import type { PodOwner } from '../../../src/controllers/runtime/run.ts';
+import type { Row } from '../../../src/controllers/runtime/work-queue.ts';
 import { type Queue, WORKLOAD_QUEUES } from '../../../src/protocol/control-loops.ts';
 import { attemptKey } from '../attempts.ts';
 

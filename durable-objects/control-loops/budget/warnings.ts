@@ -1,7 +1,7 @@
 /** Tells a cluster's users, who may have no access to `system`, what is using up the controllers' allowance. */
 import { CONTROLLERS_THROTTLED } from '../../../src/apiserver/tenants/conditions.ts';
-import type { Cluster } from '../../../src/controllers/cluster.ts';
-import { warn } from '../../../src/controllers/events.ts';
+import type { Cluster } from '../../../src/controllers/runtime/client.ts';
+import { warn } from '../../../src/controllers/runtime/events.ts';
 import type { StoredState } from '../stored-state.ts';
 import type { Consumer } from './consumers.ts';
 import type { Account, WriteBudget } from './write-budget.ts';

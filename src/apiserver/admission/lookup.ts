@@ -1,4 +1,4 @@
-import { recordsOf } from '../../keyspace/pages.ts';
+import { recordsOf } from '../../keyspace/shared/pages.ts';
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../machinery/api/resource.ts';

@@ -1,4 +1,4 @@
-import { unauthenticatedBudget } from '../../keyspace/view.ts';
+import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { parseRfc3339 } from '../../machinery/api/time.ts';
 import type { ListPage, Selector } from '../../protocol/keyspace.ts';

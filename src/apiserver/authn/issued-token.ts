@@ -1,4 +1,4 @@
-import { unauthenticatedBudget } from '../../keyspace/view.ts';
+import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { TokenBucket } from '../../util/token-bucket.ts';
 import type { Config } from '../config/index.ts';

@@ -1,4 +1,4 @@
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid, UserInfo } from '../../machinery/api/identity.ts';
 import type { Config } from '../config/index.ts';
 import type { Outbound } from '../outbound/index.ts';

@@ -1,4 +1,4 @@
-import { recordsOf } from '../../keyspace/pages.ts';
+import { recordsOf } from '../../keyspace/shared/pages.ts';
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';

@@ -1,4 +1,4 @@
-import { unauthenticatedBudget } from '../../keyspace/view.ts';
+import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
 import { INGRESS_LINKS_PATH } from '../../machinery/meta/ingress.ts';
 import { fenceOf } from '../../protocol/fence.ts';

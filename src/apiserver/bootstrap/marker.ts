@@ -1,6 +1,6 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
 
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import { type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
 import { resyncOperation } from '../../protocol/controller-work.ts';
 import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';

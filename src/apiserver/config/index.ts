@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { shardsFault } from '../../keyspace/shards.ts';
+import { shardsFault } from '../../keyspace/shared/shards.ts';
 import { withGates } from '../../machinery/api/features.ts';
 import { INGRESS_MODES } from '../../machinery/meta/ingress.ts';
 import { loopNames } from '../../protocol/control-loops.ts';

@@ -1,5 +1,5 @@
 /** Serves a visitor's request for one of a cluster's Ingresses. It passes none of the API's stages. See docs/ingress.md. */
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { labelBelow } from '../../machinery/meta/ingress.ts';
 import { isIdempotent } from '../../protocol/tunnel.ts';

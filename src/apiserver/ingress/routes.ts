@@ -1,6 +1,6 @@
 /** What an isolate knows of a cluster's Ingresses. All reads are passive, so visitors never wake the replicas. */
 
-import { recordsOf } from '../../keyspace/pages.ts';
+import { recordsOf } from '../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { ingressClassOf } from '../../machinery/meta/ingress.ts';

@@ -1,6 +1,6 @@
 /** Families that are built from current state at each scrape. */
 
-import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
+import type { ReplicaReport } from '../../keyspace/admin/replica-stats.ts';
 import { type Features, gateSpecs, isEnabled } from '../../machinery/api/features.ts';
 import { type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';

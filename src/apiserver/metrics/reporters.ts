@@ -1,4 +1,4 @@
-import type { ShardedTenant } from '../../keyspace/tenant-routes.ts';
+import type { ShardedTenant } from '../../keyspace/routing/tenant-routes.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { type TelemetryClient, telemetryClient } from '../../protocol/telemetry.ts';
 import type { ShardMap } from '../../protocol/usage.ts';

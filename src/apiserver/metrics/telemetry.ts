@@ -1,6 +1,6 @@
-import { remindLeader } from '../../keyspace/remind.ts';
-import { MAIN } from '../../keyspace/shards.ts';
-import { routeOf, type ShardedTenant } from '../../keyspace/tenant-routes.ts';
+import { remindLeader } from '../../keyspace/client/remind.ts';
+import { routeOf, type ShardedTenant } from '../../keyspace/routing/tenant-routes.ts';
+import { MAIN } from '../../keyspace/shared/shards.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { Keep } from '../../protocol/channel.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';

@@ -1,5 +1,5 @@
-import { recordsOf } from '../../keyspace/pages.ts';
-import { isEmpty } from '../../keyspace/single-page.ts';
+import { recordsOf } from '../../keyspace/shared/pages.ts';
+import { isEmpty } from '../../keyspace/shared/single-page.ts';
 import { int, mapOf, objects, size, text, texts } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';

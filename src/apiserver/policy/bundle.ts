@@ -1,5 +1,5 @@
-import { PAGE_BYTES, requestAfter } from '../../keyspace/pages.ts';
-import type { KeyspaceView, PolicyView } from '../../keyspace/view.ts';
+import { PAGE_BYTES, requestAfter } from '../../keyspace/shared/pages.ts';
+import type { KeyspaceView, PolicyView } from '../../keyspace/shared/view.ts';
 import {
   type AggregatedVersion,
   aggregatedVersion,

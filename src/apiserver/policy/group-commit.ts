@@ -4,8 +4,8 @@
  * the policy revision it started from. The outcome equals that of committing them one by one.
  */
 
-import { holds } from '../../keyspace/sharded.ts';
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import { holds } from '../../keyspace/layers/sharded.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
 import { type Batch, OutcomeUnknownError, type ProposeResult } from '../../protocol/keyspace.ts';

@@ -1,5 +1,5 @@
-import { SharedRound } from '../../keyspace/shared-round.ts';
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import { SharedRound } from '../../keyspace/layers/shared-round.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
 import { StatusError, tooManyRequests, unauthorized } from '../../machinery/status/status.ts';

@@ -3,7 +3,7 @@
  * the index can narrow a selection, but the object in the request's version decides.
  */
 
-import { requestAfter } from '../../keyspace/pages.ts';
+import { requestAfter } from '../../keyspace/shared/pages.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import {
   CompactedError,

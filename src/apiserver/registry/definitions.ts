@@ -1,5 +1,5 @@
-import { recordsOf } from '../../keyspace/pages.ts';
-import { isEmpty, visitPage } from '../../keyspace/single-page.ts';
+import { recordsOf } from '../../keyspace/shared/pages.ts';
+import { isEmpty, visitPage } from '../../keyspace/shared/single-page.ts';
 import { condition, mapOf } from '../../machinery/api/fields.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../machinery/api/resource.ts';

@@ -1,5 +1,5 @@
-import { pagesOf, requestAfter } from '../../keyspace/pages.ts';
-import { visitPage } from '../../keyspace/single-page.ts';
+import { pagesOf, requestAfter } from '../../keyspace/shared/pages.ts';
+import { visitPage } from '../../keyspace/shared/single-page.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { expired, StatusError } from '../../machinery/status/status.ts';
 import { CompactedError, type ListRequest, type Revision, type StoredRecord } from '../../protocol/keyspace.ts';

@@ -1,7 +1,7 @@
 /** Finds what the head of a list must state before its items are read: where a limit ends it, and their length in protobuf. */
 
-import { KEY_PAGE_BYTES, pagesOf, requestAfter, yieldToOthers } from '../../keyspace/pages.ts';
-import type { RecordCursor } from '../../keyspace/record-cursor.ts';
+import { KEY_PAGE_BYTES, pagesOf, requestAfter, yieldToOthers } from '../../keyspace/shared/pages.ts';
+import type { RecordCursor } from '../../keyspace/shared/record-cursor.ts';
 import type { ListMetadata } from '../../machinery/codec/stored.ts';
 import type { ListPage, ListRequest } from '../../protocol/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';

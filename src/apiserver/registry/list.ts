@@ -1,5 +1,5 @@
-import { pagesOf, requestAfter } from '../../keyspace/pages.ts';
-import { RecordCursor } from '../../keyspace/record-cursor.ts';
+import { pagesOf, requestAfter } from '../../keyspace/shared/pages.ts';
+import { RecordCursor } from '../../keyspace/shared/record-cursor.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { sortsRows } from '../../machinery/printers/table.ts';
 import { badRequest, expired } from '../../machinery/status/status.ts';

@@ -1,5 +1,5 @@
 /** NamespaceLifecycle's checks of creates and updates. A write carries its check as a condition, which costs no read. */
-import { holds } from '../../keyspace/sharded.ts';
+import { holds } from '../../keyspace/layers/sharded.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import type { StatusError } from '../../machinery/status/status.ts';
 import type { Condition, StoredRecord } from '../../protocol/keyspace.ts';

@@ -1,5 +1,5 @@
 import type { MiddlewareHandler } from 'hono';
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../../machinery/api/identity.ts';
 import { ofFilter } from '../../machinery/status/status.ts';
 import { deadlineOf, endsWithin, tooLate } from './deadline.ts';

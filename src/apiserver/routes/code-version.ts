@@ -2,10 +2,11 @@
  * Tells `gunwale deploy` whether its upload is serving. It takes no credentials, because a deploy has none for a Worker that
  * has no root key, and so it reveals only the upload's random id and three counts.
  */
+
+import type { ReplicaReport } from '../../keyspace/admin/replica-stats.ts';
 import { membersClient } from '../../keyspace/connect.ts';
-import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
-import { MAIN, shardNames } from '../../keyspace/shards.ts';
-import type { ShardedTenant } from '../../keyspace/tenant-routes.ts';
+import type { ShardedTenant } from '../../keyspace/routing/tenant-routes.ts';
+import { MAIN, shardNames } from '../../keyspace/shared/shards.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { type CodeVersionReport, codeVersionOf } from '../../protocol/code-version.ts';

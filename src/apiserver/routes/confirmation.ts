@@ -1,5 +1,5 @@
 /** How a non-resource route brings the policy up to date, since it has no read or write that would. */
-import { UNAUTHENTICATED_STALE_MS } from '../../keyspace/view.ts';
+import { UNAUTHENTICATED_STALE_MS } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS } from '../../machinery/api/identity.ts';
 import { StatusError } from '../../machinery/status/status.ts';
 import { ExpiringCache } from '../../util/cache.ts';

@@ -1,5 +1,5 @@
-import type { ShardMembers } from '../../keyspace/members.ts';
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { ShardMembers } from '../../keyspace/admin/members.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid, UserInfo } from '../../machinery/api/identity.ts';
 import type { DocumentCache } from '../aggregation/documents.ts';
 import type { FilterDeps } from '../audit/filter.ts';

@@ -1,4 +1,4 @@
-import { UNAUTHENTICATED_STALE_MS } from '../../keyspace/view.ts';
+import { UNAUTHENTICATED_STALE_MS } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS } from '../../machinery/api/identity.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { RequestContext } from '../context/context.ts';

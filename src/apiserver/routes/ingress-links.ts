@@ -16,8 +16,8 @@ import { requireAny } from '../admission/permission.ts';
 import type { Config } from '../config/index.ts';
 import { isEdgeClass, labelOf, servedDomain } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
+import { readJson, respondJson } from '../context/json-body.ts';
 import { linkUrl } from '../ingress/links.ts';
-import { readJson, respondJson } from '../management/json.ts';
 import type { PathHandler } from './deps.ts';
 
 const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');

@@ -1,9 +1,9 @@
 /** Reads what a cluster stores for `/metrics`, without a quorum and without waking the replicas. */
 
-import type { ShardMembers } from '../../keyspace/members.ts';
-import { recordsOf } from '../../keyspace/pages.ts';
-import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
-import { Placement, shardNames } from '../../keyspace/shards.ts';
+import type { ShardMembers } from '../../keyspace/admin/members.ts';
+import type { ReplicaReport } from '../../keyspace/admin/replica-stats.ts';
+import { recordsOf } from '../../keyspace/shared/pages.ts';
+import { Placement, shardNames } from '../../keyspace/shared/shards.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';

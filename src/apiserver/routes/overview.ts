@@ -1,12 +1,12 @@
 /** `/gunwale/overview`: Raft groups, recent requests and cost. It needs no quorum, and leaves an idle cluster idle. */
 
-import type { ReplicaReport } from '../../keyspace/replica-stats.ts';
-import { shardNames } from '../../keyspace/shards.ts';
+import type { ReplicaReport } from '../../keyspace/admin/replica-stats.ts';
+import { shardNames } from '../../keyspace/shared/shards.ts';
 import type { Activity } from '../../protocol/activity.ts';
 import type { ObjectUsage } from '../../protocol/object-usage.ts';
 import type { Location } from '../../protocol/placement.ts';
 import type { RequestContext } from '../context/context.ts';
-import { respondJson } from '../management/json.ts';
+import { respondJson } from '../context/json-body.ts';
 import { estimateCost } from '../metrics/cost.ts';
 import type { Overview, RaftGroupView, ReplicaView } from '../tenants/overview.ts';
 import type { AppDeps } from './deps.ts';

@@ -3,8 +3,8 @@
  * and cluster administrators. In a managed cluster only the operator's token passes, which arrives by the loopback entry.
  */
 import * as v from 'valibot';
-import { MembershipError, type ShardMembers } from '../../keyspace/members.ts';
-import { shardNames } from '../../keyspace/shards.ts';
+import { MembershipError, type ShardMembers } from '../../keyspace/admin/members.ts';
+import { shardNames } from '../../keyspace/shared/shards.ts';
 import { badRequest, forbidden, serviceUnavailable } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { RequestContext } from '../context/context.ts';

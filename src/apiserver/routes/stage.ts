@@ -1,5 +1,5 @@
 import type { Context } from 'hono';
-import { wrap } from '../../keyspace/view.ts';
+import { wrap } from '../../keyspace/shared/view.ts';
 import { type Keyspace, OutcomeUnknownError, OverloadedError } from '../../protocol/keyspace.ts';
 import { sleep as realSleep } from '../../util/delay.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';

@@ -1,6 +1,6 @@
 /** The `Cluster` resource of the management API, as the Worker and the CLI see it. */
 
-import type { ShardSpec } from '../../keyspace/shards.ts';
+import type { ShardSpec } from '../../keyspace/shared/shards.ts';
 import type { ObjectMeta } from '../../machinery/api/object.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Subject } from '../../machinery/status/status.ts';

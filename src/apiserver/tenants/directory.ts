@@ -1,8 +1,8 @@
 /** Maps cluster names and uids to their storage: plain records in the shard of `system`, and an isolate's cache of them. */
 
 import { LRUCache } from 'lru-cache';
-import { readFrom } from '../../keyspace/read-from.ts';
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import { readFrom } from '../../keyspace/shared/read-from.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { putJson } from '../../protocol/json-record.ts';
 import {

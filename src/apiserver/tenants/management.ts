@@ -1,7 +1,7 @@
 /** The operator's route, as both the Worker and the CLI see it. */
 
 import * as v from 'valibot';
-import { unshardable } from '../../keyspace/shards.ts';
+import { unshardable } from '../../keyspace/shared/shards.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
 import type { Placement } from '../../protocol/placement.ts';
 

@@ -1,5 +1,5 @@
 /** Where clusters get their settings. `src/deployment/environment.ts` chooses the implementation. */
-import type { ShardSpec } from '../../keyspace/shards.ts';
+import type { ShardSpec } from '../../keyspace/shared/shards.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Config } from '../config/index.ts';
 import type { KeyKind } from './credentials.ts';

@@ -1,7 +1,7 @@
 /** The record that holds a cluster's settings and keys: a JWE under a key derived from the root key. */
 
 import { CompactEncrypt, compactDecrypt, decodeProtectedHeader } from 'jose';
-import type { ShardSpec } from '../../keyspace/shards.ts';
+import type { ShardSpec } from '../../keyspace/shared/shards.ts';
 import { at, text, texts } from '../../machinery/api/fields.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';

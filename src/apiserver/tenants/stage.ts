@@ -1,4 +1,4 @@
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { noSuchResource } from '../../machinery/status/status.ts';
 import type { Config } from '../config/index.ts';

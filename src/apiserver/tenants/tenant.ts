@@ -1,9 +1,9 @@
 /** What cluster management needs of a deployment and its tenants. `src/deployment` implements it. */
 
-import type { RunFence } from '../../keyspace/fence.ts';
-import type { ShardSpec } from '../../keyspace/shards.ts';
-import type { SideGroups } from '../../keyspace/side-groups.ts';
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { SideGroups } from '../../keyspace/admin/side-groups.ts';
+import type { RunFence } from '../../keyspace/layers/fence.ts';
+import type { ShardSpec } from '../../keyspace/shared/shards.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { Batch, Keyspace, Revision } from '../../protocol/keyspace.ts';
 import type { Placement } from '../../protocol/placement.ts';

@@ -1,10 +1,10 @@
 /** What the `gunwale backup` commands do with their flags, and what they print. */
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { unseal } from '../../apiserver/management/backup/protocol.ts';
 import { dataFlag } from '../../local/kubeconfig.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
+import { unseal } from '../../management/backup/protocol.ts';
 import { shellWord } from '../../util/shell.ts';
 import { Client } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';

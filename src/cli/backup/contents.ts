@@ -1,8 +1,8 @@
 /** Reads single facts from a backup, without reading all of it. */
 import type { Buffer } from 'node:buffer';
-import type { SectionHead } from '../../apiserver/management/backup/protocol.ts';
-import { fieldsOf } from '../../apiserver/management/snapshots/format.ts';
 import { type ClusterObject, TENANCY_VERSION } from '../../apiserver/tenants/cluster-resource.ts';
+import type { SectionHead } from '../../management/backup/protocol.ts';
+import { fieldsOf } from '../../management/snapshots/format.ts';
 import type { BackupFile } from './file.ts';
 import { initialSectionState, sectionLines } from './section.ts';
 

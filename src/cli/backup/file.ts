@@ -14,17 +14,11 @@ import { createHash, randomUUID } from 'node:crypto';
 import { createReadStream, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import * as v from 'valibot';
-import type { SectionHead } from '../../apiserver/management/backup/protocol.ts';
-import { decrypted, encrypted } from '../../apiserver/management/snapshots/envelope.ts';
-import {
-  type Chunks,
-  fieldsOf,
-  joinLines,
-  jsonLine,
-  SnapshotError,
-} from '../../apiserver/management/snapshots/format.ts';
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
+import type { SectionHead } from '../../management/backup/protocol.ts';
+import { decrypted, encrypted } from '../../management/snapshots/envelope.ts';
+import { type Chunks, fieldsOf, joinLines, jsonLine, SnapshotError } from '../../management/snapshots/format.ts';
 import type { RootKeys } from './keys.ts';
 
 const FORMAT = { format: 'gunwale-backup', version: 1 } as const;

@@ -12,7 +12,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
-import { MAIN, shardNames } from '../../keyspace/shards.ts';
+import { MAIN, shardNames } from '../../keyspace/shared/shards.ts';
 import { DEPLOYMENT, PKI, readRecord } from '../../local/data-folder.ts';
 import { markDataFolder } from '../../local/files.ts';
 import { ROOT_KEY_FILE } from '../../local/pki/root-key.ts';

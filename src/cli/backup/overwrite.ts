@@ -1,7 +1,7 @@
 /** Finds out what would be lost with the file that a new backup replaces. */
 import { statSync } from 'node:fs';
-import { type SectionHead, unseal } from '../../apiserver/management/backup/protocol.ts';
-import { expiryOf } from '../../apiserver/management/lifecycle/expiry.ts';
+import { type SectionHead, unseal } from '../../management/backup/protocol.ts';
+import { expiryOf } from '../../management/lifecycle/expiry.ts';
 import { clusterObjects, headOf } from './contents.ts';
 import { type BackupEncoder, BackupFile, isBackup } from './file.ts';
 import type { RootKeys } from './keys.ts';

@@ -1,6 +1,10 @@
 /** Drives a rebuild. The server records each step, so repeating the command continues it. */
 
 import type { Buffer } from 'node:buffer';
+import { type ClusterObject, isBuiltIn } from '../../apiserver/tenants/cluster-resource.ts';
+import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
+import { UsageError } from '../../local/usage.ts';
+import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import {
   BACKUP_PATH,
   type DeploymentInfo,
@@ -10,12 +14,8 @@ import {
   type RecreateResult,
   seal,
   unseal,
-} from '../../apiserver/management/backup/protocol.ts';
-import { chunksOf, SnapshotError, snapshotProtections } from '../../apiserver/management/snapshots/format.ts';
-import { type ClusterObject, isBuiltIn } from '../../apiserver/tenants/cluster-resource.ts';
-import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
-import { UsageError } from '../../local/usage.ts';
-import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
+} from '../../management/backup/protocol.ts';
+import { chunksOf, SnapshotError, snapshotProtections } from '../../management/snapshots/format.ts';
 import { type Client, hasCause, hasStatus, RequestError } from '../client.ts';
 import type { ConfirmFlags } from '../confirm.ts';
 import { say } from '../output.ts';

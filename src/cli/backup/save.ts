@@ -1,10 +1,10 @@
 /** Saves every cluster of a deployment that can be read. */
 
 import type { Buffer } from 'node:buffer';
-import { BACKUP_PATH, type ClusterNames } from '../../apiserver/management/backup/protocol.ts';
-import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
-import { chunksOf } from '../../apiserver/management/snapshots/format.ts';
 import { CLUSTERS_PATH, type ClusterObject, isBuiltIn, isReady } from '../../apiserver/tenants/cluster-resource.ts';
+import { BACKUP_PATH, type ClusterNames } from '../../management/backup/protocol.ts';
+import { checkObject } from '../../management/snapshots/checks.ts';
+import { chunksOf } from '../../management/snapshots/format.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { say } from '../output.ts';
 import { progressPrinter, warnOfOmissions } from '../snapshot/source.ts';

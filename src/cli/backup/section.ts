@@ -1,7 +1,7 @@
 /** Reads one cluster's part of a backup: a head, records and bootstrap tokens, then a snapshot. */
 import { Buffer } from 'node:buffer';
 import * as v from 'valibot';
-import { headSchema, isRecordLine, type SectionHead } from '../../apiserver/management/backup/protocol.ts';
+import { headSchema, isRecordLine, type SectionHead } from '../../management/backup/protocol.ts';
 import {
   type Chunks,
   fieldsOf,
@@ -11,7 +11,7 @@ import {
   type ReadState,
   readLine,
   SnapshotError,
-} from '../../apiserver/management/snapshots/format.ts';
+} from '../../management/snapshots/format.ts';
 
 const OBJECT_START = Buffer.from('{"resource":');
 

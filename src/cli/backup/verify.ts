@@ -1,11 +1,11 @@
 /** Runs the checks of a rebuild without a server. */
 
-import { type SectionHead, unseal } from '../../apiserver/management/backup/protocol.ts';
-import { putOf } from '../../apiserver/management/backup/records.ts';
-import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
-import { entryOf } from '../../apiserver/management/snapshots/entries.ts';
-import type { Chunks, SnapshotHeader } from '../../apiserver/management/snapshots/format.ts';
 import { UsageError } from '../../local/usage.ts';
+import { type SectionHead, unseal } from '../../management/backup/protocol.ts';
+import { putOf } from '../../management/backup/records.ts';
+import { checkObject } from '../../management/snapshots/checks.ts';
+import { entryOf } from '../../management/snapshots/entries.ts';
+import type { Chunks, SnapshotHeader } from '../../management/snapshots/format.ts';
 import { progressPrinter } from '../snapshot/source.ts';
 import type { BackupFile } from './file.ts';
 import { initialSectionState, sectionLines } from './section.ts';

@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
 import { protect } from '../../apiserver/config/protections.ts';
-import { snapshotProtections } from '../../apiserver/management/snapshots/format.ts';
 import {
   CLUSTERS_PATH,
   type ClusterObject,
@@ -8,6 +7,7 @@ import {
   TENANCY_VERSION,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { UsageError } from '../../local/usage.ts';
+import { snapshotProtections } from '../../management/snapshots/format.ts';
 import { JURISDICTIONS } from '../../protocol/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';

@@ -3,7 +3,7 @@
 import { resolve } from 'node:path';
 import { domainToASCII } from 'node:url';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { unshardable } from '../../keyspace/shards.ts';
+import { unshardable } from '../../keyspace/shared/shards.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { duration } from '../../local/options.ts';
 import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/placement.ts';

@@ -1,10 +1,10 @@
 /** Checks that the data folder and the root key belong to the Worker, and reaches its clusters. */
 
-import { ownerOf } from '../../apiserver/management/lifecycle/objects.ts';
 import { isDeletionProtected } from '../../apiserver/tenants/cluster-resource.ts';
 import { phaseOf } from '../../apiserver/tenants/conditions.ts';
 import { fingerprintOf, operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
+import { ownerOf } from '../../management/lifecycle/objects.ts';
 import { rootKeysByFingerprint } from '../backup/keys.ts';
 import { deploymentInfo } from '../backup/restore.ts';
 import { ApiError, BlockedError, Client } from '../client.ts';

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
-import { MAIN } from '../../keyspace/shards.ts';
+import { MAIN } from '../../keyspace/shared/shards.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { getCluster, type MembersResponse, membersPath } from '../cluster-api.ts';
 import { retry } from '../retry.ts';

@@ -1,6 +1,5 @@
 /** Finds the finalizers that nothing in the copy will remove. */
 
-import { builtinAt, type Entry } from '../../apiserver/management/snapshots/entries.ts';
 import {
   PV_PROTECTION,
   PVC_PROTECTION,
@@ -12,6 +11,7 @@ import { JOB_TRACKING } from '../../apiserver/resources/workload-triggers/batch.
 import { balancerFinalizers } from '../../apiserver/resources/workload-triggers/load-balancers.ts';
 import { at, texts } from '../../machinery/api/fields.ts';
 import { CLEANUP_FINALIZER } from '../../machinery/extensions/establish.ts';
+import { builtinAt, type Entry } from '../../management/snapshots/entries.ts';
 import { labelOf, type Notes } from './notes.ts';
 
 const BUILT_IN: ReadonlySet<string> = new Set([

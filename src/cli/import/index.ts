@@ -2,20 +2,20 @@
 import type { Buffer } from 'node:buffer';
 import { PROTECTIONS, protect, protectionsOn } from '../../apiserver/config/protections.ts';
 import type { ApiSettings } from '../../apiserver/config/served-apis.ts';
-import { lineOf, type PlainRecord } from '../../apiserver/management/snapshots/entries.ts';
-import {
-  formatFor,
-  joinLines,
-  jsonLine,
-  nextChecksum,
-  type SnapshotHeader,
-} from '../../apiserver/management/snapshots/format.ts';
 import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
 import { DEFAULTS as DEFAULT_LIMITS } from '../../apiserver/tenants/limits.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { text } from '../../machinery/api/fields.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
+import { lineOf, type PlainRecord } from '../../management/snapshots/entries.ts';
+import {
+  formatFor,
+  joinLines,
+  jsonLine,
+  nextChecksum,
+  type SnapshotHeader,
+} from '../../management/snapshots/format.ts';
 import { Client } from '../client.ts';
 import type { SpecChange } from '../cluster/spec-flags.ts';
 import { untilSettled, type WaitFlags } from '../cluster/wait.ts';

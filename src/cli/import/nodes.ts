@@ -1,7 +1,6 @@
 /** The source's nodes become simulated ones, and their pods stay as they are. */
 
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
-import { type IsGone, PLACEMENT_RULES } from '../../apiserver/management/snapshots/real-nodes.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import {
   isDeleting,
@@ -19,6 +18,7 @@ import { podResources } from '../../machinery/api/pod-resources.ts';
 import { builtins, type Resource } from '../../machinery/api/resource.ts';
 import { addInto, growth, listOf, type ResourceList } from '../../machinery/api/resource-lists.ts';
 import { COPIED_NODES, SIMULATE, SIMULATED_LABEL, SOURCE_NODE } from '../../machinery/meta/simulation.ts';
+import { type IsGone, PLACEMENT_RULES } from '../../management/snapshots/real-nodes.ts';
 import { ownValue } from '../../util/own.ts';
 import { labelOf, type Notes } from './notes.ts';
 import type { Staging } from './staging.ts';

@@ -1,9 +1,6 @@
 /** Turns one object of the source into what the copy stores. */
 
 import { Buffer } from 'node:buffer';
-import { checkObject } from '../../apiserver/management/snapshots/checks.ts';
-import type { Entry } from '../../apiserver/management/snapshots/entries.ts';
-import { withSimulatedDriver, withSimulatedProvisioner } from '../../apiserver/management/snapshots/real-nodes.ts';
 import { isAllocatorAddress } from '../../apiserver/resources/controlled.ts';
 import { applyDefaults } from '../../apiserver/resources/defaults.ts';
 import { at, mapOf } from '../../machinery/api/fields.ts';
@@ -12,6 +9,9 @@ import type { Release } from '../../machinery/api/releases.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
 import { jsonText, plainValue } from '../../machinery/codec/json.ts';
 import { decodeTyped } from '../../machinery/codec/typed.ts';
+import { checkObject } from '../../management/snapshots/checks.ts';
+import type { Entry } from '../../management/snapshots/entries.ts';
+import { withSimulatedDriver, withSimulatedProvisioner } from '../../management/snapshots/real-nodes.ts';
 import type { Collection } from './discovery.ts';
 import type { ImportFlags } from './flags.ts';
 import { asSimulated } from './nodes.ts';

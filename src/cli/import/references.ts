@@ -5,13 +5,13 @@
 
 import { randomUUID } from 'node:crypto';
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
-import { builtinAt, type Entry, encodeEntry, type PlainRecord } from '../../apiserver/management/snapshots/entries.ts';
 import { ACCOUNT_NAME, ALLOCATOR_LABEL, isTerminal, TOKEN_SECRET } from '../../apiserver/resources/controlled.ts';
 import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
 import { at, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';
 import { addressText } from '../../machinery/meta/cidr.ts';
+import { builtinAt, type Entry, encodeEntry, type PlainRecord } from '../../management/snapshots/entries.ts';
 import { REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
 import { finalizerNoter } from './finalizers.ts';
 import { labelOf, type Notes } from './notes.ts';

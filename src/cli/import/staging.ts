@@ -5,10 +5,10 @@
 
 import { Buffer } from 'node:buffer';
 import type { DatabaseSync, StatementSync } from 'node:sqlite';
-import { type Entry, encodeEntry, entryOf, lineOf } from '../../apiserver/management/snapshots/entries.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { type Entry, encodeEntry, entryOf, lineOf } from '../../management/snapshots/entries.ts';
 
 const SCHEMA = `
   PRAGMA journal_mode = OFF;

@@ -3,7 +3,6 @@
 import { randomUUID } from 'node:crypto';
 import { DEFAULT_STORAGE_CLASS, storageClassOf } from '../../apiserver/admission/default-classes.ts';
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
-import { encodeEntry } from '../../apiserver/management/snapshots/entries.ts';
 import { nodeNameOf, phaseOf } from '../../apiserver/resources/controlled.ts';
 import { keyOf } from '../../apiserver/resources/keys.ts';
 import {
@@ -18,6 +17,7 @@ import type { Release } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { add, max, type ResourceList } from '../../machinery/api/resource-lists.ts';
 import { NODE_RESOURCES, SIMULATED_LABEL, simulatedName, simulatedZone } from '../../machinery/meta/simulation.ts';
+import { encodeEntry } from '../../management/snapshots/entries.ts';
 import { addRequests, isPlaced, NODES, PODS } from './nodes.ts';
 import type { Notes } from './notes.ts';
 import { inRelease } from './objects.ts';

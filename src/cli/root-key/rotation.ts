@@ -4,10 +4,10 @@
  */
 import { existsSync, renameSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RewrapPage } from '../../apiserver/management/encryption/rewrap.ts';
 import { fingerprintOf, generateRootKey, rootKeysOf } from '../../apiserver/tenants/root-key.ts';
 import { checkedRootKey, createKeyFile, readKeyFile } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
+import type { RewrapPage } from '../../management/encryption/rewrap.ts';
 import { hasStatus, RequestError } from '../client.ts';
 import { lostKeyError } from '../deploy/ci.ts';
 import { say } from '../output.ts';

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { ScheduledSnapshot } from '../../apiserver/management/snapshots/bucket.ts';
 import { UsageError } from '../../local/usage.ts';
+import type { ScheduledSnapshot } from '../../management/snapshots/bucket.ts';
 import { withTimeoutFlag } from '../busy.ts';
 import { type ConfirmFlags, withConfirmFlags } from '../confirm.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';

@@ -1,8 +1,9 @@
 /** What `snapshot restore` says before it replaces a cluster's objects. */
-import type { ScheduledSnapshot } from '../../apiserver/management/snapshots/bucket.ts';
+
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
+import type { ScheduledSnapshot } from '../../management/snapshots/bucket.ts';
 import type { Client } from '../client.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import { clusterPath } from '../management.ts';

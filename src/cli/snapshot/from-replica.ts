@@ -1,8 +1,8 @@
 /** `gunwale snapshot save --from-replica`. */
 
-import { ORIGINS_HEADER } from '../../apiserver/management/snapshots/format.ts';
-import { MAIN } from '../../keyspace/shards.ts';
+import { MAIN } from '../../keyspace/shared/shards.ts';
 import { UsageError } from '../../local/usage.ts';
+import { ORIGINS_HEADER } from '../../management/snapshots/format.ts';
 import type { ShardOrigin } from '../../protocol/replica-view.ts';
 import type { Client } from '../client.ts';
 import { clusterName } from '../management.ts';

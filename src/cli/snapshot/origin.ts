@@ -1,14 +1,14 @@
 /** Tells whether a snapshot is of the cluster that a command names. */
 import { createReadStream, statSync } from 'node:fs';
-import { decrypted } from '../../apiserver/management/snapshots/envelope.ts';
+import { type ClusterObject, firstUidOf } from '../../apiserver/tenants/cluster-resource.ts';
+import { decrypted } from '../../management/snapshots/envelope.ts';
 import {
   type Chunks,
   initialReadState,
   SnapshotError,
   type SnapshotHeader,
   verifiedLines,
-} from '../../apiserver/management/snapshots/format.ts';
-import { type ClusterObject, firstUidOf } from '../../apiserver/tenants/cluster-resource.ts';
+} from '../../management/snapshots/format.ts';
 import { type Client, RequestError } from '../client.ts';
 import { clusterPath } from '../management.ts';
 

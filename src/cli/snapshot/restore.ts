@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
-import type { RestoreStatus } from '../../apiserver/management/snapshots/restore-record.ts';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { isSettled, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { UsageError } from '../../local/usage.ts';
+import { initialReadState } from '../../management/snapshots/format.ts';
+import type { RestoreStatus } from '../../management/snapshots/restore-record.ts';
 import { DEFAULT_TIMEOUT_SECONDS, whenIdle } from '../busy.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { clusterPath } from '../management.ts';

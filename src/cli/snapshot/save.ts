@@ -3,9 +3,9 @@ import { existsSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { encrypted } from '../../apiserver/management/snapshots/envelope.ts';
-import { initialReadState } from '../../apiserver/management/snapshots/format.ts';
 import { UsageError } from '../../local/usage.ts';
+import { encrypted } from '../../management/snapshots/envelope.ts';
+import { initialReadState } from '../../management/snapshots/format.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
 import { keepFile } from '../keep-file.ts';
 import { say } from '../output.ts';

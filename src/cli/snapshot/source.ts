@@ -1,7 +1,8 @@
 /** Reads a snapshot from a file or a server. */
 import { type Buffer, isUtf8 } from 'node:buffer';
 import { createReadStream, readFileSync, statSync } from 'node:fs';
-import { decrypted, type SecretSource } from '../../apiserver/management/snapshots/envelope.ts';
+import { UsageError } from '../../local/usage.ts';
+import { decrypted, type SecretSource } from '../../management/snapshots/envelope.ts';
 import {
   type Chunks,
   chunksOf,
@@ -9,8 +10,7 @@ import {
   type ReadState,
   type SnapshotHeader,
   verifiedLines,
-} from '../../apiserver/management/snapshots/format.ts';
-import { UsageError } from '../../local/usage.ts';
+} from '../../management/snapshots/format.ts';
 import type { Client } from '../client.ts';
 import { clusterPath } from '../management.ts';
 import { say } from '../output.ts';
@@ -79,7 +79,7 @@ async function* checked(
   state: ReadState,
   findings: Findings,
 ): AsyncGenerator<Buffer, void> {
-  const { checkObject } = await import('../../apiserver/management/snapshots/checks.ts');
+  const { checkObject } = await import('../../management/snapshots/checks.ts');
   const beyondLimits = (message: string): void => {
     findings.beyondLimits ??= message;
   };

@@ -4,7 +4,7 @@ import { nameOf } from '../../apiserver/resources/change.ts';
 import { migrationIs, migrationTarget } from '../../apiserver/resources/controlled.ts';
 import { at, condition, int, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
-import { type Cluster, pathTo } from '../cluster.ts';
+import { type Cluster, pathTo } from '../runtime/client.ts';
 import { conditionsOf, stamp } from '../workloads/nodes/objects.ts';
 
 const definitions = builtinRow('apiextensions.k8s.io/v1', 'customresourcedefinitions');

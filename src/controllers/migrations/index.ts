@@ -8,9 +8,9 @@ import { migrationHasEnded, migrationIs, migrationTarget } from '../../apiserver
 import { at, mapOf, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import type { Cluster } from '../cluster.ts';
-import type { Outcome } from '../outcome.ts';
-import { readView } from '../views.ts';
+import type { Cluster } from '../runtime/client.ts';
+import type { Outcome } from '../runtime/outcome.ts';
+import { readView } from '../runtime/views.ts';
 import { conditionsOf, timeOf, withCondition } from '../workloads/nodes/objects.ts';
 import { reportEnd, reportStart } from './definition.ts';
 import { isResourceVersion, progressKey, rewriteAll } from './rewrite.ts';

@@ -1,9 +1,9 @@
 /** Sends an empty patch to every object of a resource, which stores it again if its stored form is outdated. */
 
-import { ApiError } from '../api-error.ts';
-import type { Cluster } from '../cluster.ts';
-import { pathOf } from '../connection.ts';
-import { pageByPage } from '../task.ts';
+import { ApiError } from '../runtime/api-error.ts';
+import type { Cluster } from '../runtime/client.ts';
+import { pathOf } from '../runtime/connection.ts';
+import { pageByPage } from '../runtime/task.ts';
 import type { Item, Source } from './source.ts';
 
 /** A note. Without it the migration starts over, which repeats only patches that change nothing. */

@@ -1,13 +1,13 @@
 /** The objects of the resource that a migration names: built-in, custom or aggregated. */
 import { servedApis } from '../../apiserver/config/served-apis.ts';
 import { collectionPrefix } from '../../apiserver/resources/keys.ts';
-import { visitPage } from '../../keyspace/single-page.ts';
+import { visitPage } from '../../keyspace/shared/single-page.ts';
 import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { compareVersions } from '../../machinery/api/version.ts';
-import { ApiError } from '../api-error.ts';
-import type { Cluster } from '../cluster.ts';
-import { pathOf } from '../connection.ts';
+import { ApiError } from '../runtime/api-error.ts';
+import type { Cluster } from '../runtime/client.ts';
+import { pathOf } from '../runtime/connection.ts';
 
 /** Of keys, so a page has some hundred objects at most. */
 const PAGE_BYTES = 8 << 10;

@@ -11,10 +11,10 @@ import type { Resource } from '../../machinery/api/resource.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
-import { ApiError, conflictError } from '../api-error.ts';
-import { type Cluster, core, pathTo } from '../cluster.ts';
-import { unlessMissing } from '../connection.ts';
-import { readKeys, readView } from '../views.ts';
+import { ApiError, conflictError } from '../runtime/api-error.ts';
+import { type Cluster, core, pathTo } from '../runtime/client.ts';
+import { unlessMissing } from '../runtime/connection.ts';
+import { readKeys, readView } from '../runtime/views.ts';
 
 export const apps = (resource: string): Resource => builtinRow('apps/v1', resource);
 

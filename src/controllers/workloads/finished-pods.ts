@@ -4,10 +4,10 @@ import { phaseOf } from '../../apiserver/resources/controlled.ts';
 import { at } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Selector } from '../../protocol/keyspace.ts';
-import { type Cluster, core } from '../cluster.ts';
-import { againIn, type Outcome } from '../outcome.ts';
-import { readView } from '../views.ts';
-import { writeAll } from '../write.ts';
+import { type Cluster, core } from '../runtime/client.ts';
+import { againIn, type Outcome } from '../runtime/outcome.ts';
+import { readView } from '../runtime/views.ts';
+import { writeAll } from '../runtime/write.ts';
 
 const pods = core('pods');
 const NOTE = 'finished-pods';

@@ -1,6 +1,6 @@
 /** The controllers of `--workload-controllers`, by queue. */
 import type { WorkloadQueue } from '../../protocol/control-loops.ts';
-import { type Controller, managed, optimistic } from '../controller.ts';
+import { type Controller, managed, optimistic } from '../runtime/controller.ts';
 import { wakeAdopters } from './adoption.ts';
 import { autoscalingControllers } from './autoscaling/index.ts';
 import { batchControllers } from './batch/index.ts';

@@ -5,11 +5,11 @@ import { at, condition, int, mapOf, objects, text } from '../../machinery/api/fi
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
 import { ownValue } from '../../util/own.ts';
-import { isRejection } from '../api-error.ts';
-import { type Cluster, core } from '../cluster.ts';
-import { pathOf } from '../connection.ts';
-import { type EventText, inform } from '../events.ts';
-import { attemptAll, type Rejected } from '../write.ts';
+import { isRejection } from '../runtime/api-error.ts';
+import { type Cluster, core } from '../runtime/client.ts';
+import { pathOf } from '../runtime/connection.ts';
+import { type EventText, inform } from '../runtime/events.ts';
+import { attemptAll, type Rejected } from '../runtime/write.ts';
 import { controllerReference } from './adoption.ts';
 import { slowStart, specGuard } from './writes.ts';
 

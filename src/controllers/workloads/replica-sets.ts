@@ -8,11 +8,11 @@ import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { formatTime } from '../../machinery/api/time.ts';
-import { type Cluster, core, type Handler } from '../cluster.ts';
-import { backOff } from '../events.ts';
-import { againIn } from '../outcome.ts';
-import { readView } from '../views.ts';
-import { tryWrite } from '../write.ts';
+import { type Cluster, core, type Handler } from '../runtime/client.ts';
+import { backOff } from '../runtime/events.ts';
+import { againIn } from '../runtime/outcome.ts';
+import { readView } from '../runtime/views.ts';
+import { tryWrite } from '../runtime/write.ts';
 import { apps, claim } from './adoption.ts';
 import {
   availableAt,

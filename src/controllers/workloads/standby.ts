@@ -9,9 +9,9 @@ import { durationOf, type LeaderLease, RENEWAL_MS } from '../../apiserver/resour
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { controllerWork, parseControllerWork } from '../../protocol/controller-work.ts';
-import type { Cluster } from '../cluster.ts';
-import { Resources } from '../locate.ts';
-import type { Outcome } from '../outcome.ts';
+import type { Cluster } from '../runtime/client.ts';
+import { Resources } from '../runtime/locate.ts';
+import type { Outcome } from '../runtime/outcome.ts';
 import { checking, closeInterval, fingerprint, type Uptime, upSince } from './uptime.ts';
 
 const leases = builtinRow('coordination.k8s.io/v1', 'leases');

@@ -1,4 +1,4 @@
-import type { Handler } from '../cluster.ts';
+import type { Handler } from '../runtime/client.ts';
 
 /** The handler of a queue whose items are `KIND:SUBJECT`. An item without a colon is a kind alone. */
 export const bySubject =

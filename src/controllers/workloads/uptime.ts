@@ -3,7 +3,7 @@
  * controller counts only the time covered by its own checks: each one succeeded, and came when the previous one expected it.
  */
 import { createHash } from 'node:crypto';
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../runtime/client.ts';
 
 /** More than a lost alarm delays a check (`alarm.ts`). */
 const MIN_LATENESS_MS = 2_000;

@@ -2,10 +2,10 @@
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { conflictError } from '../api-error.ts';
-import type { Cluster } from '../cluster.ts';
-import { STALL_MS } from '../step-pool.ts';
-import { attemptAll, PARALLEL_WRITES, type Rejected } from '../write.ts';
+import { conflictError } from '../runtime/api-error.ts';
+import type { Cluster } from '../runtime/client.ts';
+import { STALL_MS } from '../runtime/step-pool.ts';
+import { attemptAll, PARALLEL_WRITES, type Rejected } from '../runtime/write.ts';
 
 /** Waits for all of a run's independent parts, and then throws the first error. The parts must not pause. */
 export async function together<T extends readonly unknown[]>(...parts: T): Promise<{ [K in keyof T]: Awaited<T[K]> }> {

@@ -3,12 +3,12 @@
  * so this goes by the Cluster object in `system`.
  */
 import { LRUCache } from 'lru-cache';
-import { initialRef, readCluster } from '../../apiserver/management/lifecycle/objects.ts';
 import type { Directory } from '../../apiserver/tenants/directory.ts';
 import { PacedReads } from '../../apiserver/tenants/paced-reads.ts';
 import { ifAbsent } from '../../apiserver/tenants/settings.ts';
 import type { TenantRef } from '../../apiserver/tenants/tenant.ts';
-import type { KeyspaceView } from '../../keyspace/view.ts';
+import type { KeyspaceView } from '../../keyspace/shared/view.ts';
+import { initialRef, readCluster } from '../../management/lifecycle/objects.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';

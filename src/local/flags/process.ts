@@ -1,5 +1,5 @@
 import { CLUSTER_NAME } from '../../apiserver/tenants/cluster-resource.ts';
-import { unshardable } from '../../keyspace/shards.ts';
+import { unshardable } from '../../keyspace/shared/shards.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { alias, flagGroup } from './group.ts';
 import { bool, checked, integer, list, oneOf, orEmpty, path, reject, string, type ValueType } from './values.ts';

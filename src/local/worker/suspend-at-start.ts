@@ -1,11 +1,11 @@
 /** `--suspend`: no request is served and no control loop runs until the named clusters are suspended. */
 
-import { publishedTenant } from '../../apiserver/management/lifecycle/objects.ts';
-import { storeSuspension } from '../../apiserver/management/lifecycle/suspension.ts';
 import { CLUSTERS_PATH, type ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { SYSTEM_TENANT } from '../../apiserver/tenants/settings.ts';
 import { connectLoops, serve } from '../../deployment/index.ts';
+import { publishedTenant } from '../../management/lifecycle/objects.ts';
+import { storeSuspension } from '../../management/lifecycle/suspension.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { Settlement } from '../../util/settled-elsewhere.ts';
 import { launcherBindings } from './launcher-bindings.ts';

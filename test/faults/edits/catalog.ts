@@ -11,7 +11,7 @@ export const CATALOG = {
   'faulty-isolates': faultyIsolates,
   'resettable-slots': (): Edit[] => [
     {
-      file: 'src/keyspace/bounded-get.ts',
+      file: 'src/keyspace/shared/bounded-get.ts',
       find: /^const slotsTakenUntil\b.*;$/m,
       replace: `$& slotsToReset.push(slotsTakenUntil); import { slotsToReset } from '../../test/faults/simulation/isolate-state.ts';`,
     },

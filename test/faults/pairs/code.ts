@@ -1,6 +1,6 @@
 /** Loads the server once for each isolate, so that isolates share no caches and no paused jobs. */
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { registerHooks, stripTypeScriptTypes } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { releaseFolder } from '../../support/release.ts';
@@ -31,10 +31,24 @@ const sources = new Map<string, string>();
 
 const read = (url: string): string => readFileSync(fileURLToPath(url), 'utf8');
 
+/** Where 0.3.0 has what the entry imports. */
+const BEFORE_FOLDERS: [today: string, released: string][] = [
+  ['src/management/', 'src/apiserver/management/'],
+  ['keyspace/shared/dependencies', 'keyspace/surroundings'],
+  ['keyspace/client/', 'keyspace/'],
+  ['keyspace/routing/', 'keyspace/'],
+];
+
+function entryFor(root: string): string {
+  const text = read(CHECKOUT + ENTRY);
+  if (existsSync(new URL('src/management', root))) return text;
+  return BEFORE_FOLDERS.reduce((result, [today, released]) => result.replaceAll(today, released), text);
+}
+
 function sourceOf(url: string): string {
   const [root, state] = roots.find(([folder]) => url.startsWith(folder))!;
   const file = url.slice(root.length);
-  const text = read(file === ENTRY ? CHECKOUT + file : url);
+  const text = file === ENTRY ? entryFor(root) : read(url);
   const source = stripTypeScriptTypes(state.hasState(file) ? state.withReset(file, text) : text);
   return source.replaceAll(/\bimport\('[^']+'\)/g, 'inOrder($&)');
 }

@@ -1,14 +1,14 @@
 /** All that the suite uses of the server. code.ts loads this file once for each isolate, from a release or the checkout. */
 export { Replica } from '../../../durable-objects/replica.ts';
-export { readCluster } from '../../../src/apiserver/management/lifecycle/objects.ts';
-export { reconcileHere } from '../../../src/apiserver/management/lifecycle/reconcile.ts';
-export { isStopOnly, tenantUidFor } from '../../../src/apiserver/management/lifecycle/run-target.ts';
-export { ClusterScheduler } from '../../../src/apiserver/management/lifecycle/scheduler.ts';
 export { generateRootKey, operatorToken } from '../../../src/apiserver/tenants/root-key.ts';
 export { IsolateDeployment } from '../../../src/deployment/deployment.ts';
 export { purge } from '../../../src/deployment/purge.ts';
 export { errorResponse, Router } from '../../../src/deployment/router.ts';
-export { Client } from '../../../src/keyspace/client.ts';
+export { Client } from '../../../src/keyspace/client/client.ts';
 export { keyspaceClient } from '../../../src/keyspace/connect.ts';
-export { WORKER } from '../../../src/keyspace/surroundings.ts';
-export { shardRoute } from '../../../src/keyspace/tenant-routes.ts';
+export { shardRoute } from '../../../src/keyspace/routing/tenant-routes.ts';
+export { WORKER } from '../../../src/keyspace/shared/dependencies.ts';
+export { readCluster } from '../../../src/management/lifecycle/objects.ts';
+export { reconcileHere } from '../../../src/management/lifecycle/reconcile.ts';
+export { isStopOnly, tenantUidFor } from '../../../src/management/lifecycle/run-target.ts';
+export { ClusterScheduler } from '../../../src/management/lifecycle/scheduler.ts';

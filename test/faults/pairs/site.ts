@@ -1,10 +1,10 @@
 /** A deployment with real replicas, the management API and the Cluster controller. No other control loops run. */
 
-import type { RunTarget } from '../../../src/apiserver/management/lifecycle/run-target.ts';
-import type { RunResult } from '../../../src/apiserver/management/operations.ts';
 import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import type { IsolateDeployment } from '../../../src/deployment/deployment.ts';
 import type { Router } from '../../../src/deployment/router.ts';
+import type { RunTarget } from '../../../src/management/lifecycle/run-target.ts';
+import type { RunResult } from '../../../src/management/operations.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
 import type { Outbox } from '../../../src/protocol/keyspace.ts';
 import type { Answer } from '../../support/app.ts';

@@ -1,5 +1,5 @@
 /** Real Replica objects over SQLite in memory, on the simulated clock. There are no sockets. */
-import type { Sql } from '../../../durable-objects/replica/sql.ts';
+import type { Sql } from '../../../durable-objects/replica/sql/sql.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
 import { copyOf, emptySql, transactionSync } from '../../support/sqlite.ts';
 import { cancel, currentTask, HARNESS, now, sleep, Task } from './clock.ts';

@@ -1,4 +1,4 @@
-import { pagesOf } from '../../../src/keyspace/pages.ts';
+import { pagesOf } from '../../../src/keyspace/shared/pages.ts';
 import {
   type Batch,
   CompactedError,

@@ -6,14 +6,14 @@ import { editedText } from '../edits/index.ts';
 
 const local = (file: string) => new URL(file, import.meta.url).href;
 /** Modules that `observed.ts` stands in for, except to itself. */
-const OBSERVED = ['replica/driver.ts', 'replica/raft-log.ts', 'keyspace/state.ts', 'keyspace/watch.ts'].map((file) =>
-  local(`../../../durable-objects/${file}`),
+const OBSERVED = ['replica/driver/driver.ts', 'replica/sql/raft-log.ts', 'keyspace/state.ts', 'keyspace/watch.ts'].map(
+  (file) => local(`../../../durable-objects/${file}`),
 );
 /** Modules that `isolate-state.ts` stands in for, except to itself and to them. */
 const STATEFUL = ['memory-budget.ts', 'watch-quota.ts'].map((file) => local(`../../../src/util/${file}`));
 const ISOLATE_STATE = local('./isolate-state.ts');
 /** Reads that are under way when a run ends would keep its slots. */
-const BOUNDED_GET = local('../../../src/keyspace/bounded-get.ts');
+const BOUNDED_GET = local('../../../src/keyspace/shared/bounded-get.ts');
 
 registerHooks({
   resolve(specifier, context, next) {

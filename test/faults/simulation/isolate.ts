@@ -1,9 +1,9 @@
-import { Client } from '../../../src/keyspace/client.ts';
+import { Client } from '../../../src/keyspace/client/client.ts';
 import { keyspaceClient } from '../../../src/keyspace/connect.ts';
-import type { Route } from '../../../src/keyspace/route.ts';
-import { WORKER } from '../../../src/keyspace/surroundings.ts';
-import type { KeyspaceView } from '../../../src/keyspace/view.ts';
-import { partsOf } from '../../../src/keyspace/view.ts';
+import type { Route } from '../../../src/keyspace/routing/route.ts';
+import { WORKER } from '../../../src/keyspace/shared/dependencies.ts';
+import type { KeyspaceView } from '../../../src/keyspace/shared/view.ts';
+import { partsOf } from '../../../src/keyspace/shared/view.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
 import type { Store } from '../../../src/protocol/keyspace.ts';
 import { encodeGet } from '../../../src/protocol/messages.ts';

@@ -1,14 +1,14 @@
 // The parts of a replica that the simulation looks into, in the place of the real ones (see hooks.ts).
 import { StateMachine as RealStateMachine } from '../../../durable-objects/keyspace/state.ts';
 import { Hub as RealHub } from '../../../durable-objects/keyspace/watch.ts';
-import { Driver as RealDriver } from '../../../durable-objects/replica/driver.ts';
-import type { Host } from '../../../durable-objects/replica/host.ts';
-import { RaftLog as RealRaftLog } from '../../../durable-objects/replica/raft-log.ts';
+import { Driver as RealDriver } from '../../../durable-objects/replica/driver/driver.ts';
+import type { Host } from '../../../durable-objects/replica/driver/host.ts';
+import { RaftLog as RealRaftLog } from '../../../durable-objects/replica/sql/raft-log.ts';
 
 export * from '../../../durable-objects/keyspace/state.ts';
 export * from '../../../durable-objects/keyspace/watch.ts';
-export * from '../../../durable-objects/replica/driver.ts';
-export * from '../../../durable-objects/replica/raft-log.ts';
+export * from '../../../durable-objects/replica/driver/driver.ts';
+export * from '../../../durable-objects/replica/sql/raft-log.ts';
 
 /** Who is told what a replica does. All is told right after it was done. */
 export interface Witness {

@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import type { Change as Applied } from '../../../durable-objects/keyspace/state.ts';
 import type { Entry, Membership } from '../../../durable-objects/raft/types.ts';
-import type { Driver } from '../../../durable-objects/replica/driver.ts';
-import type { RaftLog } from '../../../durable-objects/replica/raft-log.ts';
+import type { Driver } from '../../../durable-objects/replica/driver/driver.ts';
+import type { RaftLog } from '../../../durable-objects/replica/sql/raft-log.ts';
 import { COMMAND_LEVEL } from '../../../src/protocol/commands.ts';
 import { decodeRecord } from '../../../src/protocol/records.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';

@@ -1,8 +1,8 @@
-import { Client } from '../../../src/keyspace/client.ts';
-import { LayoutStore } from '../../../src/keyspace/layout-store.ts';
-import { MembershipError, ShardMembers } from '../../../src/keyspace/members.ts';
-import { ShardMove } from '../../../src/keyspace/move.ts';
-import { WORKER } from '../../../src/keyspace/surroundings.ts';
+import { LayoutStore } from '../../../src/keyspace/admin/layout-store.ts';
+import { MembershipError, ShardMembers } from '../../../src/keyspace/admin/members.ts';
+import { ShardMove } from '../../../src/keyspace/admin/move.ts';
+import { Client } from '../../../src/keyspace/client/client.ts';
+import { WORKER } from '../../../src/keyspace/shared/dependencies.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
 import { OutcomeUnknownError, OverloadedError, UnavailableError } from '../../../src/protocol/keyspace.ts';
 import type { Members } from '../../../src/protocol/members.ts';

@@ -2,7 +2,7 @@ import type { Members } from '../../../src/protocol/members.ts';
 import type { ReplicaObject } from './replica-object.ts';
 import { NEXT, PRESENT } from './versions.ts';
 
-/** A search gives up after so many empty objects in a row (src/keyspace/search.ts). */
+/** A search gives up after so many empty objects in a row (src/keyspace/routing/search.ts). */
 const SEARCHED_IDS = 30;
 
 /** The replicas of one shard. Like all Durable Objects they come to be when somebody first calls them by their names. */

@@ -6,8 +6,6 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { Command } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { encrypted } from '../../../src/apiserver/management/snapshots/envelope.ts';
-import type { SnapshotHeader } from '../../../src/apiserver/management/snapshots/format.ts';
 import type { ClusterObject, ClusterSpec } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import type { ClusterInfo } from '../../../src/apiserver/tenants/management.ts';
 import { generateRootKey } from '../../../src/apiserver/tenants/root-key.ts';
@@ -22,10 +20,12 @@ import { recover } from '../../../src/cli/recover.ts';
 import { foreignSnapshot } from '../../../src/cli/snapshot/origin.ts';
 import { restoreSnapshot } from '../../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../../src/cli/snapshot/save.ts';
+import { encrypted } from '../../../src/management/snapshots/envelope.ts';
+import type { SnapshotHeader } from '../../../src/management/snapshots/format.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { issue } from '../../support/tls.ts';
 
-const SNAPSHOT = readFileSync(join(import.meta.dirname, '../apiserver/management/snapshots/testdata/v1.jsonl'));
+const SNAPSHOT = readFileSync(join(import.meta.dirname, '../management/snapshots/testdata/v1.jsonl'));
 const SOURCE = { label: 'the snapshot', open: async () => [SNAPSHOT] };
 const [EARLY, LATE] = ['2026-01-01T00:00:00Z', '2026-01-02T00:00:00Z'];
 const BUSY = {

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { SLICE_STEPS, Slice, type Sliced, StepMeter } from '../../../src/controllers/step-meter.ts';
+import { SLICE_STEPS, Slice, type Sliced, StepMeter } from '../../../src/controllers/runtime/step-meter.ts';
 import { planMirroredSlices } from '../../../src/controllers/workloads/network/mirrored-slices.ts';
 import { repack } from '../../../src/controllers/workloads/network/subsets.ts';
 import { tolerationFinder } from '../../../src/controllers/workloads/placement.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { unlessMissing } from '../../../src/controllers/connection.ts';
+import { unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../../src/machinery/api/object.ts';
 import { decodeStored, encodeStored } from '../../../src/machinery/codec/stored.ts';
 import { CLEANUP_FINALIZER } from '../../../src/machinery/extensions/establish.ts';

@@ -4,12 +4,12 @@ import { OwnCluster } from '../../../durable-objects/control-loops/own-cluster.t
 import { TrialQueue } from '../../../durable-objects/control-loops/trial-queue.ts';
 import type { ClusterCondition } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { isolateError } from '../../../src/apiserver/tenants/isolate-errors.ts';
-import { ApiClient, type LoopConnection, unlessMissing } from '../../../src/controllers/connection.ts';
+import { ApiClient, type LoopConnection, unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import { loopConnection } from '../../../src/deployment/objects.ts';
 import type { TenantUid } from '../../../src/machinery/api/identity.ts';
 import { putGeneration } from '../../../src/protocol/loops-generation.ts';
 import { generationOfName, loopsName, tenantOfName } from '../../../src/protocol/loops-object.ts';
-import { CLUSTERS, Management, manifest } from '../apiserver/management/lifecycle/support.ts';
+import { CLUSTERS, Management, manifest } from '../management/lifecycle/support.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { unlessMissing } from '../../../src/controllers/connection.ts';
+import { unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import type { JsonObject, KubeObject } from '../../../src/machinery/api/object.ts';
 import { builtins } from '../../../src/machinery/api/resource.ts';
 import { forbidden } from '../../../src/machinery/status/status.ts';

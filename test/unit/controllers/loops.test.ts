@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { LoopsGateway } from '../../../durable-objects/control-loops/entry.ts';
-import { unlessMissing } from '../../../src/controllers/connection.ts';
+import { unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
 import { Cluster } from './support.ts';
 

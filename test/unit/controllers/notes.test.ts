@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Notes } from '../../../src/controllers/notes.ts';
+import { Notes } from '../../../src/controllers/runtime/notes.ts';
 
 test('concurrent runs lose no update of a shared note, also after one that throws', async () => {
   const rows = new Map<string, string>();

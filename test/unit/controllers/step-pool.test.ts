@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { STALL_MS, StepPool } from '../../../src/controllers/step-pool.ts';
+import { STALL_MS, StepPool } from '../../../src/controllers/runtime/step-pool.ts';
 
 function stepsAfterPasses(readMs: number): number {
   let now = 0;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { resultOf } from '../../../src/controllers/outcome.ts';
-import { Task } from '../../../src/controllers/task.ts';
-import { WorkQueue } from '../../../src/controllers/work-queue.ts';
+import { resultOf } from '../../../src/controllers/runtime/outcome.ts';
+import { Task } from '../../../src/controllers/runtime/task.ts';
+import { WorkQueue } from '../../../src/controllers/runtime/work-queue.ts';
 
 test.each([
   ['distinct items', (i: number) => `item-${i}`, 200],

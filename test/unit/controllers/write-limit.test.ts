@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { Cluster } from '../../../src/controllers/cluster.ts';
+import { Cluster } from '../../../src/controllers/runtime/client.ts';
 import { burstOf, tooManyPods } from '../../../src/controllers/workloads/pods.ts';
 import { planStatefulSet } from '../../../src/controllers/workloads/sets/stateful-plan.ts';
 import type { JsonObject } from '../../../src/machinery/api/object.ts';

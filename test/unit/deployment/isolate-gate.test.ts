@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { callSystem, clusterKey, initialRef } from '../../../src/apiserver/management/lifecycle/objects.ts';
 import { CLUSTERS_PATH, TENANCY_GROUP } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import type { TenantRef } from '../../../src/apiserver/tenants/tenant.ts';
 import { IsolateGate } from '../../../src/deployment/isolates/gate.ts';
+import { callSystem, clusterKey, initialRef } from '../../../src/management/lifecycle/objects.ts';
 import { type MemoryDeployment, memoryDeployment } from '../../support/memory-deployment.ts';
 
 let deployment: MemoryDeployment;

@@ -54,7 +54,7 @@ test('the check fails for each stale edit, patch and name of a test', async () =
   };
   const root = temporaryFolder({
     'src/a.ts': SOURCE,
-    'src/keyspace/bounded-get.ts': 'const renamedSlots = [];\n',
+    'src/keyspace/shared/bounded-get.ts': 'const renamedSlots = [];\n',
     'vitest.config.js': "export default { test: { projects: [{ test: { name: 'any' } }] } };",
     'test/a.test.ts': `import { describe, test } from 'vitest';
       describe('suite', () => { test('plain', () => {}); });
@@ -80,7 +80,7 @@ test('the check fails for each stale edit, patch and name of a test', async () =
       'scenario.patch: there is no scenario other',
     ].map((line) => `test/faults/mutations/${line}`),
   );
-  expect(stdout).toContain('failed: resettable-slots: src/keyspace/bounded-get.ts has 0 matches');
+  expect(stdout).toContain('failed: resettable-slots: src/keyspace/shared/bounded-get.ts has 0 matches');
   expect(stdout).toContain('failed: test/elsewhere/stale.patch: src/a.ts has 0 matches');
   expect(stdout).toContain('failed: test/upstream/workloads/mutations/unknown.patch: nothing says what notices it');
 });

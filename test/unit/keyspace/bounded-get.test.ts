@@ -1,6 +1,6 @@
 import { setImmediate as nextTask } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { boundedGet, ResponseTooLargeError } from '../../../src/keyspace/bounded-get.ts';
+import { boundedGet, ResponseTooLargeError } from '../../../src/keyspace/shared/bounded-get.ts';
 
 /** Reads a record of `bytes` from `readers` requests at once. */
 async function readConcurrently(readers: number, bytes: number) {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Client } from '../../../src/keyspace/client.ts';
-import { nearbyFollower, noteLatency } from '../../../src/keyspace/nearby.ts';
-import { newMemory, type Route } from '../../../src/keyspace/route.ts';
+import { Client } from '../../../src/keyspace/client/client.ts';
+import { nearbyFollower, noteLatency } from '../../../src/keyspace/routing/nearby.ts';
+import { newMemory, type Route } from '../../../src/keyspace/routing/route.ts';
 import { PROPOSAL_ID_LENGTH, stampOf } from '../../../src/protocol/commands.ts';
 import {
   CompactedError,

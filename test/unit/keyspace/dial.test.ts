@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
-import { newMemory, type Route } from '../../../src/keyspace/route.ts';
-import { openWatch } from '../../../src/keyspace/watch.ts';
+import { openWatch } from '../../../src/keyspace/client/watch.ts';
+import { newMemory, type Route } from '../../../src/keyspace/routing/route.ts';
 import { encodeFrame } from '../../../src/protocol/watch.ts';
 
 type Listener = (event: { data: ArrayBuffer }) => void;

@@ -1,6 +1,6 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { Feed, type Follower } from '../../../src/keyspace/feed.ts';
+import { Feed, type Follower } from '../../../src/keyspace/layers/feed.ts';
 import { PLAIN_META, type WatchEvent } from '../../../src/protocol/keyspace.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { idlePolicyRevision } from '../../../src/keyspace/passive.ts';
-import type { Route } from '../../../src/keyspace/route.ts';
+import { idlePolicyRevision } from '../../../src/keyspace/routing/passive.ts';
+import type { Route } from '../../../src/keyspace/routing/route.ts';
 import { answerWriter, encodeFailure } from '../../../src/protocol/messages.ts';
 import type { Standing } from '../../../src/protocol/recovery.ts';
 

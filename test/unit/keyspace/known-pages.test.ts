@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { KnownPages } from '../../../src/keyspace/known-pages.ts';
+import { KnownPages } from '../../../src/keyspace/layers/known-pages.ts';
 import type { ListPage, StoredRecord } from '../../../src/protocol/keyspace.ts';
 
 const page = (bytes: number): ListPage => ({

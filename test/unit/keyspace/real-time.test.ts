@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { realTime } from '../../../src/keyspace/line.ts';
+import { realTime } from '../../../src/keyspace/layers/write-queue.ts';
 
 afterEach(() => void vi.useRealTimers());
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RecentRecords, Remembering } from '../../../src/keyspace/recent-records.ts';
+import { RecentRecords, Remembering } from '../../../src/keyspace/layers/recent-records.ts';
 import type { Batch, Keyspace } from '../../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 

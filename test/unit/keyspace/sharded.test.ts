@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RequestPolicy } from '../../../src/apiserver/policy/guard.ts';
-import { ShardedKeyspace } from '../../../src/keyspace/sharded.ts';
-import { SHARDABLE, shardsFault } from '../../../src/keyspace/shards.ts';
-import { unknownFloor } from '../../../src/keyspace/side-shard.ts';
-import { partsOf } from '../../../src/keyspace/view.ts';
+import { ShardedKeyspace } from '../../../src/keyspace/layers/sharded.ts';
+import { unknownFloor } from '../../../src/keyspace/layers/side-shard.ts';
+import { SHARDABLE, shardsFault } from '../../../src/keyspace/shared/shards.ts';
+import { partsOf } from '../../../src/keyspace/shared/view.ts';
 import type { TenantUid } from '../../../src/machinery/api/identity.ts';
 import { builtins } from '../../../src/machinery/api/resource.ts';
 import { forbidden, StatusError } from '../../../src/machinery/status/status.ts';

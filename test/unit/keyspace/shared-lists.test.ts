@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
-import { ListMemory, SharedLists } from '../../../src/keyspace/shared-lists.ts';
+import { ListMemory, SharedLists } from '../../../src/keyspace/layers/shared-lists.ts';
 import {
   type ListPage,
   type ListRequest,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SharedRound } from '../../../src/keyspace/shared-round.ts';
+import { SharedRound } from '../../../src/keyspace/layers/shared-round.ts';
 import { FutureRevisionError, type Keyspace, PLAIN_META } from '../../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 

@@ -1,7 +1,7 @@
 /** The Worker's watch client against a hub, with a small memory budget. */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import type { Route } from '../../../src/keyspace/route.ts';
-import { openWatch } from '../../../src/keyspace/watch.ts';
+import { openWatch } from '../../../src/keyspace/client/watch.ts';
+import type { Route } from '../../../src/keyspace/routing/route.ts';
 import type { WatchRequest, WatchStream } from '../../../src/protocol/keyspace.ts';
 import { decodeControl, decodeSpec, encodeFrame, PONG } from '../../../src/protocol/watch.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';

@@ -1,8 +1,8 @@
 /** Plain calls and handshakes are billed as requests, so steady traffic must need few of them at any pace. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { CallDepth } from '../../../durable-objects/replica/call-depth.ts';
-import { Peers } from '../../../durable-objects/replica/peers.ts';
-import { SharedLink } from '../../../src/keyspace/shared-link.ts';
+import { CallDepth } from '../../../durable-objects/replica/object/call-depth.ts';
+import { Peers } from '../../../durable-objects/replica/object/peers.ts';
+import { SharedLink } from '../../../src/keyspace/routing/shared-link.ts';
 import { serveChannel } from '../../../src/protocol/channel.ts';
 
 const BODY = new Uint8Array(8);

@@ -4,7 +4,7 @@
  */
 
 import type { JWK } from 'jose';
-import type { KeyspaceView } from '../../../keyspace/view.ts';
+import type { KeyspaceView } from '../../../keyspace/shared/view.ts';
 import { atRevision } from '../../../protocol/at-revision.ts';
 import { putJson } from '../../../protocol/json-record.ts';
 import type { Revision } from '../../../protocol/keyspace.ts';

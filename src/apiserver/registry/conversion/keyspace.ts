@@ -1,4 +1,4 @@
-import { pageMemory } from '../../../keyspace/pages.ts';
+import { pageMemory } from '../../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { parseTree } from '../../../machinery/codec/json.ts';

@@ -1,4 +1,4 @@
-import { recordsOf } from '../../../keyspace/pages.ts';
+import { recordsOf } from '../../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { builtins } from '../../../machinery/api/resource.ts';
 import { formatTime } from '../../../machinery/api/time.ts';

@@ -1,4 +1,4 @@
-import { recordsOf } from '../../../keyspace/pages.ts';
+import { recordsOf } from '../../../keyspace/shared/pages.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { objectAt, objectsAt, text } from '../../../machinery/api/fields.ts';
 import { SERVER_USER } from '../../../machinery/api/identity.ts';

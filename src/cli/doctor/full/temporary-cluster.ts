@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { ClusterObject } from '../../../apiserver/tenants/cluster-resource.ts';
-import { MAIN } from '../../../keyspace/shards.ts';
+import { MAIN } from '../../../keyspace/shared/shards.ts';
 import { ApiError, type Client, hasCause, hasStatus } from '../../client.ts';
 import { postCluster } from '../../cluster/create.ts';
 import { deleteCluster } from '../../cluster/delete.ts';

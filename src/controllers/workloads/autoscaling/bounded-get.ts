@@ -7,10 +7,10 @@ import type { JsonValue } from '../../../machinery/api/object.ts';
 import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json.ts';
 import { within } from '../../../protocol/within.ts';
 import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
-import { ApiError } from '../../api-error.ts';
-import { userAgent } from '../../connection.ts';
-import type { RunConnection } from '../../run.ts';
-import { type StepMeter, stepsOfBytes } from '../../step-meter.ts';
+import { ApiError } from '../../runtime/api-error.ts';
+import { userAgent } from '../../runtime/connection.ts';
+import type { RunConnection } from '../../runtime/run.ts';
+import { type StepMeter, stepsOfBytes } from '../../runtime/step-meter.ts';
 
 export const TIMEOUT_MS = 10_000;
 const MAX_BYTES = 3 << 20;

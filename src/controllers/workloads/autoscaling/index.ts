@@ -1,9 +1,9 @@
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { AUTOSCALER_ACCOUNT, autoscalerWork } from '../../../apiserver/resources/workload-triggers/autoscaling.ts';
-import type { Cluster } from '../../cluster.ts';
-import { type Controllers, managed } from '../../controller.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { type Controllers, managed } from '../../runtime/controller.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { AutoscalerRun, type Note, noteKey } from './autoscaler.ts';
 import { autoscalers, selectorKey, wakeRivals } from './overlap.ts';
 import { SYNC_PERIOD_MS } from './types.ts';

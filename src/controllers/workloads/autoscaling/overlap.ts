@@ -9,9 +9,9 @@ import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Requirement } from '../../../protocol/keyspace.ts';
 import { holds } from '../../../protocol/selector-match.ts';
 import { ownValue } from '../../../util/own.ts';
-import { type Cluster, core } from '../../cluster.ts';
-import { findSliced, stepsOfBytes } from '../../step-meter.ts';
-import { readView } from '../../views.ts';
+import { type Cluster, core } from '../../runtime/client.ts';
+import { findSliced, stepsOfBytes } from '../../runtime/step-meter.ts';
+import { readView } from '../../runtime/views.ts';
 
 export const autoscalers: Resource = builtinRow('autoscaling/v2', 'horizontalpodautoscalers');
 

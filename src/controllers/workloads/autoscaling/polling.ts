@@ -1,7 +1,7 @@
 /** Keeps an autoscaler that does not scale cheap. */
 import { list, mapOf } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../runtime/client.ts';
 import { SYNC_PERIOD_MS } from './types.ts';
 
 const POLLS_PER_REPORT = 4;

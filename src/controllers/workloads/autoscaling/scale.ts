@@ -4,9 +4,9 @@ import { servedApis } from '../../../apiserver/config/served-apis.ts';
 import { at, groupOf, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { goneError, isLostRace } from '../../api-error.ts';
-import type { Cluster } from '../../cluster.ts';
-import { pathOf } from '../../connection.ts';
+import { goneError, isLostRace } from '../../runtime/api-error.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { pathOf } from '../../runtime/connection.ts';
 import { boundedGet } from './bounded-get.ts';
 import type { Reference } from './types.ts';
 

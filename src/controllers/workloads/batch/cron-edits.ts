@@ -6,8 +6,8 @@
 
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../cluster.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { reviewRuns } from './cron-history.ts';
 import { planRun } from './cron-plan.ts';
 import { cronJobs } from './resources.ts';

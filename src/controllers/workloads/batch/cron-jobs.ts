@@ -7,12 +7,12 @@
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { at, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
-import { pathOf } from '../../connection.ts';
-import { inform } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
-import { readView } from '../../views.ts';
-import { attemptAll } from '../../write.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { pathOf } from '../../runtime/connection.ts';
+import { inform } from '../../runtime/events.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { readView } from '../../runtime/views.ts';
+import { attemptAll } from '../../runtime/write.ts';
 import { BURST } from '../pods.ts';
 import { specGuard } from '../writes.ts';
 import { awaitNewSchedule } from './cron-edits.ts';

@@ -1,7 +1,7 @@
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { CRON_JOB_ACCOUNT, TTL_ACCOUNT } from '../../../apiserver/resources/workload-triggers/batch.ts';
-import type { Handler } from '../../cluster.ts';
-import { type Controllers, managed } from '../../controller.ts';
+import type { Handler } from '../../runtime/client.ts';
+import { type Controllers, managed } from '../../runtime/controller.ts';
 import { syncCronJob } from './cron-jobs.ts';
 import { syncJob } from './jobs.ts';
 import { expireJob } from './ttl.ts';

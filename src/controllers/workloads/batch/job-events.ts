@@ -1,9 +1,9 @@
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { isRejection } from '../../api-error.ts';
-import type { Cluster } from '../../cluster.ts';
-import { type EventText, inform, warn } from '../../events.ts';
-import { type Rejected, reportError, tryWrite } from '../../write.ts';
+import { isRejection } from '../../runtime/api-error.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { type EventText, inform, warn } from '../../runtime/events.ts';
+import { type Rejected, reportError, tryWrite } from '../../runtime/write.ts';
 
 /** An event that a decision calls for. */
 export interface JobEvent {

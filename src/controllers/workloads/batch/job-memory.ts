@@ -3,7 +3,7 @@
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { backoff } from '../../../util/delay.ts';
-import type { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../runtime/client.ts';
 import { type Ending, type JobPod, limitsEachIndex } from './job-pods.ts';
 import type { Progress, Verdict } from './job-progress.ts';
 

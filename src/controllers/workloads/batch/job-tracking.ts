@@ -6,9 +6,9 @@ import { controllerOf } from '../../../apiserver/resources/workload-triggers/typ
 import { at } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
-import { readView } from '../../views.ts';
-import { attemptAll } from '../../write.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { readView } from '../../runtime/views.ts';
+import { attemptAll } from '../../runtime/write.ts';
 import { selectorOf } from '../adoption.ts';
 import { pods } from '../pods.ts';
 import { reportFailures } from './job-events.ts';

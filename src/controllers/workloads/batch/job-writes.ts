@@ -1,10 +1,10 @@
 /** Creates and deletes the pods of a Job. A write that fails is reported and retried, and stops no other. */
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { isLostRace } from '../../api-error.ts';
-import type { Cluster } from '../../cluster.ts';
-import { pathOf } from '../../connection.ts';
-import { backOff, inform } from '../../events.ts';
-import { attemptAll, type Rejected } from '../../write.ts';
+import { isLostRace } from '../../runtime/api-error.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { pathOf } from '../../runtime/connection.ts';
+import { backOff, inform } from '../../runtime/events.ts';
+import { attemptAll, type Rejected } from '../../runtime/write.ts';
 import { burstOf, EVENTS_PER_RUN, pods, tooManyPods } from '../pods.ts';
 import { slowStart, specGuard } from '../writes.ts';
 import { reportFailures } from './job-events.ts';

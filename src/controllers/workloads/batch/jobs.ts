@@ -3,8 +3,8 @@
 import { finalConditionOf, JOB_TRACKING } from '../../../apiserver/resources/workload-triggers/batch.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { claim } from '../adoption.ts';
 import { pods } from '../pods.ts';
 import { recordAll, storeStatus } from './job-events.ts';

@@ -4,10 +4,10 @@ import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { expiryOf, TTL_ACCOUNT } from '../../../apiserver/resources/workload-triggers/batch.ts';
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
-import type { EventText } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
-import { tryWrite } from '../../write.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import type { EventText } from '../../runtime/events.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import { runOf, unrecordedIn } from './cron-history.ts';
 import { cronJobs, jobs } from './resources.ts';
 

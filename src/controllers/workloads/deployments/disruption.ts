@@ -14,11 +14,11 @@ import { parseLabelSubject } from '../../../apiserver/resources/workload-trigger
 import { at, mapOf } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector, requirementsOf } from '../../../machinery/api/label-selector.ts';
 import { deepCopy, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
-import { ApiError } from '../../api-error.ts';
-import type { Cluster, Filter } from '../../cluster.ts';
-import { inform, warn } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
-import { readView } from '../../views.ts';
+import { ApiError } from '../../runtime/api-error.ts';
+import type { Cluster, Filter } from '../../runtime/client.ts';
+import { inform, warn } from '../../runtime/events.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { readView } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
 import { budgetStatus, countedOf, failedStatus, needsScale, printSelector, renewed, Tally } from './budget-status.ts';
 import { expectedScale } from './expected-scale.ts';

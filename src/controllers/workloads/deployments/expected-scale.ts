@@ -5,9 +5,9 @@ import { controllerOf } from '../../../apiserver/resources/workload-triggers/typ
 import { at, groupOf, int, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { goneError } from '../../api-error.ts';
-import { type Cluster, core } from '../../cluster.ts';
-import { pathOf, unlessMissing } from '../../connection.ts';
+import { goneError } from '../../runtime/api-error.ts';
+import { type Cluster, core } from '../../runtime/client.ts';
+import { pathOf, unlessMissing } from '../../runtime/connection.ts';
 import { apps } from '../adoption.ts';
 import type { Tally } from './budget-status.ts';
 

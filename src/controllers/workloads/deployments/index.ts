@@ -1,4 +1,4 @@
-import { type Controllers, managed, optimistic } from '../../controller.ts';
+import { type Controllers, managed, optimistic } from '../../runtime/controller.ts';
 import { syncDeployment } from './deployment.ts';
 import { syncDisruption } from './disruption.ts';
 

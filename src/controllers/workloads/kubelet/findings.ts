@@ -4,7 +4,7 @@ import { at, mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { quote } from '../../../machinery/status/status.ts';
-import { type Cluster, core } from '../../cluster.ts';
+import { type Cluster, core } from '../../runtime/client.ts';
 
 /** Its reason and message are those of the kubelet's event. */
 export interface Finding extends Problem {

@@ -7,9 +7,9 @@ import { KUBELET, type Problem } from '../../../apiserver/resources/pod-warnings
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
-import { warn } from '../../events.ts';
-import type { Outcome } from '../../outcome.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { warn } from '../../runtime/events.ts';
+import type { Outcome } from '../../runtime/outcome.ts';
 import { stamp, timeOf } from '../nodes/objects.ts';
 import { fingerprint } from '../uptime.ts';
 import { writeStatus } from './writes.ts';

@@ -7,8 +7,8 @@ import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts'
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { podResources } from '../../../machinery/api/pod-resources.ts';
 import { firstByKey } from '../../../util/lists.ts';
-import type { Cluster } from '../../cluster.ts';
-import { readView } from '../../views.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { readView } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
 import { amountsOf, hostPortsOf } from '../scheduler/summaries.ts';
 

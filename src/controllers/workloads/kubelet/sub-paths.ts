@@ -3,7 +3,7 @@
 import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { ownValue } from '../../../util/own.ts';
-import { core } from '../../cluster.ts';
+import { core } from '../../runtime/client.ts';
 import type { Check, Describe } from './findings.ts';
 
 /** Stands for a value that the pod does not spell out. */

@@ -21,9 +21,9 @@ import {
   subnetOf,
 } from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../cluster.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
-import { readView } from '../../views.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { readView } from '../../runtime/views.ts';
 import { nodes, timeOf } from '../nodes/objects.ts';
 import { withFreeAddress } from '../nodes/simulated-addresses.ts';
 import { pods } from '../pods.ts';

@@ -11,7 +11,7 @@ import { condition } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { SIMULATE } from '../../../machinery/meta/simulation.ts';
 import { firstByKey } from '../../../util/lists.ts';
-import type { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../runtime/client.ts';
 import { conditionsOf } from '../nodes/objects.ts';
 import { containerChecks } from './container-checks.ts';
 import { type Container, podContainers } from './containers.ts';

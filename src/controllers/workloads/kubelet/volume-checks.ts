@@ -9,7 +9,7 @@ import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/o
 import { podResources } from '../../../machinery/api/pod-resources.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { quote } from '../../../machinery/status/status.ts';
-import { core } from '../../cluster.ts';
+import { core } from '../../runtime/client.ts';
 import { matchesNodeSelector } from '../placement.ts';
 import { wasBound } from '../volumes/binding.ts';
 import { claims, csiDrivers, volumes } from '../volumes/store.ts';

@@ -12,9 +12,9 @@ import {
 } from '../../../apiserver/resources/pod-warnings.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
-import { type EventText, inform, warn } from '../../events.ts';
-import { tryWrite } from '../../write.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { type EventText, inform, warn } from '../../runtime/events.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import { pods } from '../pods.ts';
 import type { Step } from './activities.ts';
 import type { Finding } from './findings.ts';

@@ -7,7 +7,7 @@
 
 import { at } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 
 /** How much more than its share of traffic an endpoint may get. */
 const OVERLOAD = 1.2;

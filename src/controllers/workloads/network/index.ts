@@ -4,7 +4,7 @@ import {
   MIRRORING_ACCOUNT,
   SLICE_ACCOUNT,
 } from '../../../apiserver/resources/workload-triggers/network.ts';
-import { type Controllers, managed, optimistic } from '../../controller.ts';
+import { type Controllers, managed, optimistic } from '../../runtime/controller.ts';
 import { mirrorEndpoints, syncEndpointSlices, syncEndpoints } from './endpoints.ts';
 import { assignLoadBalancers } from './load-balancers.ts';
 

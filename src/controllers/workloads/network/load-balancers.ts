@@ -15,12 +15,12 @@ import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { ingressClassOf } from '../../../machinery/meta/ingress.ts';
-import { Cluster, core } from '../../cluster.ts';
-import { type EventText, inform } from '../../events.ts';
 import { isServedAtEdge } from '../../ingresses.ts';
-import type { Outcome } from '../../outcome.ts';
-import { readView } from '../../views.ts';
-import { tryWrite } from '../../write.ts';
+import { Cluster, core } from '../../runtime/client.ts';
+import { type EventText, inform } from '../../runtime/events.ts';
+import type { Outcome } from '../../runtime/outcome.ts';
+import { readView } from '../../runtime/views.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import { withFreeAddress } from '../nodes/simulated-addresses.ts';
 
 const services = core('services');

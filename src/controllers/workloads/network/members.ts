@@ -5,7 +5,7 @@ import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.
 import { at, condition, int, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { firstByKey } from '../../../util/lists.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 
 const HEADLESS = 'service.kubernetes.io/headless';
 const TRIGGER_TIME = 'endpoints.kubernetes.io/last-change-trigger-time';

@@ -5,7 +5,7 @@ import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
 import { MIRRORING_ACCOUNT } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 import { withTriggerTime } from './members.ts';
 import { type Group, planSlices, type SlicePlan, sliceLabels } from './packing.ts';
 import { MAX_REPACKED_BYTES, repack, type Subset } from './subsets.ts';

@@ -8,7 +8,7 @@ import {
 } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { list, mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 import { controllerReference } from '../adoption.ts';
 import { isSameList } from './equality.ts';
 import { ADDRESS_STEPS, PORT_STEPS, type Port, portKey, portOf } from './members.ts';

@@ -5,7 +5,7 @@ import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { SLICE_ACCOUNT } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 import { type Hintable, hasAutoTopology, hintByCapacity, hintNearby, type ZoneCapacity } from './hints.ts';
 import {
   familiesOf,

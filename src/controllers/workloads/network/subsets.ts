@@ -8,7 +8,7 @@ import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
 import { ENDPOINTS_ACCOUNT, ENDPOINTS_MANAGED_BY } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { at, mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 import { isSameList } from './equality.ts';
 import {
   ADDRESS_STEPS,

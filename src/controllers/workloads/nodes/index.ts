@@ -1,6 +1,6 @@
 import { controllerUser } from '../../../apiserver/authn/loopback.ts';
 import { KUBELET } from '../../../apiserver/resources/pod-warnings.ts';
-import { type Controllers, managed, optimistic, retryingConflicts } from '../../controller.ts';
+import { type Controllers, managed, optimistic, retryingConflicts } from '../../runtime/controller.ts';
 import { syncSimulatedPods } from '../kubelet/sync.ts';
 import { allocatePodRanges } from './ipam.ts';
 import { syncNodeLifecycle } from './lifecycle.ts';

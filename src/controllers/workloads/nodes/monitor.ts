@@ -1,8 +1,8 @@
 /** Finds silent nodes and plans NoExecute taints. It leaves the writes to each node's own item, so none can delay a check. */
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import type { Cluster } from '../../cluster.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { isHeld } from '../standby.ts';
 import { checking, closeInterval, isUnbroken, type Uptime, upSince } from '../uptime.ts';
 import { planTaints, type TaintPlan } from './health.ts';

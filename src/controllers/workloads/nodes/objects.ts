@@ -3,7 +3,7 @@ import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import { type Cluster, core } from '../../cluster.ts';
+import { type Cluster, core } from '../../runtime/client.ts';
 
 export const nodes = core('nodes');
 

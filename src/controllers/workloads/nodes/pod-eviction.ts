@@ -5,10 +5,10 @@ import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.
 import { condition } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../cluster.ts';
-import { inform } from '../../events.ts';
-import type { Outcome } from '../../outcome.ts';
-import { tryWrite } from '../../write.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { inform } from '../../runtime/events.ts';
+import type { Outcome } from '../../runtime/outcome.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import { pods } from '../pods.ts';
 import { isUnbroken, upSince } from '../uptime.ts';
 import {

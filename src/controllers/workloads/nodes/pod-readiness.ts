@@ -5,11 +5,11 @@ import { nodeNameOf, readinessOf } from '../../../apiserver/resources/controlled
 import { condition } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../cluster.ts';
-import { warn } from '../../events.ts';
-import type { Outcome } from '../../outcome.ts';
-import { readView } from '../../views.ts';
-import { tryWrite } from '../../write.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { warn } from '../../runtime/events.ts';
+import type { Outcome } from '../../runtime/outcome.ts';
+import { readView } from '../../runtime/views.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import { pods } from '../pods.ts';
 import { heartbeatOf } from './heartbeats.ts';
 import { NODE_CONTROLLER as component, conditionsOf, nodes, withCondition } from './objects.ts';

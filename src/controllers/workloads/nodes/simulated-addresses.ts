@@ -1,6 +1,6 @@
 /** Keeps items that run side by side from handing out the same address before either has stored it. */
 import type { Config } from '../../../apiserver/config/index.ts';
-import type { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../runtime/client.ts';
 
 interface Pool {
   users: number;

@@ -16,13 +16,13 @@ import {
   subnetOf,
 } from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { type Cluster, core } from '../../cluster.ts';
-import { pathOf } from '../../connection.ts';
-import { warn } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
 import { collectPods } from '../../pod-collector.ts';
-import { readView } from '../../views.ts';
-import { tryWrite, writeAll } from '../../write.ts';
+import { type Cluster, core } from '../../runtime/client.ts';
+import { pathOf } from '../../runtime/connection.ts';
+import { warn } from '../../runtime/events.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { readView } from '../../runtime/views.ts';
+import { tryWrite, writeAll } from '../../runtime/write.ts';
 import { isRenewed } from '../standby.ts';
 import { assignSubnets, type Candidate } from './node-subnets.ts';
 import { generatedNode, healthyConditions, kubeletVersion, registered } from './node-template.ts';

@@ -5,9 +5,9 @@ import { isDeleting, readinessOf } from '../../../apiserver/resources/controlled
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import type { Cluster } from '../../cluster.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
-import { readView } from '../../views.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { readView } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
 import { isHeld } from '../standby.ts';
 import { checking, closeInterval, upSince } from '../uptime.ts';

@@ -1,4 +1,4 @@
-import type { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../runtime/client.ts';
 import type { PendingPod, Shape } from './summaries.ts';
 
 const NOTE = 'scheduler/costly';

@@ -8,10 +8,10 @@ import {
 } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { conflictError } from '../../api-error.ts';
-import type { Cluster } from '../../cluster.ts';
-import { inform } from '../../events.ts';
-import { writeAll } from '../../write.ts';
+import { conflictError } from '../../runtime/api-error.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { inform } from '../../runtime/events.ts';
+import { writeAll } from '../../runtime/write.ts';
 import { pods } from '../pods.ts';
 import { observe } from './observe.ts';
 import type { Decision } from './plan.ts';

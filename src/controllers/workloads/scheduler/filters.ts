@@ -2,7 +2,7 @@
 import { at, objects, text, textOr, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { findSliced } from '../../step-meter.ts';
+import { findSliced } from '../../runtime/step-meter.ts';
 import { selectsNode, tolerationFinder, untoleratedTaints } from '../placement.ts';
 import { podAffinityFilter } from './pod-affinity.ts';
 import {

@@ -2,10 +2,10 @@
 
 import { SCHEDULER_USER } from '../../../apiserver/authn/loopback.ts';
 import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
-import type { Cluster } from '../../cluster.ts';
-import type { Caller } from '../../connection.ts';
-import type { Controllers } from '../../controller.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import type { Caller } from '../../runtime/connection.ts';
+import type { Controllers } from '../../runtime/controller.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { CostlyPods } from './costly-pods.ts';
 import { observe } from './observe.ts';
 import { Payers } from './payers.ts';

@@ -1,6 +1,6 @@
-import { Cluster } from '../../cluster.ts';
-import type { Caller } from '../../connection.ts';
-import type { RunConnection } from '../../run.ts';
+import { Cluster } from '../../runtime/client.ts';
+import type { Caller } from '../../runtime/connection.ts';
+import type { RunConnection } from '../../runtime/run.ts';
 import type { PendingPod } from './summaries.ts';
 
 /** Charges each pod's planning and writes to its workload, so that a throttled one holds up no other. */

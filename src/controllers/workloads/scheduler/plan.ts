@@ -2,7 +2,7 @@
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { size } from '../../../machinery/api/fields.ts';
 import { WorkExceeded } from '../../../util/work-meter.ts';
-import type { Sliced, StepMeter } from '../../step-meter.ts';
+import type { Sliced, StepMeter } from '../../runtime/step-meter.ts';
 import { filterFor, namedNodes, Rejections } from './filters.ts';
 import { type Candidate, type NoPreemption, preempt } from './preemption.ts';
 import { bestNode } from './scores.ts';

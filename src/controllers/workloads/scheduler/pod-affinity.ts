@@ -1,7 +1,7 @@
 /** Affinity and anti-affinity between pods, in both directions. */
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { filterSliced, type Sliced } from '../../step-meter.ts';
+import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { type Check, increase, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import type { AffinityTerm, Node, Shape } from './summaries.ts';
 

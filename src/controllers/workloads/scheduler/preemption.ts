@@ -3,7 +3,7 @@ import { at, int, size } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { WorkExceeded } from '../../../util/work-meter.ts';
-import { filterSliced, type Sliced } from '../../step-meter.ts';
+import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { filterFor, Rejections } from './filters.ts';
 import { increase, type Rejection, type Snapshot, unresolvable } from './snapshot.ts';
 import type { Node, PendingPod, Pod } from './summaries.ts';

@@ -1,6 +1,6 @@
 /** What the scheduler remembers between runs: the writes in progress, and the pods whose writes failed. */
 import { backoff } from '../../../util/delay.ts';
-import type { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../runtime/client.ts';
 import type { Decision } from './plan.ts';
 import { increase } from './snapshot.ts';
 import type { PendingPod } from './summaries.ts';

@@ -1,6 +1,6 @@
 /** Chooses among the nodes that fit, with the weights of kube-scheduler's default profile. */
 import { at, int, mapOf, objects } from '../../../machinery/api/fields.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 import { matchesNodeTerm, untoleratedTaints } from '../placement.ts';
 import { podAffinityScores } from './pod-affinity.ts';
 import type { Snapshot } from './snapshot.ts';

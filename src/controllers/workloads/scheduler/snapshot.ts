@@ -2,7 +2,7 @@
 import type { Features } from '../../../machinery/api/features.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { spend } from '../../../util/work-meter.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 import type { AffinityTerm, Amounts, Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
 
 /** Nodes without any are absent. */

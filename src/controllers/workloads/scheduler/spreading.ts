@@ -3,7 +3,7 @@ import { int, mapOf, objects, size, text, texts } from '../../../machinery/api/f
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { filterSliced, type Sliced } from '../../step-meter.ts';
+import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { selectsNode, untoleratedTaints } from '../placement.ts';
 import { type Check, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import type { Node, Shape } from './summaries.ts';

@@ -9,7 +9,7 @@ import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { stepsOfBytes } from '../../step-meter.ts';
+import { stepsOfBytes } from '../../runtime/step-meter.ts';
 
 export type Labels = Readonly<Record<string, string>>;
 /** CPU in millicores, the rest in whole units. */

@@ -9,7 +9,7 @@ import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { filterSliced, findSliced, type Sliced } from '../../step-meter.ts';
+import { filterSliced, findSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { matchesNodeSelector } from '../placement.ts';
 import { BOUND_BY_CONTROLLER, claimReference, wasBound } from '../volumes/binding.ts';
 import { canHave, capacityOf, delaysBinding, isReservedFor, requestOf } from '../volumes/matching.ts';

@@ -4,7 +4,7 @@ import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { at, mapOf, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { findSliced, type Sliced } from '../../step-meter.ts';
+import { findSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { type Filter, resolvable, type Snapshot, type Storage, unresolvable } from './snapshot.ts';
 import type { Node, Shape } from './summaries.ts';
 import { claimsOf, classOf, volumeAssigner, volumeOf } from './volume-binding.ts';

@@ -3,8 +3,8 @@
 import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
 import { within } from '../../../protocol/within.ts';
-import type { Cluster } from '../../cluster.ts';
-import { STALL_MS } from '../../step-pool.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { STALL_MS } from '../../runtime/step-pool.ts';
 import type { Decision } from './plan.ts';
 import type { Progress } from './progress.ts';
 import { carryOut, reportRefusal } from './writes.ts';

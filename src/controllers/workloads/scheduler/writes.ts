@@ -10,10 +10,10 @@ import {
 } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import { at, condition, text } from '../../../machinery/api/fields.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
-import { ApiError, isLostRace, isRejection } from '../../api-error.ts';
-import { type Cluster, core, pathTo } from '../../cluster.ts';
-import { unlessMissing } from '../../connection.ts';
-import { type EventText, inform, warn } from '../../events.ts';
+import { ApiError, isLostRace, isRejection } from '../../runtime/api-error.ts';
+import { type Cluster, core, pathTo } from '../../runtime/client.ts';
+import { unlessMissing } from '../../runtime/connection.ts';
+import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { pods } from '../pods.ts';
 import { conditionsWith, evictVictims } from './evictions.ts';
 import type { Decision } from './plan.ts';

@@ -7,8 +7,8 @@
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { phaseOf } from '../../../apiserver/resources/controlled.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
-import { inform, warn } from '../../events.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { inform, warn } from '../../runtime/events.ts';
 
 export const COMPONENT = 'daemonset-controller';
 const FAILED = 'FailedDaemonPod';

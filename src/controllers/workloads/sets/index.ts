@@ -1,4 +1,4 @@
-import { type Controllers, managed } from '../../controller.ts';
+import { type Controllers, managed } from '../../runtime/controller.ts';
 import { syncDaemonSet } from './daemon-sets.ts';
 import { syncStatefulSet } from './stateful-sets.ts';
 

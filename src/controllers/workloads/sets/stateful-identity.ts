@@ -4,7 +4,7 @@ import { isReady, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { collectionPrefix } from '../../../apiserver/resources/keys.ts';
 import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
-import { core } from '../../cluster.ts';
+import { core } from '../../runtime/client.ts';
 import { controllerReference } from '../adoption.ts';
 import { availableAt, podFromTemplate, slimPod } from '../pods.ts';
 import { REVISION_LABEL, revisionLabelOf } from './revisions.ts';

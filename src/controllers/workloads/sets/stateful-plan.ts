@@ -4,7 +4,7 @@ import { isDeleting, isTerminal, phaseOf } from '../../../apiserver/resources/co
 import { type Features, isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, present, size } from '../../../machinery/api/fields.ts';
 import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
-import type { Sliced } from '../../step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 import { BURST, burstOf, isActive } from '../pods.ts';
 import { scaledValue } from './budget.ts';
 import {

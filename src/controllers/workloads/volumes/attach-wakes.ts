@@ -5,7 +5,7 @@ import { attachWork, claimWorkOf, diskOf } from '../../../apiserver/resources/wo
 import { claimKeyOf, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import type { Cluster } from '../../cluster.ts';
+import type { Cluster } from '../../runtime/client.ts';
 import { pods } from '../pods.ts';
 import { allVolumes } from './candidates.ts';
 import { claims, volumes } from './store.ts';

@@ -17,12 +17,12 @@ import {
 } from '../../../apiserver/resources/workload-triggers/attachments.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { isLostRace, isRejection } from '../../api-error.ts';
-import type { Cluster } from '../../cluster.ts';
-import { pathOf } from '../../connection.ts';
-import { inform, warn } from '../../events.ts';
-import { againIn, type Outcome } from '../../outcome.ts';
-import { attemptAll } from '../../write.ts';
+import { isLostRace, isRejection } from '../../runtime/api-error.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { pathOf } from '../../runtime/connection.ts';
+import { inform, warn } from '../../runtime/events.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { attemptAll } from '../../runtime/write.ts';
 import { EVENTS_PER_RUN } from '../pods.ts';
 import { attachments, newAttachment, nodes, type Site, sitesOf } from './disk-state.ts';
 

@@ -5,8 +5,8 @@ import { volumeNameOf } from '../../../apiserver/resources/workload-triggers/vol
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import type { Cluster } from '../../cluster.ts';
-import { readView } from '../../views.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { readView } from '../../runtime/views.ts';
 import { claims, volumes } from './store.ts';
 
 const MATCHED: readonly string[] = [

@@ -11,13 +11,13 @@ import {
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { conflictError } from '../../api-error.ts';
 import { usersOf } from '../../claim-users.ts';
-import type { Cluster } from '../../cluster.ts';
-import { type EventText, inform, warn } from '../../events.ts';
-import type { Outcome } from '../../outcome.ts';
-import { filterSliced } from '../../step-meter.ts';
-import { tryWrite } from '../../write.ts';
+import { conflictError } from '../../runtime/api-error.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { type EventText, inform, warn } from '../../runtime/events.ts';
+import type { Outcome } from '../../runtime/outcome.ts';
+import { filterSliced } from '../../runtime/step-meter.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import {
   amended,
   boundStatus,

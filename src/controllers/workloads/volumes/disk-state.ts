@@ -9,8 +9,8 @@ import { at, mapOf, text, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { usersOf } from '../../claim-users.ts';
-import { type Cluster, core } from '../../cluster.ts';
-import { readView } from '../../views.ts';
+import { type Cluster, core } from '../../runtime/client.ts';
+import { readView } from '../../runtime/views.ts';
 import { claims, csiDrivers, volumes } from './store.ts';
 
 export const nodes: Resource = core('nodes');

@@ -10,10 +10,10 @@ import {
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../cluster.ts';
-import { type EventText, inform } from '../../events.ts';
-import type { Outcome } from '../../outcome.ts';
-import { tryWrite } from '../../write.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { type EventText, inform } from '../../runtime/events.ts';
+import type { Outcome } from '../../runtime/outcome.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import { capacityOf, requestOf } from './matching.ts';
 import { claims, volumes } from './store.ts';
 

@@ -1,7 +1,7 @@
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { ATTACHER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/attachments.ts';
 import { BINDER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/volumes.ts';
-import { type Controllers, managed, retryingConflicts } from '../../controller.ts';
+import { type Controllers, managed, retryingConflicts } from '../../runtime/controller.ts';
 import { bySubject } from '../subjects.ts';
 import { syncDisk } from './attach.ts';
 import { wakeDiskOfClaim, wakeDiskOfVolume, wakeDisksOfDriver, wakeDisksOfNode } from './attach-wakes.ts';

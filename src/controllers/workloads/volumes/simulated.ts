@@ -22,12 +22,12 @@ import {
 import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, SIMULATED_LABEL } from '../../../machinery/meta/simulation.ts';
-import { type Cluster, core } from '../../cluster.ts';
-import { pathOf } from '../../connection.ts';
-import { type EventText, inform } from '../../events.ts';
-import type { Outcome } from '../../outcome.ts';
-import { readView } from '../../views.ts';
-import { tryWrite } from '../../write.ts';
+import { type Cluster, core } from '../../runtime/client.ts';
+import { pathOf } from '../../runtime/connection.ts';
+import { type EventText, inform } from '../../runtime/events.ts';
+import type { Outcome } from '../../runtime/outcome.ts';
+import { readView } from '../../runtime/views.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import { copiedNodeCount } from '../nodes/simulated-nodes.ts';
 import { claimReference } from './binding.ts';
 import { delaysBinding, requestOf } from './matching.ts';

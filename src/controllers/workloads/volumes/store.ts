@@ -3,7 +3,7 @@ import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { mapOf } from '../../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../../machinery/api/object.ts';
-import { type Cluster, core, pathTo } from '../../cluster.ts';
+import { type Cluster, core, pathTo } from '../../runtime/client.ts';
 
 export const claims = core('persistentvolumeclaims');
 export const volumes = core('persistentvolumes');

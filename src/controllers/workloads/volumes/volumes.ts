@@ -9,12 +9,12 @@ import {
   volumeNameOf,
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../cluster.ts';
-import { type EventText, warn } from '../../events.ts';
-import type { Outcome } from '../../outcome.ts';
-import { filterSliced } from '../../step-meter.ts';
+import type { Cluster } from '../../runtime/client.ts';
+import { type EventText, warn } from '../../runtime/events.ts';
+import type { Outcome } from '../../runtime/outcome.ts';
+import { filterSliced } from '../../runtime/step-meter.ts';
+import { tryWrite } from '../../runtime/write.ts';
 import { claimOf } from '../../storage.ts';
-import { tryWrite } from '../../write.ts';
 import { reclaimOf, reclaimPolicyOf, unreserved, withMigration } from './binding.ts';
 import { allVolumes, waitingClaims } from './candidates.ts';
 import { canHave, differInMode } from './matching.ts';

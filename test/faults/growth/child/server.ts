@@ -1,13 +1,13 @@
 /** The target of the search: a deployment in memory with one tenant. Imports from outside test/faults/growth follow `--checkout`. */
 import '../../../../src/util/freeze-prototypes.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
-import { clusterDefinition } from '../../../../src/apiserver/management/lifecycle/definition.ts';
-import * as entries from '../../../../src/apiserver/management/snapshots/entries.ts';
 import { portableSettings, tenantSettingsError } from '../../../../src/apiserver/tenants/settings.ts';
 import type { Schema } from '../../../../src/machinery/api/schema.ts';
 import { kubernetesEnvironment } from '../../../../src/machinery/cel/kubernetes.ts';
 import { formatType } from '../../../../src/machinery/cel/types.ts';
 import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { clusterDefinition } from '../../../../src/management/lifecycle/definition.ts';
+import * as entries from '../../../../src/management/snapshots/entries.ts';
 import type { Operation, StoredRecord } from '../../../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import type { MemoryKeyspace } from '../../../support/memory-keyspace.ts';

@@ -1,29 +1,21 @@
 // Save, restore and clone.
 
-import { startRun } from '../../../../src/apiserver/management/lifecycle/supersession.ts';
-import {
-  PermanentError,
-  type StepResult,
-  type SubresourceRequest,
-} from '../../../../src/apiserver/management/operations.ts';
-import { initialReadState, joinLines, verifiedLines } from '../../../../src/apiserver/management/snapshots/format.ts';
-import { restoreMarker } from '../../../../src/apiserver/management/snapshots/marker.ts';
-import {
-  ObjectReader,
-  type ObjectSource,
-  snapshotChunks,
-} from '../../../../src/apiserver/management/snapshots/reader.ts';
-import { finishRestore } from '../../../../src/apiserver/management/snapshots/restore.ts';
-import type { RestoreStatus } from '../../../../src/apiserver/management/snapshots/restore-record.ts';
-import { restore as subresource } from '../../../../src/apiserver/management/snapshots/upload.ts';
 import type { IsolateDeployment } from '../../../../src/deployment/deployment.ts';
 import { openReplicaSource } from '../../../../src/deployment/replica-source.ts';
 import type { TenantRuntime } from '../../../../src/deployment/runtime.ts';
-import { purgeShard } from '../../../../src/keyspace/purge.ts';
-import { MAIN } from '../../../../src/keyspace/shards.ts';
+import { purgeShard } from '../../../../src/keyspace/routing/purge.ts';
+import { MAIN } from '../../../../src/keyspace/shared/shards.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
+import { startRun } from '../../../../src/management/lifecycle/supersession.ts';
+import { PermanentError, type StepResult, type SubresourceRequest } from '../../../../src/management/operations.ts';
+import { initialReadState, joinLines, verifiedLines } from '../../../../src/management/snapshots/format.ts';
+import { restoreMarker } from '../../../../src/management/snapshots/marker.ts';
+import { ObjectReader, type ObjectSource, snapshotChunks } from '../../../../src/management/snapshots/reader.ts';
+import { finishRestore } from '../../../../src/management/snapshots/restore.ts';
+import type { RestoreStatus } from '../../../../src/management/snapshots/restore-record.ts';
+import { restore as subresource } from '../../../../src/management/snapshots/upload.ts';
 import { REGISTRY_PREFIX } from '../../../../src/protocol/keyspace.ts';
-import { SupersededError } from '../../../../src/protocol/operation.ts';
+import { SupersededError } from '../../../../src/protocol/operation-record.ts';
 import { firstMembers, tenantUidOf } from '../../../../src/protocol/placement.ts';
 import { cloneStep } from '../../../support/snapshots.ts';
 import type { ReplicaObject } from '../replica-object.ts';

@@ -1,7 +1,7 @@
-import { resumeRestore } from '../../../../src/apiserver/management/snapshots/resume.ts';
-import { Client } from '../../../../src/keyspace/client.ts';
-import { ShardRecovery } from '../../../../src/keyspace/recovery.ts';
-import { WORKER } from '../../../../src/keyspace/surroundings.ts';
+import { ShardRecovery } from '../../../../src/keyspace/admin/recovery.ts';
+import { Client } from '../../../../src/keyspace/client/client.ts';
+import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { resumeRestore } from '../../../../src/management/snapshots/resume.ts';
 import { epochOf } from '../../../../src/protocol/group.ts';
 import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
 import type { ReplicaObject } from '../replica-object.ts';

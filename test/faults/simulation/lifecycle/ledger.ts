@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
-import { RESTORE_KEY } from '../../../../src/apiserver/management/operation-state.ts';
-import type { RestoreStatus } from '../../../../src/apiserver/management/snapshots/restore-record.ts';
 import type { StoredSettings } from '../../../../src/apiserver/tenants/settings.ts';
-import { MAIN, Placement } from '../../../../src/keyspace/shards.ts';
+import { MAIN, Placement } from '../../../../src/keyspace/shared/shards.ts';
+import { RESTORE_KEY } from '../../../../src/management/operation-state.ts';
+import type { RestoreStatus } from '../../../../src/management/snapshots/restore-record.ts';
 import { REGISTRY_PREFIX, SETTINGS_KEY, type StoredRecord } from '../../../../src/protocol/keyspace.ts';
 import { Violation } from '../world.ts';
 import { type Change, difference, type History, type Objects, type Step, type Timeline } from './history.ts';

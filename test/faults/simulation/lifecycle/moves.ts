@@ -1,6 +1,6 @@
-import { ShardMove } from '../../../../src/keyspace/move.ts';
-import { MAIN } from '../../../../src/keyspace/shards.ts';
-import { WORKER } from '../../../../src/keyspace/surroundings.ts';
+import { ShardMove } from '../../../../src/keyspace/admin/move.ts';
+import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { MAIN } from '../../../../src/keyspace/shared/shards.ts';
 import type { Placement } from '../../../../src/protocol/placement.ts';
 import type { World } from '../world.ts';
 import type { Task } from './process.ts';

@@ -1,7 +1,7 @@
-import { type Entry, encodeEntry } from '../../../../src/apiserver/management/snapshots/entries.ts';
 import { keyOf } from '../../../../src/apiserver/resources/keys.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
+import { type Entry, encodeEntry } from '../../../../src/management/snapshots/entries.ts';
 
 const API_VERSIONS = { namespaces: 'v1', configmaps: 'v1', events: 'v1', leases: 'coordination.k8s.io/v1' };
 

@@ -1,4 +1,4 @@
-import { MembershipError } from '../../../../src/keyspace/members.ts';
+import { MembershipError } from '../../../../src/keyspace/admin/members.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
 import {
   CompactedError,

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import type { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
-import type { Driver } from '../../../../durable-objects/replica/driver.ts';
-import type { RaftLog } from '../../../../durable-objects/replica/raft-log.ts';
+import type { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
+import type { RaftLog } from '../../../../durable-objects/replica/sql/raft-log.ts';
 import { epochOf } from '../../../../src/protocol/group.ts';
 import { decodeRecord } from '../../../../src/protocol/records.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';

@@ -1,19 +1,19 @@
 // Changes of the shard map, in a cluster of their own.
 
-import { startRun } from '../../../../src/apiserver/management/lifecycle/supersession.ts';
-import { purgeAllShards } from '../../../../src/apiserver/management/shards/groups.ts';
-import { reshard } from '../../../../src/apiserver/management/shards/reshard.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
-import { purgeShard } from '../../../../src/keyspace/purge.ts';
-import { isShardedBy } from '../../../../src/keyspace/shards.ts';
+import { purgeShard } from '../../../../src/keyspace/routing/purge.ts';
+import { isShardedBy } from '../../../../src/keyspace/shared/shards.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
+import { startRun } from '../../../../src/management/lifecycle/supersession.ts';
+import { purgeAllShards } from '../../../../src/management/shards/groups.ts';
+import { reshard } from '../../../../src/management/shards/reshard.ts';
 import {
   type Condition,
   REGISTRY_PREFIX,
   type StoredRecord,
   type Operation as Write,
 } from '../../../../src/protocol/keyspace.ts';
-import { SupersededError } from '../../../../src/protocol/operation.ts';
+import { SupersededError } from '../../../../src/protocol/operation-record.ts';
 import { firstMembers, tenantUidOf } from '../../../../src/protocol/placement.ts';
 import { Violation } from '../world.ts';
 import { anyPlacement } from './moves.ts';

@@ -1,5 +1,5 @@
-import type { Entry } from '../../../../src/apiserver/management/snapshots/entries.ts';
 import type { StoredSettings } from '../../../../src/apiserver/tenants/settings.ts';
+import type { Entry } from '../../../../src/management/snapshots/entries.ts';
 import {
   type Batch,
   type Condition,

@@ -1,6 +1,6 @@
 import { beforeAll, expect, test } from 'vitest';
 import { SIMULATED_LABEL, SOURCE_NODE, SUBNET } from '../../../../src/machinery/meta/simulation.ts';
-import { adminToken, CLUSTERS, Management } from '../management/lifecycle/support.ts';
+import { adminToken, CLUSTERS, Management } from '../../management/lifecycle/support.ts';
 
 const NODES = '/clusters/a/api/v1/nodes';
 const MARKERS = [

@@ -3,9 +3,9 @@ import { createApp, stages } from '../../../../src/apiserver/app.ts';
 import { CONTROLLER_HEADER } from '../../../../src/apiserver/authn/loopback.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
 import { FlowControl } from '../../../../src/apiserver/flowcontrol/index.ts';
-import { management } from '../../../../src/apiserver/management/hooks.ts';
 import { FlowMetrics } from '../../../../src/apiserver/metrics/flow-metrics.ts';
 import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
+import { management } from '../../../../src/management/hooks.ts';
 import { ADMIN, testApp } from '../../../support/app.ts';
 import { viewOf } from '../../../support/view.ts';
 

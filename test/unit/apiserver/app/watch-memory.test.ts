@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { Feeds } from '../../../../src/keyspace/feeds.ts';
-import { SharedWatches } from '../../../../src/keyspace/shared-watches.ts';
+import { Feeds } from '../../../../src/keyspace/layers/feeds.ts';
+import { SharedWatches } from '../../../../src/keyspace/layers/shared-watches.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { WatchLease, watchQuota } from '../../../../src/util/watch-quota.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';

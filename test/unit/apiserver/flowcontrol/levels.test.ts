@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { SeatLedger, shareOf } from '../../../../durable-objects/replica/seat-ledger.ts';
+import { SeatLedger, shareOf } from '../../../../durable-objects/replica/driver/seat-ledger.ts';
 import { Estimates } from '../../../../src/apiserver/flowcontrol/estimate.ts';
 import { FlowControl, type Pass } from '../../../../src/apiserver/flowcontrol/index.ts';
 import { RetryAfter } from '../../../../src/apiserver/flowcontrol/retry-after.ts';

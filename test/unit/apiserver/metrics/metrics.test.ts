@@ -7,7 +7,7 @@ import { MetricsReporter } from '../../../../src/apiserver/metrics/reporter.ts';
 import { metricSources } from '../../../../src/apiserver/metrics/sources.ts';
 import type { Outbound } from '../../../../src/apiserver/outbound/index.ts';
 import { requestInfo } from '../../../../src/apiserver/request/info.ts';
-import { resultOf } from '../../../../src/controllers/outcome.ts';
+import { resultOf } from '../../../../src/controllers/runtime/outcome.ts';
 import { parsePs } from '../../../../src/local/platform/process-info.ts';
 import { ProcessMeter } from '../../../../src/local/process-stats.ts';
 import { valuesOf } from '../../../e2e/monitoring/series.ts';

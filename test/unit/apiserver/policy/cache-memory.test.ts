@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { currentPolicy, forgetPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import { TenantCache } from '../../../../src/apiserver/policy/tenant-cache.ts';
-import { RecentRecords } from '../../../../src/keyspace/recent-records.ts';
+import { RecentRecords } from '../../../../src/keyspace/layers/recent-records.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import { PLAIN_META, type StoredRecord } from '../../../../src/protocol/keyspace.ts';
 import { ExpiringCache } from '../../../../src/util/cache.ts';

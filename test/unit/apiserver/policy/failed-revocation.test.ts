@@ -1,13 +1,13 @@
 /** A change of policy commits in `main`, and its request fails before the shard of leases has heard of it. */
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { addCredential, listCredentials, validity } from '../../../../src/apiserver/management/credentials/store.ts';
-import { storeSuspension } from '../../../../src/apiserver/management/lifecycle/suspension.ts';
 import { forgetPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import type { CredentialFields } from '../../../../src/apiserver/policy/issued-credentials.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
+import { addCredential, listCredentials, validity } from '../../../../src/management/credentials/store.ts';
+import { storeSuspension } from '../../../../src/management/lifecycle/suspension.ts';
 import { OutcomeUnknownError, POLICY_FLOOR_KEY, UnavailableError } from '../../../../src/protocol/keyspace.ts';
 import { MemoryDeployment } from '../../../support/memory-deployment.ts';
-import { CLUSTERS, Management } from '../management/lifecycle/support.ts';
+import { CLUSTERS, Management } from '../../management/lifecycle/support.ts';
 
 const BOUND_MS = 5_000;
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/default/leases';

@@ -1,13 +1,6 @@
 import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { kubernetesEndpoint, rootCA } from '../../../../src/apiserver/config/agents.ts';
-import {
-  issueCredential,
-  listCredentials,
-  revokeCredentials,
-} from '../../../../src/apiserver/management/credentials/store.ts';
-import { join, listNodes, renew } from '../../../../src/apiserver/management/nodes/store.ts';
-import { rotations } from '../../../../src/apiserver/management/rotation/keys.ts';
 import { agentSettings } from '../../../../src/apiserver/nodes/certificates.ts';
 import { clusterOutbound } from '../../../../src/apiserver/nodes/outbound.ts';
 import { Tunnels } from '../../../../src/apiserver/nodes/tunnel.ts';
@@ -15,6 +8,9 @@ import { currentPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import type { NodeAgent } from '../../../../src/apiserver/policy/node-agents.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import { servingCertificateOf } from '../../../../src/cli/agent/identity.ts';
+import { issueCredential, listCredentials, revokeCredentials } from '../../../../src/management/credentials/store.ts';
+import { join, listNodes, renew } from '../../../../src/management/nodes/store.ts';
+import { rotations } from '../../../../src/management/rotation/keys.ts';
 import type { Bindings } from '../../../../src/protocol/bindings.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 

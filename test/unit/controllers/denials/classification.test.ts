@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type ApiError, errorOfResponse } from '../../../../src/controllers/api-error.ts';
+import { type ApiError, errorOfResponse } from '../../../../src/controllers/runtime/api-error.ts';
 import { NS } from '../objects.ts';
 import { Cluster } from '../support.ts';
 import { APPS, template } from '../workloads/support.ts';

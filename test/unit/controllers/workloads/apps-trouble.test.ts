@@ -1,6 +1,6 @@
 /** ReplicaSets, Deployments, StatefulSets, DaemonSets and budgets, when writes are rejected or slow and specs change. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { attemptAll } from '../../../../src/controllers/write.ts';
+import { attemptAll } from '../../../../src/controllers/runtime/write.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { createNode, NODES, NOW, NS, PODS } from '../objects.ts';
 import type { Call, Cluster } from '../support.ts';

@@ -1,6 +1,6 @@
 /** Nodes and leader leases through outages, wrong clocks, and slow or rejected writes. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { Notes } from '../../../../src/controllers/notes.ts';
+import { Notes } from '../../../../src/controllers/runtime/notes.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { createPod, NODES, NOW, PODS } from '../objects.ts';
 import type { Call, Cluster } from '../support.ts';

@@ -1,6 +1,6 @@
 import { beforeEach, expect, test } from 'vitest';
 import { controllerUser } from '../../../../src/apiserver/authn/loopback.ts';
-import { ApiClient } from '../../../../src/controllers/connection.ts';
+import { ApiClient } from '../../../../src/controllers/runtime/connection.ts';
 import { podFromTemplate } from '../../../../src/controllers/workloads/pods.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { createPod, NS, PODS } from '../objects.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { StepMeter } from '../../../../src/controllers/step-meter.ts';
+import { StepMeter } from '../../../../src/controllers/runtime/step-meter.ts';
 import { plan } from '../../../../src/controllers/workloads/scheduler/plan.ts';
 import { Snapshot } from '../../../../src/controllers/workloads/scheduler/snapshot.ts';
 import {

@@ -4,12 +4,12 @@ import { checksum } from '../../../../durable-objects/keyspace/checksum.ts';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import type { Version } from '../../../../durable-objects/keyspace/storage.ts';
 import type { Entry } from '../../../../durable-objects/raft/types.ts';
-import { DamagedError, damage, noteDamage } from '../../../../durable-objects/replica/damage.ts';
-import { RaftLog } from '../../../../durable-objects/replica/raft-log.ts';
-import { type AskPeers, encodeRow, repair } from '../../../../durable-objects/replica/repair.ts';
-import type { Sql } from '../../../../durable-objects/replica/sql.ts';
-import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
-import { encodeVersion } from '../../../../durable-objects/replica/version-codec.ts';
+import { DamagedError, damage, noteDamage } from '../../../../durable-objects/replica/sql/damage.ts';
+import { RaftLog } from '../../../../durable-objects/replica/sql/raft-log.ts';
+import { type AskPeers, encodeRow, repair } from '../../../../durable-objects/replica/sql/repair.ts';
+import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
+import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
+import { encodeVersion } from '../../../../durable-objects/replica/sql/version-codec.ts';
 import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
 import { copyOf, memorySql } from '../../../support/sqlite.ts';
 

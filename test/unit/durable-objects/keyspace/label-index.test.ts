@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { rangeOf } from '../../../../durable-objects/keyspace/storage.ts';
-import { DamagedError, noteDamage } from '../../../../durable-objects/replica/damage.ts';
-import { repair } from '../../../../durable-objects/replica/repair.ts';
-import { postingOf } from '../../../../durable-objects/replica/sql-postings.ts';
+import { DamagedError, noteDamage } from '../../../../durable-objects/replica/sql/damage.ts';
+import { postingOf } from '../../../../durable-objects/replica/sql/postings.ts';
+import { repair } from '../../../../durable-objects/replica/sql/repair.ts';
 import { compareKeys } from '../../../../src/protocol/key-order.ts';
 import type { Operation, Requirement, Selector } from '../../../../src/protocol/keyspace.ts';
 import { matches } from '../../../../src/protocol/selector-match.ts';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Outcome, StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import type { Storage } from '../../../../durable-objects/keyspace/storage.ts';
-import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
+import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
 import {
   encodeCompact,
   encodeEntry,

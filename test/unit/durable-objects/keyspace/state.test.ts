@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../../../durable-objects/keyspace/storage.ts';
-import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
+import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
 import { encodeCompact, encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
 import type { Batch, Condition } from '../../../../src/protocol/keyspace.ts';
 import { decodeRecord } from '../../../../src/protocol/records.ts';

@@ -3,8 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { Retention } from '../../../../durable-objects/keyspace/retention.ts';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../../../durable-objects/keyspace/storage.ts';
-import { RaftLog } from '../../../../durable-objects/replica/raft-log.ts';
-import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
+import { RaftLog } from '../../../../durable-objects/replica/sql/raft-log.ts';
+import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
 import { latin1 } from '../../../../src/protocol/bytes.ts';
 import {
   encodeCompact,

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { Alarm } from '../../../../durable-objects/replica/alarm.ts';
-import { CallDepth } from '../../../../durable-objects/replica/call-depth.ts';
-import { LoopNotifier } from '../../../../durable-objects/replica/loop-notifier.ts';
-import { Peers } from '../../../../durable-objects/replica/peers.ts';
+import { Alarm } from '../../../../durable-objects/replica/object/alarm.ts';
+import { CallDepth } from '../../../../durable-objects/replica/object/call-depth.ts';
+import { LoopNotifier } from '../../../../durable-objects/replica/object/loop-notifier.ts';
+import { Peers } from '../../../../durable-objects/replica/object/peers.ts';
 
 const EMPTY = new Uint8Array();
 const failure = (flag: string): Error => Object.assign(new Error(flag), { [flag]: true });

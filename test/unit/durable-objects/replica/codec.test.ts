@@ -8,8 +8,8 @@ import {
   encodeStateRequest,
   type StateChunk,
   type StateRow,
-} from '../../../../durable-objects/replica/chunks.ts';
-import { decodeReport, encodeReport } from '../../../../durable-objects/replica/reports.ts';
+} from '../../../../durable-objects/replica/driver/chunks.ts';
+import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/reports.ts';
 import { ROW_REQUEST } from '../../../../src/protocol/operation-codecs.ts';
 
 const uint = fc.oneof(fc.nat({ max: 300 }), fc.maxSafeNat());

@@ -1,8 +1,8 @@
 /** A new isolate and hibernated replicas. A hosted cluster adds the directory: one round trip from region 4, else none. */
 import { expect, test } from 'vitest';
-import { ShardMembers } from '../../../../src/keyspace/members.ts';
-import { routeTo } from '../../../../src/keyspace/route.ts';
-import { WORKER } from '../../../../src/keyspace/surroundings.ts';
+import { ShardMembers } from '../../../../src/keyspace/admin/members.ts';
+import { routeTo } from '../../../../src/keyspace/routing/route.ts';
+import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';

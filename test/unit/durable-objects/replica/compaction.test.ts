@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { listPage } from '../../../../durable-objects/keyspace/list.ts';
-import { StorageQuota } from '../../../../durable-objects/replica/quota.ts';
+import { StorageQuota } from '../../../../durable-objects/replica/object/quota.ts';
 import { BASE_LEVEL, COMMAND_LEVEL, decodeCommand } from '../../../../src/protocol/commands.ts';
 import { type Batch, REGISTRY_PREFIX, STAGING_PREFIX } from '../../../../src/protocol/keyspace.ts';
 import { decodeList, encodeList } from '../../../../src/protocol/messages.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { RETENTION } from '../../../../durable-objects/keyspace/retention.ts';
-import { encodeStateRequest, START } from '../../../../durable-objects/replica/chunks.ts';
-import { decodeReport, encodeReport } from '../../../../durable-objects/replica/reports.ts';
-import { SPARE_LIMIT } from '../../../../durable-objects/replica/spare-rows.ts';
-import { firstRow } from '../../../../durable-objects/replica/sql.ts';
+import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/chunks.ts';
+import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/reports.ts';
+import { SPARE_LIMIT } from '../../../../durable-objects/replica/sql/spare-rows.ts';
+import { firstRow } from '../../../../durable-objects/replica/sql/sql.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import type { Group } from '../../../support/replica-group.ts';
 import { asleep, elected, highest, IDS, renew, restart, SHORT, SIZE } from './support/steady.ts';

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { RETENTION } from '../../../../durable-objects/keyspace/retention.ts';
-import { encodeStateRequest, START } from '../../../../durable-objects/replica/chunks.ts';
-import { DEFERRAL } from '../../../../durable-objects/replica/deferral.ts';
-import { firstRow } from '../../../../durable-objects/replica/sql.ts';
+import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/chunks.ts';
+import { DEFERRAL } from '../../../../durable-objects/replica/driver/deferral.ts';
+import { firstRow } from '../../../../durable-objects/replica/sql/sql.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import type { Group } from '../../../support/replica-group.ts';
 import { elected, highest, IDS, ROWS, renew, SHORT, SIZE } from './support/steady.ts';

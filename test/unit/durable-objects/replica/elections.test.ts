@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { Driver } from '../../../../durable-objects/replica/driver.ts';
+import type { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
 import { Group, putBatch } from './group.ts';
 
 type RoundTrip = (a: number, b: number) => number;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { Client } from '../../../../src/keyspace/client.ts';
-import { joinStep } from '../../../../src/keyspace/join.ts';
-import { routeTo } from '../../../../src/keyspace/route.ts';
-import { WORKER } from '../../../../src/keyspace/surroundings.ts';
+import { Client } from '../../../../src/keyspace/client/client.ts';
+import { joinStep } from '../../../../src/keyspace/routing/join.ts';
+import { routeTo } from '../../../../src/keyspace/routing/route.ts';
+import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
 import { withTag } from '../../../../src/protocol/group.ts';
 import { PLAIN_META, SETTINGS_KEY, StorageLostError, UnavailableError } from '../../../../src/protocol/keyspace.ts';
 import { decodeAnswer } from '../../../../src/protocol/messages.ts';

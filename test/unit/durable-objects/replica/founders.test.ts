@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { TenantRef } from '../../../../src/apiserver/tenants/tenant.ts';
-import { withFounders } from '../../../../src/keyspace/founders.ts';
+import { withFounders } from '../../../../src/keyspace/admin/founders.ts';
 import { run } from './support/objects.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';
 import { TenantShard } from './support/tenant-shard.ts';

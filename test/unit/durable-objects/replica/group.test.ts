@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { DamagedError } from '../../../../durable-objects/replica/damage.ts';
-import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
-import { decodeReport, encodeReport } from '../../../../durable-objects/replica/reports.ts';
+import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/reports.ts';
+import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
+import { DamagedError } from '../../../../durable-objects/replica/sql/damage.ts';
 import { decodeCommand, encodeEntry, FORMAT, type Format, KIND } from '../../../../src/protocol/commands.ts';
 import { decodeAnswer } from '../../../../src/protocol/messages.ts';
 import { Group, putBatch } from './group.ts';

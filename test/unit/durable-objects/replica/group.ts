@@ -1,9 +1,9 @@
-import { Driver } from '../../../../durable-objects/replica/driver.ts';
-import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
-import { RaftLog } from '../../../../durable-objects/replica/raft-log.ts';
-import type { Sql } from '../../../../durable-objects/replica/sql.ts';
-import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
-import { Transport } from '../../../../durable-objects/replica/transport.ts';
+import { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
+import { Transport } from '../../../../durable-objects/replica/driver/transport.ts';
+import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
+import { RaftLog } from '../../../../durable-objects/replica/sql/raft-log.ts';
+import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
+import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
 import { encodeProposal, type Format, proposalId } from '../../../../src/protocol/commands.ts';
 import type { Batch, Operation } from '../../../../src/protocol/keyspace.ts';
 import { testHost } from '../../../support/replica-host.ts';

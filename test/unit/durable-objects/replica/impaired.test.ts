@@ -2,10 +2,10 @@
 
 import { expect, test, vi } from 'vitest';
 import { describeGroup } from '../../../../src/cli/doctor/replicas.ts';
-import { Freshness } from '../../../../src/keyspace/freshness.ts';
-import { ShardMembers } from '../../../../src/keyspace/members.ts';
-import { routeTo } from '../../../../src/keyspace/route.ts';
-import { WORKER } from '../../../../src/keyspace/surroundings.ts';
+import { ShardMembers } from '../../../../src/keyspace/admin/members.ts';
+import { Freshness } from '../../../../src/keyspace/client/freshness.ts';
+import { routeTo } from '../../../../src/keyspace/routing/route.ts';
+import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
 import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';

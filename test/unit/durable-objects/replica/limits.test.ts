@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import type { Driver } from '../../../../durable-objects/replica/driver.ts';
-import type { Refusal } from '../../../../durable-objects/replica/refusal.ts';
+import type { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
+import type { Refusal } from '../../../../durable-objects/replica/driver/rejection.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { Group } from '../../../support/replica-group.ts';
 

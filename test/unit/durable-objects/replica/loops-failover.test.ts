@@ -1,9 +1,9 @@
 /** When a leader starts another generation of the controllers. */
 
 import { expect, test } from 'vitest';
+import { remindLeader } from '../../../../src/keyspace/client/remind.ts';
 import { keyspaceClient } from '../../../../src/keyspace/connect.ts';
-import { remindLeader } from '../../../../src/keyspace/remind.ts';
-import { routeTo } from '../../../../src/keyspace/route.ts';
+import { routeTo } from '../../../../src/keyspace/routing/route.ts';
 import { enqueue, WAKE_LOOPS } from '../../../../src/protocol/controller-work.ts';
 import { GENERATION_HEADER, readGeneration } from '../../../../src/protocol/loops-generation.ts';
 import { Objects, run, sleep } from './support/objects.ts';

@@ -1,9 +1,9 @@
 import { describe, expect, it, vi } from 'vitest';
+import { shardSize } from '../../../../src/keyspace/admin/size.ts';
 import { membersClient } from '../../../../src/keyspace/connect.ts';
-import { purgeRemoved, purgeShard } from '../../../../src/keyspace/purge.ts';
-import { shardSize } from '../../../../src/keyspace/size.ts';
-import { TenantMemory } from '../../../../src/keyspace/tenant-memory.ts';
-import { ShardDeletedError } from '../../../../src/keyspace/tombstone.ts';
+import { purgeRemoved, purgeShard } from '../../../../src/keyspace/routing/purge.ts';
+import { TenantMemory } from '../../../../src/keyspace/routing/tenant-memory.ts';
+import { ShardDeletedError } from '../../../../src/keyspace/routing/tombstone.ts';
 import type { Members } from '../../../../src/protocol/members.ts';
 import { run, sleep } from './support/objects.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';

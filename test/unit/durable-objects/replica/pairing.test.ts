@@ -1,7 +1,7 @@
 /** The replica's side of the pair rules, in cases that need exact control of the messages. */
 import { expect, it } from 'vitest';
-import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
-import { PAIRS } from '../../../../durable-objects/replica/reports.ts';
+import { PAIRS } from '../../../../durable-objects/replica/driver/reports.ts';
+import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
 import { encodeProposal, proposalId } from '../../../../src/protocol/commands.ts';
 import { decodeAnswer, decodeProposeAnswer } from '../../../../src/protocol/messages.ts';
 import { encodeConditional, encodeProposalHead } from '../../../../src/protocol/nearby.ts';

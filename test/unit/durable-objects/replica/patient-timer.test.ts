@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { PatientTimer } from '../../../../durable-objects/replica/patient-timer.ts';
+import { PatientTimer } from '../../../../durable-objects/replica/object/patient-timer.ts';
 
 const START = 1_000_000;
 /** Time that has passed but that the clock shows only after the next I/O, as on Cloudflare. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Client } from '../../../../src/keyspace/client.ts';
-import { purgeRemoved } from '../../../../src/keyspace/purge.ts';
-import { WORKER } from '../../../../src/keyspace/surroundings.ts';
+import { Client } from '../../../../src/keyspace/client/client.ts';
+import { purgeRemoved } from '../../../../src/keyspace/routing/purge.ts';
+import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
 import { EPOCH_KEY } from '../../../../src/protocol/epoch.ts';
 import { CompactedError, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
 import { run, sleep } from './support/objects.ts';

@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest';
 import type { Version } from '../../../../durable-objects/keyspace/storage.ts';
-import { HEADROOM_BYTES, StorageQuota } from '../../../../durable-objects/replica/quota.ts';
+import { HEADROOM_BYTES, StorageQuota } from '../../../../durable-objects/replica/object/quota.ts';
 import { Cipher } from '../../../../src/apiserver/tenants/encryption/cipher.ts';
 import { newEncryption } from '../../../../src/apiserver/tenants/encryption/settings.ts';
 import { encodeProposal } from '../../../../src/protocol/commands.ts';

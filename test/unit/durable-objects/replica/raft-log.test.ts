@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Entry } from '../../../../durable-objects/raft/types.ts';
-import { RaftLog } from '../../../../durable-objects/replica/raft-log.ts';
+import { RaftLog } from '../../../../durable-objects/replica/sql/raft-log.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 
 it('keeps term and vote over a restart, also when only one of them has changed (Raft §5.2)', () => {

@@ -1,7 +1,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
-import { ReadServer } from '../../../../durable-objects/replica/read-server.ts';
-import { resumedPage } from '../../../../src/keyspace/resumed-page.ts';
+import { ReadServer } from '../../../../durable-objects/replica/driver/read-server.ts';
+import { resumedPage } from '../../../../src/keyspace/shared/resumed-page.ts';
 import type { ListRequest } from '../../../../src/protocol/keyspace.ts';
 import { decodeAnswer, decodeList, decodeListAnswer, encodeList } from '../../../../src/protocol/messages.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';

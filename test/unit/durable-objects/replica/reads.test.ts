@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { decodeFrame } from '../../../../durable-objects/raft/codec.ts';
 import type { RawNode } from '../../../../durable-objects/raft/node.ts';
-import { Reads } from '../../../../durable-objects/replica/reads.ts';
+import { Reads } from '../../../../durable-objects/replica/driver/read-index-queue.ts';
 import { Reader } from '../../../../src/protocol/bytes.ts';
 import { Group } from './group.ts';
 

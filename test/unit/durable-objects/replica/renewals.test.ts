@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { EVERYTHING } from '../../../../durable-objects/keyspace/storage.ts';
-import { DamagedError, noteDamage } from '../../../../durable-objects/replica/damage.ts';
-import { repair } from '../../../../durable-objects/replica/repair.ts';
-import type { Sql } from '../../../../durable-objects/replica/sql.ts';
-import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
+import { DamagedError, noteDamage } from '../../../../durable-objects/replica/sql/damage.ts';
+import { repair } from '../../../../durable-objects/replica/sql/repair.ts';
+import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
+import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
 import { simulatedRowsPerWrite } from '../../../bench/cost-simulated.ts';
 import type { Group } from '../../../support/replica-group.ts';
 import { asleep, elected, highest, IDS, restart } from './support/steady.ts';

@@ -1,11 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { IdentityStore } from '../../../../durable-objects/replica/identity.ts';
-import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations.ts';
-import { Refusal } from '../../../../durable-objects/replica/refusal.ts';
-import { serveMembers } from '../../../../durable-objects/replica/serve-members.ts';
-import { migrate } from '../../../../durable-objects/replica/sql.ts';
-import { MembershipError, ShardMembers } from '../../../../src/keyspace/members.ts';
-import { type Route, routeTo } from '../../../../src/keyspace/route.ts';
+import { Refusal } from '../../../../durable-objects/replica/driver/rejection.ts';
+import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
+import { serveMembers } from '../../../../durable-objects/replica/operations/serve-members.ts';
+import { IdentityStore } from '../../../../durable-objects/replica/sql/identity.ts';
+import { migrate } from '../../../../durable-objects/replica/sql/sql.ts';
+import { MembershipError, ShardMembers } from '../../../../src/keyspace/admin/members.ts';
+import { type Route, routeTo } from '../../../../src/keyspace/routing/route.ts';
 import type { JoinRequest } from '../../../../src/protocol/join.ts';
 import { answerWriter, encodeFailure } from '../../../../src/protocol/messages.ts';
 import { Group, type Member } from '../../../support/replica-group.ts';

@@ -1,6 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { IdentityStore } from '../../../../durable-objects/replica/identity.ts';
-import { migrate } from '../../../../durable-objects/replica/sql.ts';
+import { IdentityStore } from '../../../../durable-objects/replica/sql/identity.ts';
+import { migrate } from '../../../../durable-objects/replica/sql/sql.ts';
 import { Replica } from '../../../../durable-objects/replica.ts';
 import { decodeAnswer } from '../../../../src/protocol/messages.ts';
 import { CALL_HEADER } from '../../../../src/protocol/version.ts';

@@ -1,10 +1,10 @@
 /** Replica 1 leads. A region has the number of its replica. */
 import { describe, expect, it } from 'vitest';
-import { Client } from '../../../../src/keyspace/client.ts';
-import { LayoutStore } from '../../../../src/keyspace/layout-store.ts';
-import { ShardMembers } from '../../../../src/keyspace/members.ts';
-import { routeTo } from '../../../../src/keyspace/route.ts';
-import { WORKER } from '../../../../src/keyspace/surroundings.ts';
+import { LayoutStore } from '../../../../src/keyspace/admin/layout-store.ts';
+import { ShardMembers } from '../../../../src/keyspace/admin/members.ts';
+import { Client } from '../../../../src/keyspace/client/client.ts';
+import { routeTo } from '../../../../src/keyspace/routing/route.ts';
+import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { SendBacklog } from '../../../../durable-objects/replica/send-backlog.ts';
+import { SendBacklog } from '../../../../durable-objects/replica/object/send-backlog.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 
 test('frames count until they are transmitted, and a socket that takes none is reported', () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { Driver } from '../../../../durable-objects/replica/driver.ts';
-import { serveMembers } from '../../../../durable-objects/replica/serve-members.ts';
+import type { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
+import { serveMembers } from '../../../../durable-objects/replica/operations/serve-members.ts';
 import { Group } from './group.ts';
 
 /** Removes all but `voters` while a read arrives with each frame, so that a round is open when the change is applied. */

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
-import type { Driver } from '../../../../durable-objects/replica/driver.ts';
-import { WatchSockets } from '../../../../durable-objects/replica/sockets.ts';
+import type { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
+import { WatchSockets } from '../../../../durable-objects/replica/object/sockets.ts';
 import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
 import { decodeFrame, encodeControl, encodeSpec, WATCH_WINDOW } from '../../../../src/protocol/watch.ts';
 import { MapStorage } from '../../../support/map-storage.ts';

@@ -3,12 +3,16 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import type { Storage, Version } from '../../../../durable-objects/keyspace/storage.ts';
-import { decodeChunk, decodeStateRequest, encodeStateRequest } from '../../../../durable-objects/replica/chunks.ts';
-import type { Sql } from '../../../../durable-objects/replica/sql.ts';
-import { SqlStaging, STATE_TABLES } from '../../../../durable-objects/replica/sql-staging.ts';
-import { SqlStorage } from '../../../../durable-objects/replica/sql-storage.ts';
-import { StateSink } from '../../../../durable-objects/replica/state-sink.ts';
-import { StateSource } from '../../../../durable-objects/replica/state-source.ts';
+import {
+  decodeChunk,
+  decodeStateRequest,
+  encodeStateRequest,
+} from '../../../../durable-objects/replica/driver/chunks.ts';
+import { StateSink } from '../../../../durable-objects/replica/driver/state-sink.ts';
+import { StateSource } from '../../../../durable-objects/replica/driver/state-source.ts';
+import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
+import { SqlStaging, STATE_TABLES } from '../../../../durable-objects/replica/sql/staging.ts';
+import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
 import { encodeCompact, encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
 import type { Operation } from '../../../../src/protocol/keyspace.ts';
 import { memorySql } from '../../../support/sqlite.ts';

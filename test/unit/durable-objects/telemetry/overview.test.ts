@@ -3,11 +3,11 @@ import { ActivityLog } from '../../../../src/apiserver/metrics/activity.ts';
 import { estimateCost } from '../../../../src/apiserver/metrics/cost.ts';
 import { groupOf } from '../../../../src/apiserver/routes/overview.ts';
 import type { Overview } from '../../../../src/apiserver/tenants/overview.ts';
-import type { ReplicaReport } from '../../../../src/keyspace/replica-stats.ts';
+import type { ReplicaReport } from '../../../../src/keyspace/admin/replica-stats.ts';
 import { emptyInterval, mergeIntervals } from '../../../../src/protocol/activity.ts';
 import type { ReplicaStats } from '../../../../src/protocol/stats.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
-import { Caller } from '../../apiserver/management/credential-support.ts';
+import { Caller } from '../../management/credential-support.ts';
 
 const HOUR_MS = 3_600_000;
 const NOW = 1_000 * HOUR_MS;

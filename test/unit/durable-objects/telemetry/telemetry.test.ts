@@ -8,7 +8,7 @@ import { MAX_METRICS_BYTES } from '../../../../src/protocol/series-limit.ts';
 import { MAX_SERIES, type MetricsReport } from '../../../../src/protocol/telemetry.ts';
 import { renderFamilies } from '../../../support/metrics.ts';
 import { infoOf } from '../../apiserver/authn/support.ts';
-import { MemoryTelemetry } from '../../apiserver/management/usage/support.ts';
+import { MemoryTelemetry } from '../../management/usage/support.ts';
 
 function documentsOver(rows = new Map<string, unknown>()): Documents {
   return new Documents({

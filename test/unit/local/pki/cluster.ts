@@ -2,7 +2,7 @@ import type { Config } from '../../../../src/apiserver/config/index.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import type { Answer } from '../../../support/app.ts';
 import { type MemoryDeployment, memoryDeployment } from '../../../support/memory-deployment.ts';
-import { Caller } from '../../apiserver/management/credential-support.ts';
+import { Caller } from '../../management/credential-support.ts';
 import { settingsFor } from '../flags/flagged-app.ts';
 
 export const ACCOUNTS = '/api/v1/namespaces/default/serviceaccounts';

@@ -3,7 +3,7 @@ import { ClaimsMapper } from '../../../../src/apiserver/authn/jwt/user.ts';
 import { compileMatchCondition, matchesReview } from '../../../../src/apiserver/config/authz/webhook-match.ts';
 import { expressionLimitError } from '../../../../src/apiserver/config/expression-limits.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
-import { Management } from '../../apiserver/management/lifecycle/support.ts';
+import { Management } from '../../management/lifecycle/support.ts';
 
 const tooLarge = (value: string): string => `${value}.matches("${'a{1000}'.repeat(60)}")`;
 const issuer = (name: string, ...rules: string[]): object => ({

@@ -1,14 +1,14 @@
 import { expect, it, vi } from 'vitest';
-import type { Eraser } from '../../../../../src/apiserver/management/encryption/erase.ts';
-import { advanceMigration } from '../../../../../src/apiserver/management/encryption/migration.ts';
-import { rewritePage } from '../../../../../src/apiserver/management/encryption/rewrite.ts';
-import { reconcileEncryption } from '../../../../../src/apiserver/management/encryption/step.ts';
 import { CLUSTERS_PREFIX } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
+import type { Eraser } from '../../../../../src/management/encryption/erase.ts';
+import { advanceMigration } from '../../../../../src/management/encryption/migration.ts';
+import { rewritePage } from '../../../../../src/management/encryption/rewrite.ts';
+import { reconcileEncryption } from '../../../../../src/management/encryption/step.ts';
 import { CompactedError } from '../../../../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../../../../support/memory-deployment.ts';
 import { memoryKeyspace } from '../../../../support/memory-keyspace.ts';
-import { adminToken, CLUSTERS, Management } from '../../management/lifecycle/support.ts';
+import { adminToken, CLUSTERS, Management } from '../../../management/lifecycle/support.ts';
 import { keyIdsIn, LATEST, put, SECRETS, secretsIn, textOf } from './support.ts';
 
 const VALUES = ['a', 'b', 'c'].map((letter) => letter.repeat(300_000));

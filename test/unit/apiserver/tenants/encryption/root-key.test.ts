@@ -2,7 +2,6 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it, vi } from 'vitest';
-import { initialRef } from '../../../../../src/apiserver/management/lifecycle/objects.ts';
 import {
   fingerprintOf,
   generateRootKey,
@@ -11,8 +10,9 @@ import {
 } from '../../../../../src/apiserver/tenants/root-key.ts';
 import { RequestError } from '../../../../../src/cli/client.ts';
 import { type KeyHost, rotateRootKey } from '../../../../../src/cli/root-key/rotation.ts';
+import { initialRef } from '../../../../../src/management/lifecycle/objects.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
-import { CLUSTERS, Management, manifest } from '../../management/lifecycle/support.ts';
+import { CLUSTERS, Management, manifest } from '../../../management/lifecycle/support.ts';
 import { LATEST, put, SECRETS, secretsIn, textOf } from './support.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));

@@ -1,6 +1,6 @@
 /** Real Replica objects over SQLite in memory, for tests with fake timers. Calls take 5 ms; there are no sockets. */
 import { vi } from 'vitest';
-import type { Sql } from '../../../../../durable-objects/replica/sql.ts';
+import type { Sql } from '../../../../../durable-objects/replica/sql/sql.ts';
 import { Replica } from '../../../../../durable-objects/replica.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import { emptySql, transactionSync } from '../../../../support/sqlite.ts';

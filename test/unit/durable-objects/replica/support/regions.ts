@@ -5,8 +5,8 @@
 
 import { vi } from 'vitest';
 import { keyspaceClient } from '../../../../../src/keyspace/connect.ts';
-import { TenantMemory } from '../../../../../src/keyspace/tenant-memory.ts';
-import type { KeyspaceView } from '../../../../../src/keyspace/view.ts';
+import { TenantMemory } from '../../../../../src/keyspace/routing/tenant-memory.ts';
+import type { KeyspaceView } from '../../../../../src/keyspace/shared/view.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import { firstMembers } from '../../../../../src/protocol/placement.ts';
 import { type TestApp, testApp } from '../../../../support/app.ts';

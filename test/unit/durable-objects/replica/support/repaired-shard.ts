@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, vi } from 'vitest';
-import { Client } from '../../../../../src/keyspace/client.ts';
-import { LayoutStore } from '../../../../../src/keyspace/layout-store.ts';
-import { ShardMembers } from '../../../../../src/keyspace/members.ts';
-import { ShardRecovery } from '../../../../../src/keyspace/recovery.ts';
-import { type Route, routeTo } from '../../../../../src/keyspace/route.ts';
-import { WORKER } from '../../../../../src/keyspace/surroundings.ts';
+import { LayoutStore } from '../../../../../src/keyspace/admin/layout-store.ts';
+import { ShardMembers } from '../../../../../src/keyspace/admin/members.ts';
+import { ShardRecovery } from '../../../../../src/keyspace/admin/recovery.ts';
+import { Client } from '../../../../../src/keyspace/client/client.ts';
+import { type Route, routeTo } from '../../../../../src/keyspace/routing/route.ts';
+import { WORKER } from '../../../../../src/keyspace/shared/dependencies.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import type { Members } from '../../../../../src/protocol/members.ts';
 import { run } from './objects.ts';

@@ -1,7 +1,7 @@
 /** Steady traffic on a group of three. */
 import { expect } from 'vitest';
 import { RETENTION } from '../../../../../durable-objects/keyspace/retention.ts';
-import { firstRow } from '../../../../../durable-objects/replica/sql.ts';
+import { firstRow } from '../../../../../durable-objects/replica/sql/sql.ts';
 import { Group } from '../../../../support/replica-group.ts';
 
 export const IDS = [1, 2, 3];

@@ -1,8 +1,8 @@
-import { Client } from '../../../../../src/keyspace/client.ts';
-import { ShardMove } from '../../../../../src/keyspace/move.ts';
-import { type Route, routeTo } from '../../../../../src/keyspace/route.ts';
-import { WORKER } from '../../../../../src/keyspace/surroundings.ts';
-import type { ShardRef } from '../../../../../src/keyspace/tenant-routes.ts';
+import { ShardMove } from '../../../../../src/keyspace/admin/move.ts';
+import { Client } from '../../../../../src/keyspace/client/client.ts';
+import { type Route, routeTo } from '../../../../../src/keyspace/routing/route.ts';
+import type { ShardRef } from '../../../../../src/keyspace/routing/tenant-routes.ts';
+import { WORKER } from '../../../../../src/keyspace/shared/dependencies.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import { PLAIN_META } from '../../../../../src/protocol/keyspace.ts';
 import type { Members } from '../../../../../src/protocol/members.ts';

@@ -1,0 +1,590 @@
+/**
+ * Drives one replica: the Raft core, its log, the state machine and the watchers.
+ *
+ * What it relies on of the platform: JavaScript runs to the end of a synchronous stretch, so all that decides or writes is
+ * one (nothing of another request comes between); whatever is sent, messages and answers alike, is held back until the
+ * writes before it are on disk (the output gate); an object may end at any `await`, so what memory alone knows is lost
+ * with its callers' answers and with nothing that was acknowledged; an alarm comes at least once, and never again after
+ * six failures, so waking is idempotent and any request does what a lost alarm would have done.
+ */
+
+import { encodeEntry, type Format } from '../../../src/protocol/commands.ts';
+import type { ProposalHead } from '../../../src/protocol/nearby.ts';
+import type { RetentionLimits } from '../../keyspace/retention.ts';
+import { type Outcome, StateMachine } from '../../keyspace/state.ts';
+import type { Storage } from '../../keyspace/storage.ts';
+import { Hub, type HubSink } from '../../keyspace/watch.ts';
+import { RawNode } from '../../raft/node.ts';
+import type { Entry, Membership as Members, Message, Ready } from '../../raft/types.ts';
+import { DamagedError } from '../sql/damage.ts';
+import type { RaftLog } from '../sql/raft-log.ts';
+import type { Staging } from '../sql/staging.ts';
+import type { StateHead } from './chunks.ts';
+import type { Core } from './core.ts';
+import { Forwarder } from './forwarder.ts';
+import type { Host } from './host.ts';
+import { Housekeeping } from './housekeeping.ts';
+import { IndexBuilder } from './index-builder.ts';
+import { earliest, isSuspended, leaderAlarm } from './leader-alarm.ts';
+import { LeaderSearch, outranks } from './leader-search.ts';
+import { Membership } from './members.ts';
+import { Pairing } from './pairing.ts';
+import { PreferredLeader } from './preferred-leader.ts';
+import { Proposer } from './proposer.ts';
+import { Reading } from './read-barrier.ts';
+import { ReadServer, type ReadSource } from './read-server.ts';
+import { Refusal } from './rejection.ts';
+import { PAIRS, type Report, Reports } from './reports.ts';
+import { RoundTrips } from './round-trips.ts';
+import { SeatLedger } from './seat-ledger.ts';
+import { StoredLayout } from './stored-layout.ts';
+import { TailView } from './tail-view.ts';
+import { StateTransfer, type TransferOwner } from './transfer.ts';
+import { WriteBack } from './write-back.ts';
+
+const NO_DATA = new Uint8Array(0);
+/** A leader that nobody asked anything for so long falls silent. */
+const QUIET_MS = 3_000;
+/** Between regions a read would otherwise wait for the rest of the last round, and then for its own. */
+const READ_ROUND_SPACING_MS = 10;
+/** Heartbeats and their responses are billed; four fit the shortest election timeout. The sizes bound memory. */
+const RAFT_SETTINGS = { heartbeatIntervalMs: 250, maxInflightBytes: 2 << 20, maxApplyBytes: 1 << 20 };
+
+export class Driver {
+  /** Both are made anew when another replica's state takes the place of this one's. */
+  state: StateMachine;
+  hub: Hub;
+  readonly #host: Host;
+  readonly #log: RaftLog;
+  readonly #node: RawNode;
+  readonly group: Host['group'];
+  readonly reading: Reading;
+  readonly readServer: ReadServer;
+  readonly tailView: TailView;
+  readonly #indexBuilder: IndexBuilder;
+  readonly membership: Membership;
+  readonly transfer: StateTransfer;
+  readonly seats = new SeatLedger(() => this.#host.now());
+  readonly roundTrips = new RoundTrips(() => this.#log.members);
+  readonly layout = new StoredLayout(() => this.state);
+  readonly pairing: Pairing;
+  readonly #preferred: PreferredLeader;
+  readonly #sink: HubSink;
+  #storage: Storage;
+  readonly #search: LeaderSearch;
+  readonly #housekeeping: Housekeeping;
+  readonly #forwarder: Forwarder;
+  readonly #writeBack: WriteBack;
+  readonly #reports = new Reports();
+  readonly #format: Format;
+  readonly #proposer: Proposer;
+  readonly #replayTo: number;
+  #running = Promise.resolve();
+  #busy = false;
+  #stopped = false;
+  #asleep = false;
+  #soon = false;
+  /** A resumed replica that has exchanged no message may have been deposed, or fenced by a recovery. */
+  #hasJustResumed: boolean;
+  #activeAt: number;
+  #triedRestAt = Number.NEGATIVE_INFINITY;
+
+  /**
+   * `limits`: how much history is kept, see {@link Retention}. `staging`: where another replica's state can be built;
+   * without one this replica takes in none.
+   */
+  constructor(host: Host, log: RaftLog, storage: Storage, sink: HubSink, limits?: RetentionLimits, staging?: Staging) {
+    this.#host = host;
+    this.group = host.group;
+    this.#format = host.format;
+    this.#log = log;
+    this.#storage = storage;
+    this.#sink = sink;
+    this.state = this.#stateOf(storage);
+    host.followLog(this.state.scalars.time);
+    const now = host.now();
+    this.hub = new Hub(this.state, sink);
+    const { applied } = this.state.scalars;
+    const prefers = (id: number) => this.#prefers(id);
+    const yieldsTo = (id: number) => outranks(prefers, id, host.id);
+    const random = () => host.random();
+    const pairsWith = (id: number) => this.pairing.pairsWith(id);
+    const config = { ...RAFT_SETTINGS, id: host.id, storage: log, applied, random, now, yieldsTo, pairsWith };
+    const resumeAt = host.resume.take();
+    this.#node = new RawNode(config, resumeAt);
+    this.#hasJustResumed = this.#node.isQuiescent;
+    this.#replayTo = log.lastIndex();
+    this.#preferred = new PreferredLeader(this.#node, prefers, this.roundTrips);
+    this.transfer = new StateTransfer(host, this.#transferOwner(), staging);
+    this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#turnSoon());
+    const core = this.#core();
+    this.pairing = new Pairing(core, () => this.#isSpread);
+    if (resumeAt?.pairs && this.#node.isQuiescent) this.pairing.heard(resumeAt.leader, { pairs: PAIRS.active });
+    this.reading = new Reading(core);
+    this.#proposer = new Proposer(core, host, {
+      format: this.#format,
+      reading: this.reading,
+      pairing: this.pairing,
+      commonLevel: () => this.#reports.level(log.members, host.id, this.#format.level),
+      allKnowRiders: () => log.members.every((id) => id === host.id || this.#reports.knowsRiders(id)),
+      logTime: () => this.#logTime(),
+    });
+    const source: ReadSource = {
+      state: () => (this.#stopped ? undefined : this.state),
+      leader: () => this.leader,
+      pin: (reader, revision, isFinished) =>
+        this.#housekeeping.pins.note(this.#logTime(), reader, revision, isFinished),
+    };
+    this.readServer = new ReadServer(host, source);
+    this.tailView = new TailView(host, { ...source, storage: () => this.#storage, log, format: this.#format });
+    this.#indexBuilder = new IndexBuilder(core);
+    this.membership = new Membership(core);
+    this.#housekeeping = new Housekeeping(core, limits, () => host.freeBytes(this.state));
+    this.#forwarder = new Forwarder(host);
+    this.#writeBack = new WriteBack(core, host);
+    this.#activeAt = now;
+    this.#arm();
+  }
+
+  get leader(): number {
+    return this.#node.leader;
+  }
+
+  get isLeader(): boolean {
+    return this.#node.isLeader;
+  }
+
+  /** How many others make a majority together with this replica, if any do; undefined while the membership changes. */
+  get majorityOfOthers(): number | undefined {
+    const { voters, learners, votersOutgoing } = this.#log.membership;
+    return votersOutgoing.length + learners.length > 0 ? undefined : Math.floor(voters.length / 2);
+  }
+
+  #prefers(id: number): boolean {
+    return this.layout.prefers(id) ?? this.#host.prefers(id);
+  }
+
+  get #isSpread(): boolean {
+    return this.#host.isSpread(this.layout.current);
+  }
+
+  /** Cheaper than {@link status}. */
+  get standing(): Pick<RawNode, 'role' | 'term'> {
+    return this.#node;
+  }
+
+  get hasJustResumed(): boolean {
+    return this.#hasJustResumed;
+  }
+
+  /** Whether no timer runs: until the next input nothing changes, and the replica may be evicted. */
+  get asleep(): boolean {
+    return this.#asleep;
+  }
+
+  /** Whether the previous instance stopped with unflushed entries that are not applied again yet. */
+  get replaying(): boolean {
+    return this.state.scalars.applied < Math.min(this.#replayTo, this.#log.lastIndex());
+  }
+
+  /** After a crash: applies the entries that are stored as committed, which needs no quorum. */
+  applyCommitted(): void {
+    if (this.#node.applied < this.#node.commit) this.turn();
+  }
+
+  /** Waits for the replay. Without a quorum it gives up, and the state stays stale. */
+  async replay(): Promise<void> {
+    await this.confirm();
+  }
+
+  /** Whether a quorum confirms that the applied state is current. */
+  async confirm(): Promise<boolean> {
+    try {
+      await this.reading.readable({ type: 'linearizable' }, 0);
+      return true;
+    } catch (error) {
+      if (error instanceof Refusal) return false;
+      throw error;
+    }
+  }
+
+  /** The log entry at an index; undefined when it is not stored. */
+  entry(index: number): Entry | undefined {
+    if (index < this.#log.firstIndex() || index > this.#log.lastIndex()) return undefined;
+    return this.#log.entries(index, index + 1, Number.POSITIVE_INFINITY)[0];
+  }
+
+  /** What goes to peers with every frame of messages. */
+  report(): Report {
+    const { confirmed } = this.#reports;
+    return {
+      level: this.#format.level,
+      checkpoint: this.state.checkpoints.latest,
+      confirmed,
+      paged: this.#housekeeping.holdPaged(),
+      pinned: this.#housekeeping.pins.oldestOwn(this.#logTime()),
+      pairs: this.pairing.report,
+      quorumMs: this.#preferred.quorumMs,
+      riders: true,
+    };
+  }
+
+  /** Takes in a peer's report. A replica whose state is not that of the others stops. */
+  heard(peer: number, report: Report): void {
+    this.#node.setElectionTimeout(this.roundTrips.timeouts.election);
+    this.#node.setReadRoundSpacing(this.#isSpread ? READ_ROUND_SPACING_MS : Number.POSITIVE_INFINITY);
+    this.pairing.heard(peer, report);
+    this.#housekeeping.hold(report.paged);
+    this.#housekeeping.pins.heard(this.#logTime(), peer, report.pinned);
+    if (this.#preferred.heard(peer, report.quorumMs, this.#host.now())) this.#turnSoon();
+    if (this.#preferred.shouldMeasure(this.#host.now())) this.#host.greetPeers();
+    const verdict = this.#reports.heard(peer, report, this.state.checkpoints, this.#log.members);
+    if (verdict?.type === 'outvoted')
+      this.#host.fail(new DamagedError('state', verdict.index, 'diverged from the majority'));
+    else if (verdict !== undefined && verdict.peer === this.#node.leader)
+      this.#host.fail(new Error(`the state differs from that of the leader, ${verdict.peer}`));
+  }
+
+  status() {
+    const { highestId } = this.#log;
+    const firstIndex = this.#log.firstIndex();
+    const log = { firstIndex, logBytes: this.#log.bytes };
+    return { ...this.#node.status(), ...log, highestId, scalars: this.state.scalars, watchers: this.hub.size };
+  }
+
+  /** Takes in messages of a peer; resolves when what they caused is written and its answers are with the host. */
+  async step(messages: readonly Message[]): Promise<void> {
+    const now = this.#host.now();
+    for (const message of messages) {
+      if (message.type === 'read-index') this.#activeAt = now;
+      this.#search.contest(message, now);
+      this.#node.step(message, now);
+    }
+    this.#hasJustResumed &&= messages.length === 0;
+    this.turn();
+    await this.#running;
+  }
+
+  /** The last messages to a peer may have been lost. */
+  unreachable(peer: number): void {
+    this.#node.reportUnreachable(peer);
+    this.#preferred.unreachable(peer);
+    this.pairing.unreachable(peer);
+    if (peer === this.#node.leader) this.reading.refuseQuestions();
+  }
+
+  /** Lets time pass. For `stalledMs` of it this replica did not run. */
+  tick(stalledMs = 0): void {
+    const now = this.#host.now();
+    if (stalledMs > 0) this.#node.reportStall(stalledMs, now);
+    // First, because a heartbeat that is due at the same time would prevent it.
+    if (now >= this.#quietAt()) this.#rest(now);
+    this.#node.tick(now);
+    this.#indexBuilder.tick(now);
+    this.reading.tick(now);
+    this.#proposer.tick(now);
+    this.#writeBack.runIfDue();
+    if (this.#housekeeping.isDue(now)) this.#keepHouse(now);
+    const level = this.#reports.level(
+      this.#log.members,
+      this.#host.id,
+      this.#format.automaticLevel ?? this.#format.level,
+    );
+    if (this.#node.isLeader) this.#housekeeping.raiseLevel(level, now);
+    if (this.#search.orphaned(now)) this.#host.orphaned();
+    this.#search.tick(now);
+    this.turn();
+  }
+
+  /** Proposes a batch as the Worker encoded it. */
+  propose(payload: Uint8Array, suspect: number): Promise<Outcome> {
+    return this.#proposer.propose(payload, suspect);
+  }
+
+  /** See {@link Proposer.outcomeOf}. */
+  outcomeOf(head: ProposalHead): Promise<Outcome> {
+    return this.#stopped ? Promise.reject(new Refusal('unavailable')) : this.#proposer.outcomeOf(head);
+  }
+
+  /**
+   * Passes a call on to the leader, for a Worker that could not reach it; undefined when this replica follows nobody or
+   * another, or forwards too many. Resolves with the leader's encoded answer. Refuses with `unknown` when there is none:
+   * the leader may have taken the proposal, whose id keeps it from committing twice.
+   */
+  forward(suspect: number, payload: Uint8Array, operation: string): Promise<Uint8Array> | undefined {
+    if (!this.#search.follows(suspect) || this.#forwarder.isFull) return undefined;
+    return this.#forwarder.send(suspect, payload, this.roundTrips.timeouts.forward, operation);
+  }
+
+  /** One step of deleting the log up to `index` and all compacted history, spare rows included. Returns whether it is done. */
+  async sweep(index: number): Promise<boolean> {
+    while (this.#busy && !this.#stopped) await this.#running;
+    if (this.#stopped) throw new Refusal('unavailable');
+    const done = this.#housekeeping.sweep(index);
+    this.turn();
+    return done;
+  }
+
+  #keepHouse(now: number): void {
+    this.#housekeeping.run(now, this.#logTime());
+  }
+
+  /** Wakes a sleeping replica for its alarm. */
+  async wake(): Promise<void> {
+    this.#activeAt = this.#host.now();
+    if (this.#node.isLeader && this.hasWork) this.#host.pokeLoops();
+    await this.#findLeader(0);
+    if (this.#node.isLeader) await this.reading.linearizable();
+    this.#keepHouse(this.#host.now());
+    this.turn();
+  }
+
+  /** For a caller that suspects the controllers' object, or the Telemetry object, to be lost. */
+  remindLoops(checksTelemetry: boolean): void {
+    this.#host.pokeLoops(checksTelemetry);
+  }
+
+  /** Carries out what the core wants, until it wants nothing more. One at a time: the one under way takes all in. */
+  turn(): void {
+    if (this.#busy) return;
+    this.#running = this.#run().catch((error) => this.#host.fail(error));
+  }
+
+  async #run(): Promise<void> {
+    this.#busy = true;
+    this.#asleep = false;
+    this.reading.ask(this.#host.now());
+    let yielded = false;
+    while (!yielded && this.#node.hasReady()) {
+      // Messages that rest on nothing unwritten go first. A leader's entries leave before it writes them itself: it counts
+      // itself only afterwards, so the two may overlap, and the output gate lets go what was sent a macrotask before.
+      const ready = this.#node.ready();
+      this.#host.send(ready.messages);
+      if (this.#hasJustResumed && ready.messages.some(({ type }) => type === 'read-index')) {
+        this.#hasJustResumed = false;
+        this.#host.greetPeers();
+      }
+      yielded = ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader;
+      if (yielded) await this.#host.yieldTask();
+      this.#carryOut(ready);
+      this.reading.ask(this.#host.now());
+    }
+    this.#busy = false;
+    this.#arm();
+    // Under load there is always more. One endless run would never set the timer, nor release the frames that await it.
+    if (yielded && this.#node.hasReady()) this.turn();
+  }
+
+  /** A turn in the next macrotask: all that arrives before it shares it. */
+  #turnSoon(): void {
+    if (this.#soon || this.#busy) return;
+    this.#soon = true;
+    this.#host
+      .yieldTask()
+      .then(() => {
+        this.#soon = false;
+        this.turn();
+      })
+      .catch((error) => this.#host.fail(error));
+  }
+
+  /**
+   * Persist, apply, acknowledge, in one synchronous stretch: no other event sees half of it (input gates are not needed).
+   * The transaction is whole or not there after a crash. It need not be on disk when the core is told that it is: the
+   * output gate holds back whatever is sent from here on until it is, and if it never gets there the object ends with all
+   * that it would have said.
+   */
+  #carryOut(ready: Ready): void {
+    if (ready.hardState !== undefined) this.#log.noteHardState(ready.hardState);
+    if (ready.mustSync) {
+      this.#host.transaction(() => {
+        this.#log.append(ready.entries);
+        this.#log.writeHardState();
+      });
+      this.#writeBack.runIfDue();
+    }
+    const appliedBytes = this.#apply(ready.committedEntries, ready.membership);
+    this.#node.advance(ready);
+    this.#host.send(ready.messagesAfterPersist);
+    this.reading.settle(ready);
+    this.#writeBack.applied(ready.committedEntries.length, appliedBytes);
+    if (this.#node.leader !== 0) this.#search.end();
+    if (ready.softState?.role === 'leader' && this.#inheritsWork) this.#host.pokeLoops();
+    if (ready.wantedSnapshot !== undefined) this.transfer.receive(ready.wantedSnapshot.from);
+  }
+
+  /** The last leader may have stopped before its notification, or the first location is lost with the loops' timers. */
+  get #inheritsWork(): boolean {
+    const { id, hasTimers } = this.#host;
+    return this.state.hasWork() || (hasTimers && this.#isSpread && !this.#prefers(id));
+  }
+
+  #stateOf(storage: Storage): StateMachine {
+    return new StateMachine(storage, this.#format, (write) => this.#host.transaction(write), this.#host.memory);
+  }
+
+  #transferOwner(): TransferOwner {
+    return {
+      node: this.#node,
+      storage: () => this.#storage,
+      head: () => {
+        this.#writeBack.flush();
+        this.state.pinned = true;
+        const { membership, highestId } = this.#log;
+        const scalars = { ...this.state.scalars };
+        const index = scalars.applied;
+        const skips = this.#host.writeCount.skips;
+        return { index, term: this.#log.term(index)!, membership, highestId, scalars, skips };
+      },
+      idle: async () => {
+        while (this.#busy && !this.#stopped) await this.#running;
+      },
+      replace: (head, install) => this.#replace(head, install),
+      fail: (error) => this.#host.fail(error),
+    };
+  }
+
+  #core(): Core {
+    return {
+      node: this.#node,
+      log: this.#log,
+      transfer: this.transfer,
+      now: () => this.#host.now(),
+      random: () => this.#host.random(),
+      state: () => this.state,
+      findLeader: (suspect) => this.#findLeader(suspect),
+      propose: (kind, payload, now) => void this.#node.propose(this.#encode(kind, payload), now),
+      touch: (now) => {
+        this.#activeAt = now;
+      },
+      turnSoon: () => this.#turnSoon(),
+      arm: () => this.#arm(),
+    };
+  }
+
+  /** Takes another replica's state for its own. Watchers go on elsewhere; what waits here is given up. */
+  #replace(head: StateHead, install: () => Storage): void {
+    this.#host.orphaned();
+    this.#host.transaction(() => {
+      this.#storage = install();
+      this.#log.install(head, head.highestId);
+      if (head.skips !== undefined) this.#host.writeCount.inherit(head.skips);
+    });
+    this.state = this.#stateOf(this.#storage);
+    this.hub = new Hub(this.state, this.#sink);
+    this.layout.invalidate();
+    this.#housekeeping.inherited();
+    this.#writeBack.inherited();
+    this.#proposer.giveUp();
+    this.#node.restore(head, this.#host.now());
+    this.reading.applied(this.#host.now());
+    this.turn();
+  }
+
+  /** Gives up all that waits, and does nothing from now on. What was proposed may still commit, through other replicas. */
+  stop(): void {
+    this.#stopped = true;
+    this.#busy = true;
+    this.#proposer.stop();
+    this.reading.stop();
+    this.#writeBack.stop();
+    this.tailView.release();
+    this.#log.cache.clear();
+    this.#search.end();
+  }
+
+  /**
+   * Applies entries; a membership that they bring is written at once, together with how far they are applied. Returns
+   * their size, with that of the stored records that they replace.
+   */
+  #apply(entries: readonly Entry[], membership: Members | undefined): number {
+    if (entries.length === 0) return 0;
+    const compacted = this.state.scalars.compacted;
+    const { state } = this;
+    for (const entry of entries) {
+      const { advancedTo } = state;
+      const outcome = state.apply(entry.index, entry.type === 'normal' ? entry.data : NO_DATA);
+      this.#proposer.applied(entry, outcome);
+      if (state.advancedTo !== advancedTo) this.#host.writeCount.skipped(state.advancedFrom, state.advancedTo);
+    }
+    if (membership !== undefined) {
+      this.#host.transaction(() => {
+        this.#log.setMembership(membership);
+        this.state.flush();
+      });
+    }
+    this.#host.followLog(state.scalars.time);
+    const changes = this.state.takeFresh();
+    this.layout.applied(changes);
+    this.#writeBack.changed(changes);
+    this.hub.publish(changes);
+    const { compacted: compactedNow } = this.state.scalars;
+    if (compactedNow > compacted) this.hub.progressBelow(compactedNow);
+    if (changes.length > 0) {
+      const bytes = changes.reduce((sum, { version }) => sum + version.record.length, 0);
+      this.#housekeeping.grown(bytes);
+      this.reading.applied(this.#host.now());
+    }
+    if (this.state.takeWork() && this.#node.isLeader) this.#host.pokeLoops();
+    let replacedBytes = 0;
+    for (const { replaced } of changes)
+      if (replaced !== undefined && replaced.revision <= state.storedRevision) replacedBytes += replaced.record.length;
+    return entries.reduce((sum, { data }) => sum + data.length, replacedBytes);
+  }
+
+  /** Waits a moment for a leader where none is known, the suspect aside. */
+  async #findLeader(suspect: number): Promise<void> {
+    if (this.#stopped) throw new Refusal('unavailable');
+    const now = this.#host.now();
+    const found = this.#search.find(suspect, now);
+    if (found === undefined) return;
+    this.#activeAt = now;
+    this.#arm();
+    await found;
+    if (this.#stopped) throw new Refusal('unavailable');
+  }
+
+  /** Makes an entry as all members read it. */
+  #encode(kind: number, payload: Uint8Array): Uint8Array {
+    return encodeEntry(kind, this.#logTime(), payload, this.state.scalars.level);
+  }
+
+  #logTime(): number {
+    return Math.max(this.#host.now(), this.state.scalars.time);
+  }
+
+  /** When a leader that nobody asks anything should try to fall silent; it may have to wait for a follower that is away. */
+  #quietAt(): number {
+    return Math.max(this.#activeAt, this.#triedRestAt) + QUIET_MS;
+  }
+
+  #rest(now: number): void {
+    this.#triedRestAt = now;
+    this.#keepHouse(now);
+    const waiting = this.#proposer.pending || this.reading.pending;
+    if (!waiting) this.#node.quiesce();
+  }
+
+  /** Sets the timer for whatever comes first; sleeps when nothing will. */
+  #arm(): void {
+    const now = this.#host.now();
+    let next = earliest(this.#node.nextDeadline(), this.#writeBack.deadline(now));
+    next = earliest(next, earliest(this.reading.deadline, this.#search.deadline));
+    next = earliest(next, earliest(this.#indexBuilder.deadline, this.#proposer.deadline));
+    if (this.#node.isLeader && !this.#node.isQuiescent)
+      next = earliest(next, Math.min(this.#housekeeping.deadline, this.#quietAt()));
+    this.#host.setTimer(next);
+    this.#asleep = next === undefined;
+    this.hub.catchUp(now, this.#asleep);
+    if (next !== undefined) return;
+    this.#log.cache.clear();
+    const point = this.#isSpread ? this.#node.takeResumePoint() : undefined;
+    if (point !== undefined) this.#host.resume.save({ ...point, pairs: this.pairing.followsActive });
+    this.#host.sleep(this.#node.isLeader ? leaderAlarm(this.#host, this.state, this.#housekeeping) : undefined);
+  }
+
+  /** Whether the control loops may have something to do. */
+  get hasWork(): boolean {
+    return this.state.hasWork() && !isSuspended(this.state);
+  }
+}

@@ -1,0 +1,34 @@
+import { OPERATIONS } from '../../../src/protocol/operations.ts';
+import type { Host } from './host.ts';
+import { Refusal } from './rejection.ts';
+
+const MAX_BYTES = 4 << 20;
+/** What a call counts as at least, which bounds their number. */
+const CALL_BYTES = 64 << 10;
+/** A list's response passes through here too. */
+const LIST_BYTES = 512 << 10;
+
+/** Passes calls on to the leader. When that is only overloaded, every Worker's retry arrives here. */
+export class Forwarder {
+  readonly #host: Pick<Host, 'forward' | 'memory'>;
+  #bytes = 0;
+
+  constructor(host: Pick<Host, 'forward' | 'memory'>) {
+    this.#host = host;
+  }
+
+  get isFull(): boolean {
+    return this.#bytes >= MAX_BYTES;
+  }
+
+  async send(leader: number, body: Uint8Array, timeoutMs: number, operation: string): Promise<Uint8Array> {
+    const bytes = Math.max(body.length, operation === OPERATIONS.list.name ? LIST_BYTES : CALL_BYTES);
+    const charged = this.#host.memory.charge(2 * body.length);
+    this.#bytes += bytes;
+    const response = await this.#host.forward(leader, body, timeoutMs, operation).catch(() => undefined);
+    this.#bytes -= bytes;
+    charged.release();
+    if (response === undefined) throw new Refusal('unknown');
+    return response;
+  }
+}

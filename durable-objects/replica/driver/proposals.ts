@@ -1,0 +1,80 @@
+import { type BatchCommand, type Command, type Format, levelOf } from '../../../src/protocol/commands.ts';
+import { fitsRow, MAX_PROPOSAL_BYTES, ROW_PART_BYTES } from '../../../src/protocol/sizes.ts';
+import type { Outcome } from '../../keyspace/state.ts';
+import type { Entry } from '../../raft/types.ts';
+import { Refusal } from './rejection.ts';
+
+/** Proposals that may wait for their commit at once; more are refused as `overloaded`, and never get into the log. */
+const MAX_PROPOSALS = 4_096;
+
+interface Proposal {
+  term: number;
+  /** The keys that it writes. */
+  keys: readonly string[];
+  resolve: (outcome: Outcome) => void;
+  reject: (reason: Refusal) => void;
+}
+
+/** Entries that this replica put into its log as leader, until they are applied. */
+export class Proposals {
+  readonly #waiting = new Map<number, Proposal>();
+
+  get pending(): boolean {
+    return this.#waiting.size > 0;
+  }
+
+  get full(): boolean {
+    return this.#waiting.size >= MAX_PROPOSALS;
+  }
+
+  /** The keys that the unapplied entries write. */
+  get keys(): string[] {
+    return [...this.#waiting.values()].flatMap(({ keys }) => keys);
+  }
+
+  /** Resolves with what becomes of the entry at an index; refused as `notLeader` when another took its place. */
+  add(index: number, term: number, keys: readonly string[] = []): Promise<Outcome> {
+    // An index repeats when this replica leads again after its log was truncated. Another replica may hold the old entry.
+    this.#waiting.get(index)?.reject(new Refusal('unknown'));
+    return new Promise((resolve, reject) => {
+      this.#waiting.set(index, { term, keys, resolve, reject });
+    });
+  }
+
+  /** An entry has been applied. */
+  applied({ index, term }: Entry, outcome: Outcome | undefined): void {
+    const proposal = this.#waiting.get(index);
+    if (proposal === undefined) return;
+    this.#waiting.delete(index);
+    if (proposal.term === term && outcome !== undefined) proposal.resolve(outcome);
+    else proposal.reject(new Refusal('notLeader'));
+  }
+
+  /** Nothing more is heard of any: they may commit yet, through other replicas. */
+  giveUp(): void {
+    for (const { reject } of this.#waiting.values()) reject(new Refusal('unknown'));
+    this.#waiting.clear();
+  }
+}
+
+/**
+ * The keys of a batch's conditions, and the level it needs. Refuses a payload that cannot be decoded: it must not get into the
+ * log, where it would stop every replica.
+ */
+export function inspectBatch(
+  entry: Uint8Array,
+  format: Format,
+): { keys: string[]; level: number; command: BatchCommand } {
+  if (entry.length > MAX_PROPOSAL_BYTES) throw new Refusal('tooLarge');
+  let command: Command;
+  try {
+    command = format.decode(entry);
+  } catch {
+    throw new Refusal('malformed');
+  }
+  if (command.kind !== 'batch' || command.riders !== undefined) throw new Refusal('malformed');
+  const isStorable = (each: (typeof command.operations)[number]): boolean =>
+    each.type !== 'put' || fitsRow(each.key, each.body, each.work);
+  if (entry.length > ROW_PART_BYTES / 2 && !command.operations.every(isStorable)) throw new Refusal('tooLarge');
+  return { keys: command.conditions.map(({ key }) => key), level: levelOf(command), command };
+}

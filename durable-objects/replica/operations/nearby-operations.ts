@@ -1,0 +1,69 @@
+import type { Consistency } from '../../../src/protocol/keyspace.ts';
+import type { ProposalOutcome, ProposalReply } from '../../../src/protocol/messages.ts';
+import { decodeProposalHead } from '../../../src/protocol/nearby.ts';
+import type { Outcome } from '../../keyspace/state.ts';
+import { requireOpen } from '../driver/closed.ts';
+import type { Driver } from '../driver/driver.ts';
+import { isUnchanged } from '../driver/preconditions.ts';
+import { Refusal } from '../driver/rejection.ts';
+import type { Handlers } from './dispatch.ts';
+
+/** A follower's response would be a second copy of larger records in the Worker. */
+const MAX_OUTCOME_BYTES = 256 << 10;
+
+/** Refuses at once what the leader would serve as fast, or what this follower is behind for. */
+async function readable(driver: Driver, consistency: Consistency): Promise<void> {
+  const isBehind = 'revision' in consistency && consistency.revision > driver.state.scalars.revision;
+  if (isBehind || !driver.pairing.followsActive) throw new Refusal('notLeader');
+  if (consistency.type === 'linearizable') await driver.reading.readable(consistency, 0);
+  requireOpen(driver);
+}
+
+export const NEARBY_HANDLERS: Handlers<Driver, 'nearbyGet' | 'nearbyList' | 'nearbyPolicy' | 'outcome' | 'proposeIf'> =
+  {
+    async nearbyGet(driver, { consistency, keys, maxBytes }) {
+      await readable(driver, consistency);
+      return driver.readServer.get(keys, maxBytes);
+    },
+    async nearbyList(driver, request) {
+      await readable(driver, request.consistency);
+      return driver.readServer.list(request);
+    },
+    async nearbyPolicy(driver, after) {
+      await readable(driver, { type: 'linearizable' });
+      return driver.readServer.policy(after);
+    },
+    async outcome(driver, head) {
+      if (!driver.pairing.followsActive) throw new Refusal('notLeader');
+      const applied = await driver.outcomeOf(head);
+      if (applied.type === 'expired' || sizeOf(applied) > MAX_OUTCOME_BYTES) throw new Refusal('unavailable');
+      return proposeResponse(driver, applied);
+    },
+    async proposeIf(driver, { preconditions, proposal }, suspect) {
+      await driver.reading.readable({ type: 'leader' }, suspect);
+      await driver.reading.pendingWrites.of(preconditions.map(({ key }) => key));
+      if (!driver.isLeader) throw new Refusal('notLeader');
+      // A retry gets its first outcome, even if the write itself has changed what it read.
+      const isRetry = proposal.length > 0 && driver.state.mayHaveDecided(decodeProposalHead(proposal).id);
+      const unmet = isRetry ? -1 : preconditions.findIndex((each) => !isUnchanged(driver.state, each));
+      if (unmet >= 0) throw new Refusal('stale', unmet);
+      if (proposal.length === 0) return proposeResponse(driver, { type: 'done', revisions: [], previous: [] });
+      return proposeResponse(driver, await driver.propose(proposal, suspect));
+    },
+  };
+
+function encodable(outcome: Outcome): ProposalOutcome {
+  if (outcome.type === 'done') return { ...outcome, previous: outcome.previous.map((version) => version?.record) };
+  if (outcome.type === 'failed') return { ...outcome, current: outcome.current?.record };
+  return outcome;
+}
+
+export const proposeResponse = ({ state }: Driver, outcome: Outcome): ProposalReply => ({
+  policy: state.scalars.policy,
+  outcome: encodable(outcome),
+});
+
+function sizeOf(applied: Outcome): number {
+  const versions = applied.type === 'done' ? applied.previous : applied.type === 'failed' ? [applied.current] : [];
+  return versions.reduce((sum, version) => sum + (version?.record.length ?? 0), 0);
+}

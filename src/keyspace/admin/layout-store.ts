@@ -1,0 +1,38 @@
+import { atRevision } from '../../protocol/at-revision.ts';
+import { putJson, readJson } from '../../protocol/json-record.ts';
+import type { Keyspace, Operation } from '../../protocol/keyspace.ts';
+import { LAYOUT_KEY, type Layout } from '../../protocol/layout.ts';
+import type { Location } from '../../protocol/placement.ts';
+
+export const putLayout = (layout: Layout): Operation => putJson(LAYOUT_KEY, layout);
+
+/** Reads and changes the {@link Layout} record of one shard. */
+export class LayoutStore {
+  readonly #shard: Keyspace;
+
+  constructor(shard: Keyspace) {
+    this.#shard = shard;
+  }
+
+  /** Reads with a quorum, which also wakes the group. */
+  read(): Promise<Layout | undefined> {
+    return this.update((layout) => layout);
+  }
+
+  /** Stores the result of `change` if it differs, retrying on conflict. */
+  async update<T extends Layout | undefined>(change: (layout: Layout | undefined) => T): Promise<T> {
+    const key = LAYOUT_KEY;
+    for (;;) {
+      const { value: before, revision } = (await readJson<Layout>(this.#shard, key)) ?? {};
+      const after = change(before);
+      if (after === undefined || JSON.stringify(after) === JSON.stringify(before)) return after;
+      const condition = atRevision(key, revision);
+      if ((await this.#shard.propose({ conditions: [condition], operations: [putLayout(after)] })).ok) return after;
+    }
+  }
+
+  /** Records the location of a new id in an existing layout, unless the id already has one. */
+  assign(id: number, location: Location): Promise<Layout | undefined> {
+    return this.update((layout) => layout && { ...layout, locations: { [id]: location, ...layout.locations } });
+  }
+}

@@ -1,0 +1,42 @@
+/** Creates, finds and erases the Raft groups of shards beside `main`. */
+
+import type { Bindings } from '../../protocol/bindings.ts';
+import { firstLayout } from '../../protocol/layout.ts';
+import { Client } from '../client/client.ts';
+import { purgeShard } from '../routing/purge.ts';
+import { routeTo } from '../routing/route.ts';
+import type { ShardRef } from '../routing/tenant-routes.ts';
+import { WORKER } from '../shared/dependencies.ts';
+import { peekIdentities, withFounders } from './founders.ts';
+import { LayoutStore } from './layout-store.ts';
+
+export type SideRef = ShardRef & { shard: string };
+
+/** What is at a group's first ids. One of a purged group may be left, if that purge failed. */
+export interface Sighting {
+  state: 'unused' | 'used' | 'purged';
+  unreachable: number[];
+}
+
+export interface SideGroups {
+  look(ref: SideRef): Promise<Sighting>;
+  /** Returns the founders, which are a majority of the members. Idempotent. */
+  found(ref: SideRef): Promise<readonly number[]>;
+  purge(ref: SideRef, lost: readonly number[]): Promise<unknown>;
+}
+
+export const sideGroups = (env: Bindings): SideGroups => ({
+  async look(ref) {
+    const seen = await peekIdentities(env, ref);
+    const isPurged = seen.some((one) => one?.tombstone && !one.tombstone.forwarding);
+    const unreachable = ref.members.filter((_, i) => seen[i] === undefined);
+    return { state: isPurged ? 'purged' : seen.some(Boolean) ? 'used' : 'unused', unreachable };
+  },
+  async found(ref) {
+    const { uid, shard, members, placement } = await withFounders(env, ref);
+    const route = routeTo(env, uid, shard, members, { placement, cluster: ref.name });
+    await new LayoutStore(new Client(route, WORKER)).update((layout) => layout ?? firstLayout(placement));
+    return members;
+  },
+  purge: (ref, lost) => purgeShard(env, ref, lost),
+});

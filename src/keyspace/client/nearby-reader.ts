@@ -1,0 +1,77 @@
+import type { Consistency, GetResult, ListRequest, PolicyChanges, Revision } from '../../protocol/keyspace.ts';
+import type { GetRequest, ListResponse } from '../../protocol/messages.ts';
+import { OPERATIONS, type ReplicaOperation } from '../../protocol/operations.ts';
+import { nearbyFollower, readNearby } from '../routing/nearby.ts';
+import type { Route } from '../routing/route.ts';
+
+const MAX_TURNS = 256;
+
+/** Undefined, at once or later, if the read goes the usual way. */
+type Served<Result> = Promise<Result | undefined> | undefined;
+
+/** Decides which of a client's reads a nearby follower may serve. */
+export class NearbyReader {
+  readonly #route: Route;
+  readonly #now: () => number;
+  readonly #passive: boolean;
+  /** Keys whose turn this isolate holds. A confirmed read gives it back, so that has to reach the leader. */
+  readonly #turns = new Set<string>();
+
+  constructor(route: Route, now: () => number, passive: boolean) {
+    this.#route = route;
+    this.#now = now;
+    this.#passive = passive;
+  }
+
+  get(request: GetRequest): Served<GetResult> {
+    const { keys, consistency } = request;
+    if (consistency.type === 'linearizable' && this.endTurns(keys)) return undefined;
+    if (this.#passive && 'nearby' in consistency) return this.#ask(OPERATIONS.passiveGet, request);
+    return this.#read(OPERATIONS.nearbyGet, request);
+  }
+
+  list(request: ListRequest): Served<ListResponse> {
+    if (this.#passive && request.consistency.type === 'exact') return this.#ask(OPERATIONS.passiveList, request);
+    return this.#read(OPERATIONS.nearbyList, request);
+  }
+
+  /** A passive read wants either the policy that a response has named, or the leader's. */
+  async policyChanges(after: Revision): Promise<PolicyChanges | undefined> {
+    const { policySeen } = this.#route.memory;
+    if (this.#passive && after >= policySeen) return undefined;
+    const changes = await this.#ask(this.#passive ? OPERATIONS.passivePolicy : OPERATIONS.nearbyPolicy, after);
+    return changes && (!this.#passive || changes.revision >= policySeen) ? changes : undefined;
+  }
+
+  /** The leader is asked for a turn. */
+  noteTurn(key: string): void {
+    if (this.#turns.size >= MAX_TURNS) this.#turns.clear();
+    if (this.#route.multiRegion) this.#turns.add(key);
+  }
+
+  /** Returns whether this isolate held a turn on one of the keys. */
+  endTurns(keys: readonly string[]): boolean {
+    return this.#turns.size > 0 && keys.filter((key) => this.#turns.delete(key)).length > 0;
+  }
+
+  #read<Request extends { consistency: Consistency }, Result>(
+    operation: ReplicaOperation<Request, Result>,
+    request: Request,
+  ): Served<Result> {
+    const { consistency } = request;
+    if (this.#passive) return undefined;
+    if (consistency.type === 'linearizable' || (consistency.type === 'notOlderThan' && consistency.nearby))
+      return this.#ask(operation, request);
+    if (consistency.type !== 'leader' && consistency.type !== 'turn') return undefined;
+    if (!consistency.nearby && !consistency.remembered) return undefined;
+    return this.#ask(operation, {
+      ...request,
+      consistency: { type: 'notOlderThan', revision: this.#route.memory.seen },
+    });
+  }
+
+  #ask<Request, Result>(operation: ReplicaOperation<Request, Result>, request: Request): Served<Result> {
+    const follower = nearbyFollower(this.#route, this.#now());
+    return follower === undefined ? undefined : readNearby(this.#route, follower, operation, request, this.#now);
+  }
+}

@@ -1,0 +1,17 @@
+import { OPERATIONS } from '../../protocol/operations.ts';
+import type { SeatClaim } from '../../protocol/seats.ts';
+import { type Route, tryCall } from '../routing/route.ts';
+
+const CALL_MS = 1_000;
+
+/** Asks the leader of a shard for seats under an isolate's name; undefined where it cannot say. */
+export async function claimSeats(
+  route: Route,
+  isolate: string,
+  claims: readonly SeatClaim[],
+): Promise<readonly number[] | undefined> {
+  const { leader } = route.memory;
+  const response =
+    leader === 0 ? undefined : await tryCall(route, leader, OPERATIONS.seats, { isolate, claims }, CALL_MS);
+  return response?.status === 'ok' ? response.result() : undefined;
+}

@@ -1,0 +1,214 @@
+import {
+  FutureRevisionError,
+  OverloadedError,
+  UnavailableError,
+  type WatchEvent,
+  type WatchRequest,
+  type WatchStream,
+} from '../../protocol/keyspace.ts';
+import { isOverloaded } from '../../protocol/platform-errors.ts';
+import { decodeFrame, encodeControl, WATCH_WINDOW, type WatchStart } from '../../protocol/watch.ts';
+import { backoff } from '../../util/delay.ts';
+import { settledElsewhere } from '../../util/settled-elsewhere.ts';
+import { locateReplicas } from '../routing/nearest.ts';
+import type { Route } from '../routing/route.ts';
+import { findGroup, lossOf } from '../routing/search.ts';
+import { followTombstone } from '../routing/tombstone.ts';
+import type { Surroundings } from '../shared/dependencies.ts';
+import { Freshness } from './freshness.ts';
+import { WatchInbox } from './watch-inbox.ts';
+import { DialError, dialWatch, type SocketListener, type WatchSocket } from './watch-socket.ts';
+
+/** How long a first dial may try the replicas, and a lost watch to find another. */
+const OPEN_MS = 8_000;
+const RESUME_MS = 30_000;
+const MAX_BACKOFF_MS = 1_000;
+/** Credit is given back in portions, since each costs a message. */
+const CREDIT_PORTION = WATCH_WINDOW / 5;
+
+/**
+ * Opens a watch on some replica that is as fresh as asked. Throws FutureRevisionError or UnavailableError; afterwards the
+ * loss of the replica is made good elsewhere without the reader's noticing.
+ */
+export async function openWatch(
+  route: Route,
+  surroundings: Surroundings,
+  request: WatchRequest,
+  signal: AbortSignal,
+): Promise<WatchStream> {
+  const watch = new ReplicaWatch(route, surroundings, request, signal);
+  try {
+    await watch.connect(surroundings.now() + OPEN_MS * route.timeoutScale);
+  } catch (error) {
+    watch.close();
+    throw error;
+  }
+  return watch;
+}
+
+class ReplicaWatch implements WatchStream, SocketListener {
+  readonly #route: Route;
+  readonly #surroundings: Surroundings;
+  readonly #request: WatchRequest;
+  readonly #signal: AbortSignal;
+  readonly #inbox: WatchInbox;
+  /** What follows the last event that the reader was given. */
+  #start: WatchStart;
+  #socket: WatchSocket | undefined;
+  /** Bytes that the reader was given and the replica has no credit for yet. */
+  #owed = 0;
+  /** The replica that was dialled last, and when. */
+  #replica = 0;
+  #dialledAt = 0;
+  #ended = false;
+  #wantsProgress = false;
+  #wakeReader: (() => void) | undefined;
+
+  constructor(route: Route, surroundings: Surroundings, request: WatchRequest, signal: AbortSignal) {
+    this.#route = route;
+    this.#surroundings = surroundings;
+    this.#request = request;
+    this.#start = request.start;
+    this.#signal = signal;
+    this.#inbox = new WatchInbox(route.memory.budget);
+    signal.addEventListener('abort', this.close);
+    if (signal.aborted) this.close();
+  }
+
+  async next(): Promise<WatchEvent[] | undefined> {
+    const inbox = this.#inbox;
+    inbox.consumed();
+    if (this.#owed >= CREDIT_PORTION && (!inbox.isBusy || inbox.tryExpect())) this.#giveCredit();
+    while (inbox.isEmpty && !this.#ended) await this.#more();
+    return this.#ended ? undefined : inbox.take().flatMap((frame) => this.#read(frame));
+  }
+
+  progress(): void {
+    this.#wantsProgress = true;
+    this.#socket?.send(encodeControl({ type: 'progress' }));
+  }
+
+  readonly close = (): void => {
+    this.#ended = true;
+    this.#signal.removeEventListener('abort', this.close);
+    this.#inbox.close();
+    this.lost();
+  };
+
+  started(socket: WatchSocket, revision: number): void {
+    this.#socket = socket;
+    this.#owed = 0;
+    if (this.#start.type === 'now') this.#start = { type: 'after', revision };
+    if (this.#start.type === 'initial') this.#start = { type: 'state', revision, after: '' };
+    if (this.#ended) this.lost();
+    else if (this.#wantsProgress) this.progress();
+  }
+
+  received(frame: Uint8Array): void {
+    this.#inbox.push(frame);
+    if (this.#inbox.hasGap) this.lost();
+    else this.#wakeReader?.();
+  }
+
+  /** The reader dials again when it has emptied the inbox, so a client that does not read causes no traffic. */
+  lost(): void {
+    this.#socket?.close();
+    this.#socket = undefined;
+    this.#wakeReader?.();
+  }
+
+  /** A resumed watch needs a quorum, so a replica that is cut off cannot serve it again. */
+  verify(socket: WatchSocket): void {
+    const route = this.#route;
+    const leave = (isStale: boolean): void => {
+      if (!isStale || this.#socket !== socket) return;
+      route.failed(this.#replica, this.#surroundings.now());
+      this.lost();
+    };
+    Freshness.of(route)
+      .isStale(route, this.#surroundings, this.#replica, this.#dialledAt)
+      .then(leave, () => leave(true));
+  }
+
+  /** Dials replicas until one serves the watch. */
+  async connect(deadline: number): Promise<void> {
+    const { now, random, sleep } = this.#surroundings;
+    if (this.#route.multiRegion) await locateReplicas(this.#route, now);
+    let order = this.#route.spread(now(), random);
+    for (let failures = 0; !this.#ended; failures++) {
+      [this.#replica, this.#dialledAt] = [order[failures % order.length]!, now()];
+      try {
+        await dialWatch(this.#route, this.#replica, { ...this.#request, start: this.#start }, this, now);
+        return;
+      } catch (error) {
+        if (isOverloaded(error) || (error instanceof DialError && error.status === 'overloaded')) {
+          order.splice(failures-- % order.length, 1);
+          if (order.length === 0) throw new OverloadedError('the shard is overloaded', { cause: error });
+          continue;
+        }
+        const { status, revision, response } = error instanceof DialError ? error : new DialError('unavailable');
+        if (response !== undefined && followTombstone(this.#route, response)) order = this.#route.spread(now(), random);
+        else if (status === 'notReplica' && !(await findGroup(this.#route, now()))) {
+          this.#route.failed(order[failures % order.length]!, now());
+          const { members } = this.#route;
+          await this.#route.learn(now());
+          if (this.#route.members !== members) order = this.#route.spread(now(), random);
+        }
+        const exhausted = now() >= deadline && failures > 0;
+        // Who asks for a state is told after one replica has waited for it, as with a list; who goes on may find it elsewhere.
+        const asked = this.#start.type === 'initial' ? 1 : order.length;
+        if (status === 'future' && (exhausted || failures + 1 >= asked)) {
+          const wanted = 'revision' in this.#start ? this.#start.revision : revision;
+          throw new FutureRevisionError(wanted, revision);
+        }
+        if (status === 'malformed') throw new TypeError('the replica could not read the watch', { cause: error });
+        if (exhausted)
+          throw (
+            lossOf(this.#route, now()) ?? new UnavailableError('no replica could serve the watch', { cause: error })
+          );
+        const ceiling = backoff(20, failures, MAX_BACKOFF_MS);
+        await sleep(random() * ceiling);
+      }
+    }
+  }
+
+  /** Waits for whatever keeps the inbox empty: a socket, memory for a window, or the replica. */
+  #more(): Promise<void> {
+    if (this.#socket === undefined || this.#inbox.hasGap) return this.#reconnect().catch(this.close);
+    if (this.#owed >= WATCH_WINDOW) return this.#inbox.expect().then(() => this.#giveCredit());
+    const { promise, resolve } = settledElsewhere();
+    this.#wakeReader = resolve;
+    return promise;
+  }
+
+  async #reconnect(): Promise<void> {
+    this.lost();
+    if (this.#inbox.hasGap) await this.#inbox.expect();
+    this.#inbox.hasGap = false;
+    const now = this.#surroundings.now();
+    await this.connect(Math.min(now + RESUME_MS, Freshness.of(this.#route).searchDeadline(now)));
+  }
+
+  #giveCredit(): void {
+    this.#socket?.send(encodeControl({ type: 'credit', bytes: this.#owed }));
+    this.#owed = 0;
+    // If the replica has nothing more, its response frees the reserved window.
+    if (this.#inbox.isBusy && this.#start.type === 'after' && !this.#wantsProgress) this.progress();
+  }
+
+  /** Decodes a frame and moves the point from which a lost watch would go on. */
+  #read(bytes: Uint8Array): WatchEvent[] {
+    const frame = decodeFrame(bytes);
+    this.#owed += bytes.length;
+    if (frame.type === 'started') return [];
+    if (frame.type === 'state') {
+      const last = frame.events.at(-1);
+      if (last !== undefined && 'record' in last) {
+        this.#start = { type: 'state', revision: frame.revision, after: last.record.key };
+      }
+    } else this.#start = { type: 'after', revision: frame.type === 'events' ? frame.through : frame.revision };
+    if (frame.type === 'progress') this.#wantsProgress = false;
+    if (frame.type === 'compacted') this.close();
+    return 'events' in frame ? frame.events : [{ type: frame.type, revision: frame.revision }];
+  }
+}

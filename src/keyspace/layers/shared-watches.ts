@@ -1,0 +1,287 @@
+import {
+  CompactedError,
+  type Consistency,
+  type Keyspace,
+  type ListPage,
+  type Revision,
+  type WatchEvent,
+  type WatchRequest,
+  type WatchStream,
+} from '../../protocol/keyspace.ts';
+import { settledElsewhere } from '../../util/settled-elsewhere.ts';
+import { type Pages, pagesOf } from '../shared/pages.ts';
+import { type Feed, type FeedEnd, type FeedSurroundings, type Follower, revisionOf } from './feed.ts';
+import { above, type ChangeEvent } from './feed-log.ts';
+import type { Feeds } from './feeds.ts';
+
+/** How often a watch gives a sign of life, and looks for one. */
+const BEAT_MS = 10_000;
+/** Position of a watch that is still shown the state. */
+const NOWHERE = -1;
+
+/** Where a watch that is not shared reads. */
+interface Source {
+  keyspace: Pick<Keyspace, 'get' | 'watch'>;
+  lists: Pick<Keyspace, 'list'>;
+}
+
+/**
+ * A keyspace in which the watches of an isolate that want the same events share one stream from the replicas (see
+ * {@link Feed}). Each is ordered, complete and at its own reader's pace as if it were alone: a state that it begins with is
+ * read by a list, and what a feed no longer has is read by a stream of its own.
+ */
+export class SharedWatches implements Pick<Keyspace, 'watch'> {
+  readonly #source: Source;
+  readonly #feeds: Feeds;
+  readonly #surroundings: FeedSurroundings;
+
+  constructor(keyspace: Source['keyspace'], lists: Source['lists'], feeds: Feeds, surroundings: FeedSurroundings) {
+    this.#source = { keyspace, lists };
+    this.#feeds = feeds;
+    this.#surroundings = surroundings;
+  }
+
+  /** As {@link Keyspace.watch}. */
+  async watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
+    const watch = new SharedWatch(this.#source, this.#feeds, this.#surroundings, request, signal);
+    try {
+      await watch.begin();
+    } catch (error) {
+      watch.close();
+      throw error;
+    }
+    return watch;
+  }
+}
+
+class SharedWatch implements WatchStream, Follower {
+  readonly #source: Source;
+  readonly #feeds: Feeds;
+  readonly #surroundings: FeedSurroundings;
+  readonly #request: WatchRequest;
+  readonly #signal: AbortSignal;
+  key: string | undefined;
+  #position: Revision = NOWHERE;
+  /** Whether the position was the present a moment ago. */
+  #isRecent = false;
+  /** The rest of the initial state, where a list reads it. */
+  #pages: Pages | undefined;
+  /** A stream of its own, for what no feed has. */
+  #own: WatchStream | undefined;
+  #feed: Feed | undefined;
+  /** Events that the reader is about to take. */
+  #handed: WatchEvent[] | undefined;
+  /** The last revision that the reader got from a feed, and the feed's count of progress reports by then. */
+  #reported: Revision = NOWHERE;
+  #progressCount = 0;
+  #wantsProgress = false;
+  #closed = false;
+  #wakeReader: (() => void) | undefined;
+  #passBy: ((events: WatchEvent[]) => boolean) | undefined;
+  #beat: ReturnType<typeof setInterval> | undefined;
+
+  constructor(
+    source: Source,
+    feeds: Feeds,
+    surroundings: FeedSurroundings,
+    request: WatchRequest,
+    signal: AbortSignal,
+  ) {
+    this.#source = source;
+    this.#feeds = feeds;
+    this.#surroundings = surroundings;
+    this.#request = request;
+    this.#signal = signal;
+    signal.addEventListener('abort', () => this.close(), { once: true });
+    if (signal.aborted) this.close();
+  }
+
+  /** Reads what it begins with. Throws as {@link Keyspace.watch} does. */
+  async begin(): Promise<void> {
+    const { start } = this.#request;
+    if (start.type === 'after') this.#position = start.revision;
+    if (this.#closed || this.#canFollow()) return;
+    if (start.type === 'after' || this.#feeds.find(this.#request) === undefined) await this.#openOwn(start);
+    else if (start.type === 'initial') await this.#list(start.consistency);
+    else this.#standAt((await this.#source.keyspace.get([], start.consistency)).revision);
+  }
+
+  async next(): Promise<WatchEvent[] | undefined> {
+    while (!this.#closed && this.#handed === undefined) await this.#advance();
+    const events = this.#handed;
+    this.#handed = undefined;
+    if (events?.at(-1)?.type === 'compacted') this.close();
+    return events;
+  }
+
+  offer(take: (events: WatchEvent[]) => boolean): void {
+    this.#passBy = take;
+  }
+
+  progress(): void {
+    if (this.#own !== undefined) this.#own.progress();
+    else if (this.#feed !== undefined) this.#feed.progress();
+    else this.#wantsProgress = true;
+  }
+
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    clearInterval(this.#beat);
+    this.#own?.close();
+    this.#pages?.close();
+    this.#leave();
+    this.#handed = undefined;
+    this.#wakeReader?.();
+  }
+
+  take(batch: ChangeEvent[], many: boolean): boolean {
+    const events = above(batch, this.#position);
+    if (events.length === 0) return false;
+    this.#position = this.#reported = events.at(-1)!.record.modRevision;
+    if (many && this.#passBy?.(events)) return false;
+    this.#handed = events;
+    return true;
+  }
+
+  wake(revision: Revision): void {
+    this.#position = Math.max(this.#position, revision);
+    this.#wakeReader?.();
+  }
+
+  /** One step toward the next events. */
+  #advance(): Promise<void> | undefined {
+    if (this.#pages !== undefined) return this.#nextPage(this.#pages);
+    if (this.#feed !== undefined) return this.#follow(this.#feed);
+    return this.#canFollow() ? this.#follow(this.#join()) : this.#readOn();
+  }
+
+  async #list(consistency: Consistency): Promise<void> {
+    const { prefix, selector } = this.#request;
+    const request = { prefix, limit: 0, consistency, ...(selector && { selector }) };
+    this.#pages = pagesOf(this.#source.lists, request, { signal: this.#signal, budget: this.#feeds.budget });
+    await this.#nextPage(this.#pages);
+  }
+
+  async #nextPage(pages: Pages): Promise<void> {
+    try {
+      const { value: page } = await pages.next();
+      if (page === undefined) this.#pages = undefined;
+      else this.#handPage(page);
+    } catch (error) {
+      if (error instanceof CompactedError) this.#handed = [{ type: 'compacted', revision: error.compacted }];
+      else if (!this.#closed) throw error;
+    }
+  }
+
+  #handPage({ records, revision, more }: ListPage): void {
+    this.#standAt(revision);
+    const events = records.map((record): WatchEvent => ({ type: 'added', record }));
+    if (!more) events.push({ type: 'synced', revision });
+    if (events.length > 0) this.#handed = events;
+  }
+
+  /** Whether a feed has, or a new one will have, all that comes after the position. */
+  #canFollow(): boolean {
+    if (this.#position === NOWHERE) return false;
+    const feed = this.#feeds.find(this.#request);
+    return feed === undefined ? this.#isRecent : feed.covers(this.#position);
+  }
+
+  /** Takes what the feed has, or waits for more. */
+  #follow(feed: Feed): Promise<void> | undefined {
+    const covered = feed.covers(this.#position);
+    const missed = covered ? feed.after(this.#position, this.key) : undefined;
+    if (missed !== undefined) this.take(missed, false);
+    else if (!covered) this.#leave();
+    else if (feed.end !== undefined) this.#ended(feed.end);
+    else {
+      if (feed.isOrphan) feed.carry(this, (revision) => this.#openFeed(feed, revision));
+      if (!this.#takeProgress(feed)) return this.#wait(feed);
+    }
+    return undefined;
+  }
+
+  #takeProgress({ position: revision, progressCount }: Feed): boolean {
+    const isNews = revision > this.#reported || progressCount !== this.#progressCount;
+    if (!isNews || revision < this.#position) return false;
+    this.#position = this.#reported = revision;
+    this.#progressCount = progressCount;
+    this.#handed = [{ type: 'progress', revision }];
+    return true;
+  }
+
+  #wait(feed: Feed): Promise<void> {
+    const { promise, resolve } = settledElsewhere();
+    this.#wakeReader = resolve;
+    feed.wait(this);
+    return promise;
+  }
+
+  /** Follows the feed that there is, or a new one, which goes on with the watch's own stream where it can. */
+  #join(): Feed {
+    const { prefix } = this.#request;
+    const known = this.#feeds.find(this.#request);
+    const feed = known ?? this.#feeds.begin(this.#request, this.#position, this.#surroundings);
+    const own = this.#own;
+    this.#own = undefined;
+    this.#feed = feed;
+    this.key = feed.interest.prefix === prefix ? undefined : prefix;
+    this.#reported = this.#position;
+    this.#progressCount = feed.progressCount;
+    feed.follow();
+    if (own !== undefined && known === undefined && this.key === undefined) feed.carry(this, own);
+    else own?.close();
+    this.#beat ??= setInterval(() => this.#feed?.beat(this), BEAT_MS);
+    if (this.#wantsProgress) feed.progress();
+    this.#wantsProgress = false;
+    return feed;
+  }
+
+  #leave(): void {
+    this.#feed?.leave(this);
+    this.#feed = undefined;
+    this.#isRecent = false;
+  }
+
+  /** The feed is over: so is this watch, unless only others lost their history with it. */
+  #ended(end: FeedEnd): void {
+    this.#leave();
+    if (end.type === 'lost') this.close();
+    else if (end.revision > this.#position) this.#handed = [end];
+  }
+
+  #openFeed({ interest }: Feed, revision: Revision): Promise<WatchStream> {
+    return this.#source.keyspace.watch({ ...interest, start: { type: 'after', revision } }, this.#signal);
+  }
+
+  async #openOwn(start: WatchRequest['start']): Promise<void> {
+    const own = await this.#source.keyspace.watch({ ...this.#request, start }, this.#signal);
+    if (this.#closed) own.close();
+    this.#own = own;
+    if (start.type !== 'initial') own.progress();
+  }
+
+  /** Reads on by a stream of its own until a feed has what comes after. */
+  async #readOn(): Promise<void> {
+    const own = this.#own;
+    if (own === undefined) return this.#openOwn({ type: 'after', revision: this.#position });
+    const events = await own.next();
+    if (events === undefined) return this.close();
+    for (const event of events) this.#passed(event);
+    if (!this.#isRecent && this.#position !== NOWHERE) own.progress();
+    this.#handed = events;
+  }
+
+  /** Moves the position past an event of the own stream. Events before `synced` show the state and are in order of keys. */
+  #passed(event: WatchEvent): void {
+    if (event.type === 'synced' || event.type === 'progress') this.#standAt(event.revision);
+    else if (this.#position !== NOWHERE) this.#position = Math.max(this.#position, revisionOf(event));
+  }
+
+  /** Everything up to a revision was shown, and the revision is, or was a moment ago, the present one. */
+  #standAt(revision: Revision): void {
+    this.#position = Math.max(this.#position, revision);
+    this.#isRecent = true;
+  }
+}

@@ -1,0 +1,232 @@
+import type {
+  Batch,
+  Condition,
+  Keyspace,
+  ListRequest,
+  Operation,
+  ProposeResult,
+  Revision,
+  StoredRecord,
+} from '../../protocol/keyspace.ts';
+import {
+  type Consistency,
+  type GetResult,
+  isUnconfirmed,
+  type ListPage,
+  OverloadedError,
+  PLAIN_META,
+  POLICY_FLOOR_KEY,
+} from '../../protocol/keyspace.ts';
+import { GENERATION_KEY } from '../../protocol/loops-generation.ts';
+import { STORAGE_LIMITS_KEY } from '../../protocol/replica-settings.ts';
+import { SUSPENDED_KEY } from '../../protocol/suspension.ts';
+import { readFrom } from '../shared/read-from.ts';
+import { isExpendable, prefixesOf, type ShardSpec } from '../shared/shards.ts';
+import type { ShardView } from '../shared/view.ts';
+import { type Confirmed, type PolicyConfirmation, unconfirmed } from './policy-confirmation.ts';
+
+/** Below it lie the uids of namespaces that take nothing more. */
+const CLOSED = '/shard/closed-namespaces/';
+/** How long a namespace stays known as closed: far longer than a write can be under way that was begun before. */
+const CLOSED_SECONDS = 3600;
+const ATTEMPTS = 10;
+/** Keys deleted by one proposal, whose response carries the deleted records. */
+const SWEEP_BYTES = 1 << 10;
+
+/** What replicas need to know of the cluster. Each changes only together with the policy. */
+const COPIED = [STORAGE_LIMITS_KEY, SUSPENDED_KEY, GENERATION_KEY];
+
+/**
+ * The newest policy floor of a shard that an isolate knows: `policy` is a policy revision of `main`, `revision` the
+ * shard's own revision of the record that says so; -1 before it was looked up.
+ */
+export interface Floor {
+  revision: Revision;
+  policy: Revision;
+  /** The revisions in `main` of the records that were copied with it. */
+  copied?: string | undefined;
+  /** Only that of `main` is used. */
+  confirmed: Confirmed;
+}
+
+export const unknownFloor = (): Floor => ({ revision: -1, policy: 0, confirmed: unconfirmed() });
+
+const put = (key: string, fields: Record<string, string>, ttlSeconds?: number) => ({
+  type: 'put' as const,
+  key,
+  value: new Uint8Array(0),
+  meta: { ...PLAIN_META, fields },
+  ...(ttlSeconds === undefined ? {} : { ttlSeconds }),
+});
+
+function copyOf(record: StoredRecord | undefined, index: number): Operation {
+  const key = COPIED[index]!;
+  return record === undefined ? { type: 'delete', key } : { ...put(key, record.meta.fields), value: record.value };
+}
+
+/** The leader of `main` cannot check what was read from this shard's follower. */
+export const atLeader = (consistency: Consistency): Consistency =>
+  consistency.type === 'leader' && consistency.nearby ? { type: 'leader' } : consistency;
+
+/** The condition that a new record's namespace, as read from `main`, has not been closed in this shard. */
+export function openNamespace(namespace: StoredRecord | undefined): Condition[] {
+  const uid = namespace && uidOf(namespace);
+  return uid === undefined ? [] : [{ type: 'absent', key: CLOSED + uid }];
+}
+
+const uidOf = ({ meta }: StoredRecord) => meta.terms.find((term) => term.startsWith('uid:'))?.slice(4);
+
+/**
+ * A shard beside `main`. It holds no policy, but a floor: the newest policy revision of `main` that it was told of. What
+ * was decided under an older one is refused, and its answers carry the floor as the policy revision in force. Its own
+ * policy revision, which its replicas compare with, is the revision of the record with the floor. The floor can lag
+ * after a failure, so a recent confirmation by `main` overrides it.
+ */
+export class SideShard {
+  readonly name: string;
+  /**
+   * Events can be lost without harm, so a change of policy does not wait for their shard. Each call confirms the policy in
+   * `main` instead, and the floor only fences calls that are under way.
+   */
+  readonly isExpendable: boolean;
+  readonly #main: Keyspace;
+  readonly #confirmation: PolicyConfirmation;
+  /** The shard itself, whose responses carry its own policy revision. */
+  readonly bare: ShardView;
+  readonly #inner: Keyspace;
+  readonly #floor: Floor;
+  readonly #prefixes: readonly string[];
+
+  /** `floor` is the isolate's memory. */
+  constructor(spec: ShardSpec, confirmation: PolicyConfirmation, bare: ShardView, floor: Floor) {
+    this.name = spec.name;
+    this.isExpendable = isExpendable(spec);
+    this.#main = confirmation.main.records;
+    this.#confirmation = confirmation;
+    this.bare = bare;
+    this.#inner = bare.records;
+    this.#floor = floor;
+    this.#prefixes = prefixesOf(spec);
+  }
+
+  /** An answer of the shard with the policy revision of `main` in place of its own. */
+  async #translated<T extends { policyRevision: Revision }>(answer: Promise<T>): Promise<T> {
+    const result = await answer;
+    if (result.policyRevision > this.#floor.revision) await this.#look();
+    return { ...result, policyRevision: this.#floor.policy };
+  }
+
+  get(keys: string[], consistency: Consistency): Promise<GetResult> {
+    return this.#confirmed(this.#inner.get(keys, atLeader(consistency)), consistency);
+  }
+
+  list(request: ListRequest): Promise<ListPage> {
+    const { consistency } = request;
+    return this.#confirmed(this.#inner.list({ ...request, consistency: atLeader(consistency) }), consistency);
+  }
+
+  async #confirmed<T extends { policyRevision: Revision }>(read: Promise<T>, consistency: Consistency): Promise<T> {
+    if (isUnconfirmed(consistency)) return this.#translated(read);
+    if (!this.isExpendable) {
+      const [result, policy] = await Promise.all([this.#translated(read), this.#confirmation.forRead(consistency)]);
+      return { ...result, policyRevision: Math.max(result.policyRevision, policy) };
+    }
+    const type = consistency.type === 'linearizable' ? consistency.type : 'any';
+    const [result, { policyRevision }] = await Promise.all([read, this.#main.get([], { type })]);
+    return { ...result, policyRevision };
+  }
+
+  /** Like a Keyspace's; `policyRevision` is one of `main`. The floor is raised to it first, where it lies below. */
+  async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
+    if (policyRevision === undefined) return this.#translated(this.#inner.propose(batch));
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      const [confirmed] = await Promise.all([this.isExpendable ? 0 : this.#confirmation.recent(), this.#lookOnce()]);
+      await this.raise(Math.max(policyRevision, confirmed));
+      const { policy, revision } = this.#floor;
+      if (policy > policyRevision) return { ok: false, policyMoved: true, policyRevision: policy };
+      const result = await this.#inner.propose(batch, revision);
+      if (result.ok || !('policyMoved' in result)) return this.#translated(Promise.resolve(result));
+      await this.#look();
+    }
+    throw new OverloadedError('the policy keeps changing');
+  }
+
+  /** Makes sure that nothing decided under a policy older than that revision of `main` is written or answered any more. */
+  async raise(policy: Revision): Promise<void> {
+    await this.#lookOnce();
+    for (let attempt = 0; this.#floor.policy < policy; attempt++) {
+      if (attempt === ATTEMPTS) throw new OverloadedError('the policy keeps changing');
+      const { revision, copied: before } = this.#floor;
+      const { records } = await readFrom(policy, (consistency) => this.#main.get(COPIED, consistency));
+      const copied = records.map((record) => record?.modRevision).join();
+      const condition: Condition =
+        revision === 0
+          ? { type: 'absent', key: POLICY_FLOOR_KEY }
+          : { type: 'revision', key: POLICY_FLOOR_KEY, revision };
+      const operations = [
+        ...(copied === before ? [] : records.map(copyOf)),
+        put(POLICY_FLOOR_KEY, { policy: String(policy), copied }),
+      ];
+      const result = await this.#inner.propose({ conditions: [condition], operations });
+      if (result.ok) this.#know({ revision: result.revisions.at(-1)!, policy, copied });
+      else await this.#look();
+    }
+  }
+
+  /**
+   * Closes a namespace that is about to be removed from `main`: no write is committed any more that was begun while the
+   * namespace was alive, and what such a one has left is deleted.
+   * Stops at the first write that the policy floor refuses, and returns that refusal.
+   */
+  async close(namespace: StoredRecord, name: string, policyRevision?: Revision): Promise<ProposeResult | undefined> {
+    const uid = uidOf(namespace);
+    if (uid === undefined) return undefined;
+    for await (const operations of this.#closing(uid, name)) {
+      const result = await this.propose({ conditions: [], operations }, policyRevision);
+      if (!result.ok) return result;
+    }
+    return undefined;
+  }
+
+  /** Removes a fence, unless it has been set again since it was read. */
+  async reopen({ key, modRevision: revision }: StoredRecord): Promise<void> {
+    await this.#inner.propose({
+      conditions: [{ type: 'revision', key, revision }],
+      operations: [{ type: 'delete', key }],
+    });
+  }
+
+  async *#closing(uid: string, name: string): AsyncGenerator<Operation[], void> {
+    yield [put(CLOSED + uid, {}, CLOSED_SECONDS)];
+    for (const prefix of this.#prefixes) yield* this.#sweep(`${prefix}${name}/`);
+  }
+
+  async *#sweep(prefix: string): AsyncGenerator<Operation[], void> {
+    for (;;) {
+      const page = await this.#inner.list({
+        prefix,
+        limit: 0,
+        maxBytes: SWEEP_BYTES,
+        consistency: { type: 'linearizable' },
+        keysOnly: true,
+      });
+      const operations = page.records.map(({ key }) => ({ type: 'delete' as const, key }));
+      if (operations.length > 0) yield operations;
+      if (!page.more) return;
+    }
+  }
+
+  async #lookOnce(): Promise<void> {
+    if (this.#floor.revision < 0) await this.#look();
+  }
+
+  async #look(): Promise<void> {
+    const [record] = (await this.#inner.get([POLICY_FLOOR_KEY], { type: 'linearizable' })).records;
+    const { policy = 0, copied } = record?.meta.fields ?? {};
+    this.#know({ revision: record?.modRevision ?? 0, policy: Number(policy), copied });
+  }
+
+  #know(floor: Omit<Floor, 'confirmed'>): void {
+    if (floor.revision > this.#floor.revision) Object.assign(this.#floor, floor);
+  }
+}

@@ -1,0 +1,29 @@
+import type { ReplicaLink } from '../../protocol/address.ts';
+import type { JoinAnswer, JoinRequest } from '../../protocol/join.ts';
+import { call, OPERATIONS } from '../../protocol/operations.ts';
+import { logPlatformError } from '../../protocol/platform-errors.ts';
+
+/** Includes creating the object, possibly on another continent. */
+const JOIN_MS = 4_000;
+
+interface Addresses {
+  readonly tenant: string;
+  readonly shard: string;
+  link(id: number): ReplicaLink;
+}
+
+/** Asks an object for one step of a join. Rejects when it cannot be reached in time or finds the request wrong. */
+export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise<JoinAnswer> {
+  const { status, result } = await call(link, OPERATIONS.join, request, JOIN_MS).catch((error: unknown) => {
+    logPlatformError(`join call to replica ${request.shard}/${request.id}`, error);
+    throw error;
+  });
+  if (status !== 'ok') throw new Error(`replica ${request.id} refuses to ${request.step}: ${status}`);
+  return result();
+}
+
+/** Undefined if the object is unreachable. */
+export function peekIdentity(route: Addresses, id: number): Promise<JoinAnswer | undefined> {
+  const { tenant, shard } = route;
+  return joinStep(route.link(id), { tenant, shard, id, step: 'peek' }).catch(() => undefined);
+}

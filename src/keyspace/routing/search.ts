@@ -1,0 +1,117 @@
+/** Finds a group whose known replicas are gone without a forwarding address, or tells that its storage is lost. */
+
+import { compareViews } from '../../protocol/group.ts';
+import type { JoinAnswer } from '../../protocol/join.ts';
+import { isTotalLoss, StorageLostError } from '../../protocol/keyspace.ts';
+import type { Members } from '../../protocol/members.ts';
+import { elapsedSince } from '../../util/elapsed.ts';
+import { peekIdentity } from './join.ts';
+import { purgeRemoved } from './purge.ts';
+import { askMembers, type Route } from './route.ts';
+import { ShardDeletedError } from './tombstone.ts';
+
+/** The search ends after this many empty objects in a row: each disk of three replicas lost ten times. */
+const MAX_GAP = 30;
+const MAX_UNREACHABLE = 3;
+/** How long the result of a search stands: if it found lost storage, and otherwise. */
+const [LOSS_MS, PAUSE_MS] = [30_000, 2_000];
+
+/** What is at each id that was asked; undefined if it is unreachable. */
+type Sighting = Map<number, JoinAnswer | undefined>;
+
+/**
+ * Whether the group may have gone on at ids that none of these replicas knows. Even a survivor may have been replaced
+ * without learning of it. Elsewhere than on one machine it takes evidence, because a first call fixes an object's location.
+ */
+export function mayHaveMovedOn({ together }: Route, seen: Iterable<JoinAnswer | undefined>): boolean {
+  const all = [...seen];
+  const isUnforwarded = (identity: JoinAnswer | undefined): boolean =>
+    identity?.state === 'retired' && !identity.tombstone;
+  if (all.some(isUnforwarded) || !all.some((identity) => identity?.state === 'started')) return true;
+  return together === true && all.includes(null);
+}
+
+/** Tries one id at a time until one is accepted, or `gap` ids in a row beyond the known ones are empty. */
+export async function scanIds(
+  route: Route,
+  accept: (id: number, identity: JoinAnswer | undefined) => Promise<boolean> | boolean,
+  gap: number = MAX_GAP,
+  maxUnreachable: number = MAX_UNREACHABLE,
+): Promise<void> {
+  let [end, unreachable] = [Math.max(...route.members) + gap, 0];
+  for (let id = 1; id <= end; id++) {
+    const identity = await peekIdentity(route, id);
+    if (await accept(id, identity)) return;
+    if (identity) end = Math.max(end, id + gap, identity.tombstone?.highestId ?? 0);
+    if (identity === undefined && id > end - gap && ++unreachable >= maxUnreachable) return;
+  }
+}
+
+const isGone = (identity: JoinAnswer | undefined): boolean => identity === null || identity?.state === 'retired';
+
+/**
+ * For a member that turns out to be none: founds a new shard, or looks for the group. Returns whether to try again at once.
+ * Throws ShardAbsentError, and StorageLostError if no replica is left.
+ */
+export async function findGroup(route: Route, now: number): Promise<boolean> {
+  if (await route.join()) return true;
+  const { memory } = route;
+  const before = route.members.join();
+  const { at = -Infinity, loss: earlier } = memory.search ?? {};
+  if (elapsedSince(at, now) >= (earlier?.loss.unreachable.length === 0 ? LOSS_MS : PAUSE_MS)) {
+    memory.search = { at: now, loss: earlier };
+    memory.search = { at: now, loss: await search(route) };
+  }
+  const error = memory.search?.loss;
+  if (error !== undefined && isTotalLoss(error.loss)) throw error;
+  return route.members.join() !== before;
+}
+
+/** Why a shard does not serve, if a recent search found lost storage. */
+export function lossOf({ memory }: Route, now: number): StorageLostError | undefined {
+  return memory.search !== undefined && now - memory.search.at < 2 * LOSS_MS ? memory.search.loss : undefined;
+}
+
+/** If most of the route's members are gone for good, tells it of a group at other ids, or returns what is lost. */
+async function search(route: Route): Promise<StorageLostError | undefined> {
+  const known = route.members;
+  const seen: Sighting = new Map(
+    await Promise.all(known.map(async (id) => [id, await peekIdentity(route, id)] as const)),
+  );
+  if ([...seen.values()].some((identity) => identity?.tombstone && !identity.tombstone.forwarding))
+    throw new ShardDeletedError();
+  const lacksQuorum = (voters: readonly number[]): boolean =>
+    voters.filter((id) => isGone(seen.get(id))).length * 2 >= voters.length;
+  if (!lacksQuorum(known)) return undefined;
+  const hasBegun = [...seen.values()].some((identity) => identity && identity.state !== 'prepared');
+  if (!hasBegun && !(await route.existed())) return undefined;
+  let newest: Members | undefined;
+  const silent: number[] = [];
+  const isAlive = (): boolean => newest !== undefined && !lacksQuorum(newest.voters);
+  const accept = async (id: number, identity: JoinAnswer | undefined): Promise<boolean> => {
+    seen.set(id, identity);
+    const members =
+      identity?.state === 'started' ? (await askMembers(route, id, { action: 'show' }))?.members : undefined;
+    if (identity === undefined || (identity?.state === 'started' && members === undefined)) silent.push(id);
+    if (members?.voters.length && (newest === undefined || compareViews(members, newest) > 0)) newest = members;
+    return isAlive();
+  };
+  await scanIds(route, accept, mayHaveMovedOn(route, seen.values()) ? MAX_GAP : 0);
+  if (newest !== undefined) route.know(newest);
+  if (isAlive()) return void (await leaveForwarding(route, newest!, seen));
+  const voters = newest?.voters ?? known;
+  const survivors = [...seen].filter(([, identity]) => identity?.state === 'started').map(([id]) => id);
+  // The group may live on at a later id that did not respond.
+  const unreachable = [...new Set([...voters.filter((id) => seen.get(id) === undefined), ...silent])].filter(
+    (id) => id >= Math.min(...voters),
+  );
+  const missing = voters.filter((id) => isGone(seen.get(id)));
+  return new StorageLostError({ cluster: route.cluster, shard: route.shard, missing, survivors, unreachable });
+}
+
+/** Spares other isolates the search. It touches no replica that could still be needed. */
+async function leaveForwarding(route: Route, members: Members, seen: Sighting): Promise<void> {
+  const current = [...members.voters, ...members.votersOutgoing, ...members.learners];
+  const removed = [...seen].filter(([id, at]) => isGone(at) && id <= members.highestId && !current.includes(id));
+  await Promise.allSettled(removed.map(([id]) => purgeRemoved(route, id, members)));
+}

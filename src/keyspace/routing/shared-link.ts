@@ -1,0 +1,55 @@
+import { channelTo, type ReplicaLink } from '../../protocol/address.ts';
+import type { Channel, Keep } from '../../protocol/channel.ts';
+import { OPERATIONS, operationNamed, responseTo } from '../../protocol/operations.ts';
+
+/** Calls that follow each other this closely are worth a socket. Leader election renews its lease every 2 s. */
+const BUSY_MS = 3_000;
+
+/**
+ * An isolate's calls to one replica. Under load they share a socket, whose messages are billed at a twentieth of a request.
+ * While none is open they go as plain calls, so that nobody waits for a handshake.
+ */
+export class SharedLink implements ReplicaLink {
+  readonly #direct: () => ReplicaLink;
+  readonly #channel: Channel;
+  /** Passive lists come by the dozen. Those of one microtask share a call. */
+  #batch: { bodies: Uint8Array[]; responses: Promise<readonly Uint8Array[]> } | undefined;
+  #busyUntil = 0;
+
+  constructor(direct: () => ReplicaLink, keep: Keep) {
+    this.#direct = direct;
+    this.#channel = channelTo(direct, keep);
+  }
+
+  upgrade(operation: string, signal: AbortSignal): Promise<Response> {
+    return this.#direct().upgrade(operation, signal);
+  }
+
+  call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const now = Date.now();
+    const passive = operationNamed(operation)?.isPassive;
+    if (!passive && (now < this.#busyUntil || this.#channel.isOpen)) this.#channel.connect();
+    if (!passive) this.#busyUntil = now + BUSY_MS;
+    if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs);
+    return operation === OPERATIONS.passiveList.name
+      ? this.#list(body, timeoutMs)
+      : this.#direct().call(operation, body, timeoutMs);
+  }
+
+  async #list(body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    this.#batch ??= { bodies: [], responses: Promise.resolve().then(() => this.#sendBatch(timeoutMs)) };
+    const index = this.#batch.bodies.push(body) - 1;
+    return (await this.#batch.responses)[index] ?? this.#direct().call(OPERATIONS.passiveList.name, body, timeoutMs);
+  }
+
+  async #sendBatch(timeoutMs: number): Promise<readonly Uint8Array[]> {
+    const { bodies } = this.#batch!;
+    this.#batch = undefined;
+    if (bodies.length === 1) return [];
+    const operation = OPERATIONS.passiveLists;
+    const response = await this.#direct().call(operation.name, operation.request.encode(bodies), timeoutMs);
+    const { status, result } = responseTo(operation, response);
+    // A replica of an earlier release calls the batch malformed.
+    return status === 'ok' ? result() : status === 'malformed' ? [] : bodies.map(() => response);
+  }
+}

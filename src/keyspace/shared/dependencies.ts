@@ -1,0 +1,14 @@
+import { sleep } from '../../util/delay.ts';
+
+/** What the client takes from its surroundings, so that tests may replace it. */
+export interface Surroundings {
+  now(): number;
+  random(): number;
+  sleep(ms: number): Promise<void>;
+}
+
+export const WORKER: Surroundings = {
+  now: () => Date.now(),
+  random: () => Math.random(),
+  sleep,
+};

@@ -1,9 +1,0 @@
-import type { Bindings } from '../protocol/bindings.ts';
-import { OPERATIONS } from '../protocol/operations.ts';
-import { readPassively } from './passive.ts';
-import { type ShardRef, shardRoute } from './tenant-routes.ts';
-
-/** The database size of one replica, by a passive read; undefined if none responds. */
-export async function shardSize(env: Bindings, ref: ShardRef): Promise<number | undefined> {
-  return (await readPassively(shardRoute(env, ref), OPERATIONS.size, undefined, Date.now()))?.result();
-}

@@ -1,0 +1,198 @@
+/**
+ * What each earlier release of Gunwale cannot read or does not honor. A change that stores something new adds a check to
+ * the first row, and each release adds a row for itself.
+ */
+
+import { type ClusterObject, secretFormatOf } from '../../apiserver/tenants/cluster-resource.ts';
+import { conditionOf, progressOf } from '../../apiserver/tenants/conditions.ts';
+import type { OwnerQuota } from '../../apiserver/tenants/owner-quota.ts';
+import type { RollbackIssue } from '../../apiserver/tenants/rollback.ts';
+import { protectionsOf, type StoredSettings, underlyingState } from '../../apiserver/tenants/settings.ts';
+import type { ShardSpec } from '../../keyspace/shared/shards.ts';
+
+export interface StoredCluster {
+  name: string;
+  /** Absent for `default` until `system` is first used. */
+  object: ClusterObject | undefined;
+  settings: StoredSettings | undefined;
+  /** From the header of the settings record. 0 without one. */
+  format: number;
+  /** Where the cluster's first shards are configured, and those that are named there. */
+  configured: { place: string; shards: readonly Pick<ShardSpec, 'name'>[] };
+}
+
+export interface StoredDeployment {
+  /** Undefined on a local server, which has no routes. */
+  ingressDomain: string | undefined;
+}
+
+export type Finding = Omit<RollbackIssue, 'subject'>;
+type Check<T> = (subject: T) => Finding | undefined;
+
+export interface EarlierRelease {
+  version: string;
+  deployment: Check<StoredDeployment>[];
+  cluster: Check<StoredCluster>[];
+  quota: Check<OwnerQuota>[];
+}
+
+const SHARDS_FORMAT = 4;
+
+const error = (reason: string, message: string, remedy: string): Finding => ({
+  severity: 'error',
+  reason,
+  message,
+  remedy,
+});
+const warning = (...text: Parameters<typeof error>): Finding => ({ ...error(...text), severity: 'warning' });
+
+function operationOf({ object, settings }: StoredCluster): string | undefined {
+  const state = underlyingState(settings);
+  if (object?.metadata.deletionTimestamp !== undefined) return 'it is being deleted';
+  if (state === 'provisioning' || state === 'restoring') return `it is ${state}`;
+  if (settings?.resharding ?? settings?.retiredShards) return 'its shards are changing';
+  if (object === undefined) return undefined;
+  const reconciled = conditionOf(object, 'Reconciled');
+  const isDone = reconciled?.status === 'True' && reconciled.observedGeneration === object.metadata.generation;
+  return isDone ? undefined : progressOf(object);
+}
+
+const noOperation: Check<StoredCluster> = (cluster) => {
+  const operation = operationOf(cluster);
+  if (operation === undefined) return undefined;
+  return error(
+    'OperationInProgress',
+    `An operation has not finished: ${operation}.`,
+    `Let it finish, or undo the change that fails. "gunwale cluster get ${cluster.name}" shows its progress.`,
+  );
+};
+
+const noDeletionProtection: Check<StoredCluster> = ({ object }) => {
+  if (object?.spec.deletionProtection !== true) return undefined;
+  return warning(
+    'DeletionProtection',
+    'The release ignores spec.deletionProtection, so a deletion, a TTL or a restore would succeed.',
+    'Save a backup, and limit who may delete or change this Cluster.',
+  );
+};
+
+const noOriginalUid: Check<StoredCluster> = ({ name, settings }) => {
+  if (settings?.originalUid === undefined) return undefined;
+  return error(
+    'RestoredAfterDeletion',
+    'It was restored after its deletion, so the release would reject its issued and service account tokens, and change its Ingress names. Its objects are safe.',
+    `Move its users to a clone from "gunwale cluster create NEW --from ${name}" and delete it, or roll back anyway and issue all its tokens again.`,
+  );
+};
+
+const suspending = (name: string, ...commands: string[]): string =>
+  [`suspend ${name}`, ...commands, `resume ${name}`].map((command) => `"gunwale cluster ${command}"`).join(', then ');
+
+/** While the shards change, or if there are any, another check names the cause. */
+const formatUpTo =
+  (highest: number): Check<StoredCluster> =>
+  ({ name, format, settings }) => {
+    const isSharded = settings?.shards?.length || settings?.resharding || settings?.retiredShards;
+    if (format <= highest || (isSharded && format === SHARDS_FORMAT)) return undefined;
+    return error(
+      'SettingsFormat',
+      `Its settings are stored in format ${format}, and the release reads formats up to ${highest}.`,
+      `Run ${suspending(name)}. That stores them in the oldest format that holds them.`,
+    );
+  };
+
+const noShards: Check<StoredCluster> = ({ name, settings }) => {
+  if (!settings?.shards?.length) return undefined;
+  return error(
+    'Shards',
+    `The release refuses a cluster with the shards ${settings.shards.map((shard) => shard.name).join(', ')}.`,
+    `Run ${suspending(name, `update ${name} --no-shard`)}.`,
+  );
+};
+
+const noRemovedShard: Check<StoredCluster> = ({ settings, configured: { place, shards } }) => {
+  const current = settings?.shards ?? shards;
+  const removed = shards.map(({ name }) => name).filter((name) => !current.some((shard) => shard.name === name));
+  if (removed.length === 0) return undefined;
+  return error(
+    'RemovedShard',
+    `The release takes the shards from ${place}, which names the removed ${removed.join(', ')}.`,
+    `Delete the entry from "shards" in ${place}.`,
+  );
+};
+
+/** The release serves a cluster with such settings, but refuses every change, even a suspension. */
+const withoutSettings =
+  (unknown: readonly string[]): Check<StoredCluster> =>
+  ({ name, settings }) => {
+    const found = unknown.filter((field) => settings?.settings[field] !== undefined);
+    if (name === 'default' || found.length === 0) return undefined;
+    const patch = JSON.stringify({ spec: { settings: Object.fromEntries(found.map((field) => [field, null])) } });
+    return error(
+      'UnknownSettings',
+      `The release cannot change or suspend a cluster with the settings ${found.join(', ')}.`,
+      `With the operator's kubeconfig, run: kubectl patch cluster ${name} --type merge -p '${patch}'`,
+    );
+  };
+
+const noArgoSecret: Check<StoredCluster> = ({ name, object }) => {
+  if (object === undefined || secretFormatOf(object) !== 'argocd') return undefined;
+  return error(
+    'ArgoCDSecret',
+    'The release does not renew a Secret of the format argocd, so Argo CD would lose access within a day.',
+    `Register the cluster with a token from "gunwale cluster kubeconfig ${name} --expires DURATION", and run "gunwale cluster update ${name} --no-kubeconfig-secret".`,
+  );
+};
+
+const noCopy: Check<StoredCluster> = ({ name, settings }) => {
+  if (protectionsOf(name, settings).length === 0) return undefined;
+  return warning(
+    'CopyOfLiveCluster',
+    'The release does not enforce the protections of a copy, and runs no pods on its copied nodes.',
+    'Keep its settings and flags as they are, or delete the copy.',
+  );
+};
+
+const noIngressDomain: Check<StoredDeployment> = ({ ingressDomain }) => {
+  if (ingressDomain === undefined) return undefined;
+  return error(
+    'IngressDomain',
+    `The release would serve the API below the ingress domain ${ingressDomain}.`,
+    `Delete the route *.${ingressDomain}/* in the dashboard, and run "gunwale deploy --no-ingress-domain".`,
+  );
+};
+
+const withoutQuotaFields =
+  (unknown: readonly (keyof OwnerQuota['spec'])[]): Check<OwnerQuota> =>
+  ({ spec }) => {
+    const found = unknown.filter((field) => spec[field] !== undefined);
+    if (found.length === 0) return undefined;
+    return warning(
+      'QuotaFields',
+      `The release ignores ${found.map((field) => `spec.${field}`).join(', ')}.`,
+      'If you rely on these, take away the right to create clusters from the owners of this quota.',
+    );
+  };
+
+/** Newest first. The checks of a row also hold for the rows below it. */
+export const EARLIER_RELEASES: readonly EarlierRelease[] = [
+  {
+    version: '0.3.0',
+    deployment: [],
+    cluster: [noOperation, formatUpTo(4), noOriginalUid, noDeletionProtection],
+    quota: [],
+  },
+  {
+    version: '0.2.0',
+    deployment: [noIngressDomain],
+    cluster: [
+      noShards,
+      formatUpTo(3),
+      noRemovedShard,
+      withoutSettings(['ingress', 'strictSimulation']),
+      noArgoSecret,
+      noCopy,
+    ],
+    quota: [withoutQuotaFields(['names', 'creationsPerDay', 'limits', 'retainedFrom'])],
+  },
+];
