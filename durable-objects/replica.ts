@@ -6,7 +6,7 @@ import { traitsOf } from '../src/protocol/cluster-traits.ts';
 import { codeVersionOf } from '../src/protocol/code-version.ts';
 import { FORMAT } from '../src/protocol/commands.ts';
 import { epochOf, isFenced, parseTag, tagOf } from '../src/protocol/group.ts';
-import type { Forwarding, Identity, JoinAnswer, JoinRequest, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
+import type { Forwarding, Identity, JoinRequest, JoinResponse, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
 import { recordedIds } from '../src/protocol/layout.ts';
 import { encodeFailure } from '../src/protocol/messages.ts';
 import { call, OPERATIONS, operationNamed } from '../src/protocol/operations.ts';
@@ -19,14 +19,14 @@ import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol
 import { isolateMemory } from '../src/util/memory-budget.ts';
 import { Driver } from './replica/driver/driver.ts';
 import type { Host } from './replica/driver/host.ts';
-import { Refusal } from './replica/driver/rejection.ts';
+import { Rejection } from './replica/driver/rejection.ts';
 import { Settings } from './replica/driver/settings.ts';
 import { CHUNK_BYTES } from './replica/driver/state-source.ts';
 import type { Transport } from './replica/driver/transport.ts';
 import { Alarm } from './replica/object/alarm.ts';
 import { CallDepth } from './replica/object/call-depth.ts';
 import { DatabaseSize } from './replica/object/database-size.ts';
-import { LastFault } from './replica/object/last-error.ts';
+import { LastError } from './replica/object/last-error.ts';
 import { LoopNotifier } from './replica/object/loop-notifier.ts';
 import { generationIn, LoopsLink } from './replica/object/loops-link.ts';
 import { PatientTimer } from './replica/object/patient-timer.ts';
@@ -47,7 +47,7 @@ import { mayPurge, rejectStranger } from './replica/operations/fence.ts';
 import { DRIVER_OPERATIONS } from './replica/operations/operations.ts';
 import { forceNewGroup, standingOf } from './replica/operations/recovery.ts';
 import { countsOf, statsOf } from './replica/operations/stats.ts';
-import { nextTombstone, purgeStorage, refusalResponse, tombstoneResponse } from './replica/operations/tombstone.ts';
+import { nextTombstone, purgeStorage, rejectionResponse, tombstoneResponse } from './replica/operations/tombstone.ts';
 import { DamagedError, damage, noteDamage } from './replica/sql/damage.ts';
 import { IdentityStore } from './replica/sql/identity.ts';
 import { MIGRATIONS } from './replica/sql/migrations.ts';
@@ -79,7 +79,7 @@ const leaderOf = ({ driver }: Running): number => driver.leader;
 
 /** The object's own rejections name no leader. The Raft transport tells them from frames by that. */
 const ownRejection = (error: unknown): Uint8Array | Promise<never> =>
-  error instanceof Refusal ? encodeFailure(error.status, 0) : Promise.reject(error);
+  error instanceof Rejection ? encodeFailure(error.status, 0) : Promise.reject(error);
 
 /**
  * One replica of one shard. It comes to life on whatever address is first called, and stays nothing until a `join` gives
@@ -113,7 +113,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #damaged = false;
   /** Not to be started: its disk has just failed. */
   #isResting = false;
-  readonly #fault = new LastFault(this.ctx.storage.kv);
+  readonly #fault = new LastError(this.ctx.storage.kv);
 
   readonly #lifecycleOperations = dispatchTable<undefined, LifecycleOperation>(
     { join: (_, request) => this.#join(request), purge: (_, request) => this.#purge(request) },
@@ -219,7 +219,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       const report = this.#reportOperations.get(name);
       if (report !== undefined) return await report(running, body, peer);
       const serve = DRIVER_OPERATIONS.get(name);
-      if (serve === undefined) throw new Refusal('malformed');
+      if (serve === undefined) throw new Rejection('malformed');
       if (driver.replaying && operationNamed(name)!.isPassive) await driver.replay();
       const response = await serve(driver, body, peer);
       const { introduced } = peers;
@@ -227,7 +227,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       return this.#tombstone === undefined ? response : encodeFailure('unknown', 0);
     } catch (error) {
       if (this.#tombstone !== undefined) return encodeFailure('unknown', 0);
-      if (error instanceof Refusal) return refusalResponse(driver, error);
+      if (error instanceof Rejection) return rejectionResponse(driver, error);
       if (error instanceof DamagedError) {
         this.#fail(error);
         return encodeFailure('unavailable', driver.leader);
@@ -294,9 +294,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     return { ...status, codeVersion: codeVersionOf(this.env) };
   }
 
-  #join(request: JoinRequest): JoinAnswer {
+  #join(request: JoinRequest): JoinResponse {
     const { tenant, shard, id } = request;
-    if (this.ctx.id.name !== replicaName(tenant, shard, id)) throw new Refusal('malformed');
+    if (this.ctx.id.name !== replicaName(tenant, shard, id)) throw new Rejection('malformed');
     const { storage } = this.ctx;
     const identity = storage.transactionSync(() =>
       this.#identity.join(
@@ -311,9 +311,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   async #purge({ tenant, shard, id, ...request }: PurgeRequest): Promise<Tombstone> {
-    if (this.ctx.id.name !== replicaName(tenant, shard, id)) throw new Refusal('malformed');
+    if (this.ctx.id.name !== replicaName(tenant, shard, id)) throw new Rejection('malformed');
     const driver = this.#running?.driver;
-    if (request.forwarding && !mayPurge(this.#identity.read(), request.forwarding)) throw new Refusal('malformed');
+    if (request.forwarding && !mayPurge(this.#identity.read(), request.forwarding)) throw new Rejection('malformed');
     const known = driver === undefined ? [] : [driver.status().highestId, ...recordedIds(driver.layout.current)];
     const generation = (driver && generationIn(driver).number) || this.#tombstone?.generation;
     const tombstone = { ...nextTombstone(this.#tombstone, request, known), generation };
@@ -338,7 +338,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #recover({ identity, log, driver }: Running, { from, recovery }: RecoverRequest): null {
     const epoch = epochOf(identity.group);
     if (epoch === recovery.epoch) return null;
-    if (epoch !== from || recovery.survivor !== identity.id) throw new Refusal('malformed');
+    if (epoch !== from || recovery.survivor !== identity.id) throw new Rejection('malformed');
     try {
       this.ctx.storage.transactionSync(() => {
         const stored = { log, state: driver.state, writeCount: this.#writeCount };
@@ -347,7 +347,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       });
     } catch (error) {
       this.#fail(error);
-      throw new Refusal('unavailable');
+      throw new Rejection('unavailable');
     }
     this.#stop();
     this.#startIfMember(this.#identity.read());
@@ -498,7 +498,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       orphaned: () => {
         if (!life.over) this.#sockets.dismiss();
       },
-      pokeLoops: (checksTelemetry) => {
+      notifyLoops: (checksTelemetry) => {
         if (checksTelemetry) this.#running?.loops.suspectTelemetry();
         if (this.#running !== undefined) this.#notifier.request(this.#running.loops);
       },

@@ -1,5 +1,5 @@
 import { ConnectionQueue } from '../../src/apiserver/outbound/connection-queue.ts';
-import { Cluster } from '../../src/controllers/runtime/client.ts';
+import { ControllerClient } from '../../src/controllers/runtime/client.ts';
 import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import { EventFilter } from '../../src/controllers/runtime/event-filter.ts';
 import { Notes } from '../../src/controllers/runtime/notes.ts';
@@ -50,8 +50,8 @@ export class RunFactory {
   }
 
   /** For the runtime's own reads and writes. */
-  client(supervisor: Supervisor, options: Partial<RunOptions>): Cluster {
-    return new Cluster(this.connect(supervisor, options), async () => undefined);
+  client(supervisor: Supervisor, options: Partial<RunOptions>): ControllerClient {
+    return new ControllerClient(this.connect(supervisor, options), async () => undefined);
   }
 
   connect({ budget, overhead }: Supervisor, options: Partial<RunOptions>, awaitsEvents = false): MeteredConnection {

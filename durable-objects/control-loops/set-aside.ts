@@ -1,5 +1,5 @@
 import { builtinRow } from '../../src/apiserver/admission/lookup.ts';
-import type { Cluster } from '../../src/controllers/runtime/client.ts';
+import type { ControllerClient } from '../../src/controllers/runtime/client.ts';
 import type { Row } from '../../src/controllers/runtime/work-queue.ts';
 import { CONTROLLERS } from '../../src/protocol/control-loops.ts';
 import { controllerWork } from '../../src/protocol/controller-work.ts';
@@ -53,7 +53,10 @@ function workOf({ loop, item }: Item): WorkItem {
 }
 
 /** Undefined if the item names no object, and empty if that is gone. */
-async function versionOf(cluster: Cluster, { loop, item }: Pick<Row, 'loop' | 'item'>): Promise<string | undefined> {
+async function versionOf(
+  cluster: ControllerClient,
+  { loop, item }: Pick<Row, 'loop' | 'item'>,
+): Promise<string | undefined> {
   const subject = SUBJECTS[loop];
   const resource = subject && builtinRow(...subject);
   const parts = item.split('/');
@@ -88,7 +91,7 @@ export class SetAside {
   }
 
   /** `lastRow` is the newest row that has been read. */
-  async add(cluster: Cluster, row: Row, lastRow: number): Promise<void> {
+  async add(cluster: ControllerClient, row: Row, lastRow: number): Promise<void> {
     const version = await versionOf(cluster, row);
     if (version === '') return this.#attempts.reprieve(keyOfRow(row));
     const item = { loop: row.loop, item: row.item.slice(0, MAX_ITEM_LENGTH), digest: digestOf(row), version, lastRow };
@@ -106,7 +109,7 @@ export class SetAside {
   }
 
   /** Gives one more trial to the items that are released or have changed. Returns whether there were any. */
-  async review(cluster: Cluster, rows: readonly Row[]): Promise<boolean> {
+  async review(cluster: ControllerClient, rows: readonly Row[]): Promise<boolean> {
     const before = this.#items;
     for (const item of before) {
       const newer = rows.filter(

@@ -1,5 +1,5 @@
 import type { LoopHealth } from '../../src/apiserver/tenants/conditions.ts';
-import type { Cluster } from '../../src/controllers/runtime/client.ts';
+import type { ControllerClient } from '../../src/controllers/runtime/client.ts';
 import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import type { Row } from '../../src/controllers/runtime/work-queue.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
@@ -94,14 +94,14 @@ export class Supervisor {
   }
 
   /** Brings back items that were set aside. Returns whether the outbox must be read again. */
-  async review(cluster: Cluster, rows: readonly Row[]): Promise<boolean> {
+  async review(cluster: ControllerClient, rows: readonly Row[]): Promise<boolean> {
     if (this.#setAside.isEmpty) return false;
     if (rows.length === 0 && !(await this.#connection.isServing())) return false;
     return this.#setAside.review(cluster, rows);
   }
 
   /** Whether the row is to be removed without running. `lastRow` is the newest that has been read. */
-  async discards(cluster: Cluster, row: Row, lastRow: number): Promise<boolean> {
+  async discards(cluster: ControllerClient, row: Row, lastRow: number): Promise<boolean> {
     if (!this.#setAside.has(row) && this.attempts.isHopeless(keyOfRow(row)))
       await this.#setAside.add(cluster, row, lastRow);
     return this.#setAside.has(row);

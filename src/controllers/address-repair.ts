@@ -5,7 +5,7 @@ import { familyOf } from '../apiserver/registry/services/ranges.ts';
 import { ALLOCATOR_LABEL, isAllocatorAddress } from '../apiserver/resources/controlled.ts';
 import { at, mapOf, text, texts } from '../machinery/api/fields.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
-import { type Cluster, core } from './runtime/client.ts';
+import { type ControllerClient, core } from './runtime/client.ts';
 import { pathOf } from './runtime/connection.ts';
 import { warn } from './runtime/events.ts';
 import type { Outcome } from './runtime/outcome.ts';
@@ -21,7 +21,7 @@ const holds = (service: KubeObject | undefined, address: string): boolean =>
     .includes(address);
 
 /** Items are `ADDRESS/NAMESPACE/SERVICE`. */
-export async function repairAddress(cluster: Cluster, item: string): Promise<Outcome> {
+export async function repairAddress(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [address = '', namespace = '', name = ''] = item.split('/');
   const record = await cluster.get(ipAddresses, '', address);
   if (record !== undefined) return isAllocatorAddress(record) ? removeIfLeaked(cluster, record) : 'done';
@@ -42,7 +42,7 @@ export async function repairAddress(cluster: Cluster, item: string): Promise<Out
   return 'done';
 }
 
-async function removeIfLeaked(cluster: Cluster, record: KubeObject): Promise<Outcome> {
+async function removeIfLeaked(cluster: ControllerClient, record: KubeObject): Promise<Outcome> {
   const { name: address = '', creationTimestamp } = record.metadata;
   const parent = mapOf(at(record, 'spec', 'parentRef'));
   const [namespace, name] = [text(parent.namespace), text(parent.name)];

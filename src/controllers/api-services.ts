@@ -20,7 +20,7 @@ import {
 import type { KubeObject } from '../machinery/api/object.ts';
 import { builtins, type Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { pathOf, unlessMissing } from './runtime/connection.ts';
 import type { Outcome } from './runtime/outcome.ts';
 
@@ -42,12 +42,12 @@ const pathTo = (name: string, subresource = '') => pathOf(row(), '', name, subre
  * Work is by name of an APIService, or by the index term of a Service (`apiservice:NAMESPACE/NAME`), whose server is
  * asked again every 30 s for as long as some APIService leads there.
  */
-export async function syncApiService(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncApiService(cluster: ControllerClient, item: string): Promise<Outcome> {
   return item.startsWith(SERVICE_PREFIX) ? checkService(cluster, item) : register(cluster, item);
 }
 
 /** Makes, mends or removes the APIService of a group version of custom resources; local ones are always available. */
-async function register(cluster: Cluster, name: string): Promise<Outcome> {
+async function register(cluster: ControllerClient, name: string): Promise<Outcome> {
   const at = name.indexOf('.');
   const [version, group] = [name.slice(0, at), name.slice(at + 1)];
   const served = await cluster.connection.customResources();
@@ -70,7 +70,7 @@ async function register(cluster: Cluster, name: string): Promise<Outcome> {
   return 'done';
 }
 
-async function create(cluster: Cluster, name: string, group: string, version: string): Promise<void> {
+async function create(cluster: ControllerClient, name: string, group: string, version: string): Promise<void> {
   const made = await cluster.api.create(pathTo(''), {
     apiVersion: 'apiregistration.k8s.io/v1',
     kind: 'APIService',
@@ -80,7 +80,7 @@ async function create(cluster: Cluster, name: string, group: string, version: st
   await setStatus(cluster, made, LOCAL);
 }
 
-async function checkService(cluster: Cluster, term: string): Promise<Outcome> {
+async function checkService(cluster: ControllerClient, term: string): Promise<Outcome> {
   const prefix = `${row().storage!.prefix}/`;
   const request = { prefix, term, limit: 0, keysOnly: true, consistency: { type: 'linearizable' } } as const;
   const records = await Array.fromAsync(recordsOf(cluster.connection.keyspace, request));
@@ -90,7 +90,7 @@ async function checkService(cluster: Cluster, term: string): Promise<Outcome> {
 }
 
 /** Checks one APIService; what only objects can mend is looked at again when they change. */
-async function check(cluster: Cluster, name: string): Promise<Outcome> {
+async function check(cluster: ControllerClient, name: string): Promise<Outcome> {
   const object = await unlessMissing(cluster.api.get(pathTo(name)));
   const version = object && aggregatedVersion(object);
   if (object === undefined || version === undefined) return 'done';
@@ -107,7 +107,7 @@ async function check(cluster: Cluster, name: string): Promise<Outcome> {
   return finding.status === 'True' ? { again: RECHECK_MS } : 'failed';
 }
 
-async function setStatus(cluster: Cluster, object: KubeObject, finding: Finding): Promise<void> {
+async function setStatus(cluster: ControllerClient, object: KubeObject, finding: Finding): Promise<void> {
   const status = withAvailability(object, finding, cluster.connection.now());
   if (status !== undefined)
     await cluster.api.update(pathTo(object.metadata.name ?? '', 'status'), { ...object, status });
@@ -116,7 +116,7 @@ async function setStatus(cluster: Cluster, object: KubeObject, finding: Finding)
 }
 
 /** Where a fixed route leads to a server, its Service need not. */
-async function serviceError(cluster: Cluster, { service }: AggregatedVersion): Promise<Finding | undefined> {
+async function serviceError(cluster: ControllerClient, { service }: AggregatedVersion): Promise<Finding | undefined> {
   const { keyspace, config } = cluster.connection;
   const { namespace, name, port } = service;
   const routes = config.serviceRoutes;
@@ -127,7 +127,7 @@ async function serviceError(cluster: Cluster, { service }: AggregatedVersion): P
   return serviceFault(service, records[0] && decodeStored(records[0]), own);
 }
 
-async function simulation(cluster: Cluster, version: AggregatedVersion): Promise<Finding | undefined> {
+async function simulation(cluster: ControllerClient, version: AggregatedVersion): Promise<Finding | undefined> {
   try {
     await peerOf(version, cluster.connection.keyspace, cluster.connection.config);
   } catch (error) {
@@ -138,14 +138,14 @@ async function simulation(cluster: Cluster, version: AggregatedVersion): Promise
   return undefined;
 }
 
-async function discover(cluster: Cluster, version: AggregatedVersion): Promise<Finding> {
+async function discover(cluster: ControllerClient, version: AggregatedVersion): Promise<Finding> {
   const attempts = Array.from({ length: ATTEMPTS }, () => ask(cluster, version));
   const faults = await Promise.all(attempts);
   return faults.includes('') ? PASSED : failedDiscovery(faults[0]!);
 }
 
 /** Asks one endpoint for the group version; why it gave no answer, or nothing. */
-async function ask(cluster: Cluster, version: AggregatedVersion): Promise<string> {
+async function ask(cluster: ControllerClient, version: AggregatedVersion): Promise<string> {
   const { keyspace, config, outbound } = cluster.connection;
   let url = '';
   try {

@@ -3,7 +3,7 @@ import { BOOTSTRAP_TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { mapOf, text } from '../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
 import { parseRfc3339 } from '../machinery/api/time.ts';
-import { type Cluster, core, fieldIs, pathTo } from './runtime/client.ts';
+import { type ControllerClient, core, fieldIs, pathTo } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 import { stepsOfBytes } from './runtime/step-meter.ts';
 
@@ -20,7 +20,7 @@ function signingToken({ metadata, data }: KubeObject, now: number): { id: string
 }
 
 /** Signs the kubeconfig in `kube-public/cluster-info` with every signing token, for token-based discovery. */
-export async function signClusterInfo(cluster: Cluster): Promise<void> {
+export async function signClusterInfo(cluster: ControllerClient): Promise<void> {
   const info = await cluster.get(configMaps, 'kube-public', 'cluster-info');
   const { kubeconfig } = mapOf(info?.data);
   if (info === undefined || typeof kubeconfig !== 'string') return;

@@ -1,11 +1,11 @@
 import { mapOf, text } from '../machinery/api/fields.ts';
 import { parseRfc3339 } from '../machinery/api/time.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 import type { Outcome } from './runtime/outcome.ts';
 
 /** Removes a bootstrap token once it has expired; one whose expiry cannot be read has. */
-export async function cleanBootstrapToken(cluster: Cluster, name: string): Promise<Outcome> {
+export async function cleanBootstrapToken(cluster: ControllerClient, name: string): Promise<Outcome> {
   const { api } = cluster;
   const path = `/api/v1/namespaces/kube-system/secrets/${encodeURIComponent(name)}`;
   const secret = await unlessMissing(api.get(path));

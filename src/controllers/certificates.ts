@@ -16,7 +16,7 @@ import {
 import { SigningError, signRequest } from '../machinery/certificates/sign.ts';
 import { fail, X509Error } from '../machinery/certificates/x509/der.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 import type { Outcome } from './runtime/outcome.ts';
 
@@ -57,7 +57,7 @@ function subjectError(request: KubeObject, config: Config): string | undefined {
  * The controllers of certificate signing requests: approves those of kubelets that may make them, signs those that are
  * approved for a signer of the cluster's authority, and removes old ones.
  */
-export async function syncCertificateRequest(cluster: Cluster, name: string): Promise<Outcome> {
+export async function syncCertificateRequest(cluster: ControllerClient, name: string): Promise<Outcome> {
   const path = `${PATH}/${encodeURIComponent(name)}`;
   const request = await unlessMissing(cluster.api.get(path));
   if (request === undefined) return 'done';
@@ -73,7 +73,7 @@ export async function syncCertificateRequest(cluster: Cluster, name: string): Pr
 }
 
 /** Does what a request waits for; whether it still waits for somebody's permission. */
-async function advance(cluster: Cluster, path: string, request: KubeObject): Promise<boolean> {
+async function advance(cluster: ControllerClient, path: string, request: KubeObject): Promise<boolean> {
   const { conditions, certificate } = mapOf(request.status);
   const is = (type: string) => condition(conditions, type)?.status === 'True';
   if (text(certificate) !== '' || is('Denied') || is('Failed')) return false;
@@ -82,7 +82,7 @@ async function advance(cluster: Cluster, path: string, request: KubeObject): Pro
   return false;
 }
 
-async function approve(cluster: Cluster, path: string, request: KubeObject): Promise<boolean> {
+async function approve(cluster: ControllerClient, path: string, request: KubeObject): Promise<boolean> {
   const spec = mapOf(request.spec);
   if (spec.signerName !== KUBELET_CLIENT_SIGNER) return false;
   const parsed = verifiedRequestOf(spec);
@@ -98,7 +98,7 @@ async function approve(cluster: Cluster, path: string, request: KubeObject): Pro
   return true;
 }
 
-async function mayCreate(cluster: Cluster, spec: JsonObject, subresource: string): Promise<boolean> {
+async function mayCreate(cluster: ControllerClient, spec: JsonObject, subresource: string): Promise<boolean> {
   const { username, uid, groups, extra } = spec;
   const resource = { group: 'certificates.k8s.io', resource: 'certificatesigningrequests', version: '*' };
   const review = await cluster.api.create(REVIEWS, {
@@ -115,7 +115,7 @@ async function mayCreate(cluster: Cluster, spec: JsonObject, subresource: string
   return mapOf(review.status).allowed === true;
 }
 
-async function sign(cluster: Cluster, path: string, request: KubeObject): Promise<void> {
+async function sign(cluster: ControllerClient, path: string, request: KubeObject): Promise<void> {
   const { config } = cluster.connection;
   const authority = config.clusterSigning;
   const spec = mapOf(request.spec);
@@ -143,7 +143,12 @@ async function sign(cluster: Cluster, path: string, request: KubeObject): Promis
   }
 }
 
-async function addCondition(cluster: Cluster, path: string, request: KubeObject, added: JsonObject): Promise<void> {
+async function addCondition(
+  cluster: ControllerClient,
+  path: string,
+  request: KubeObject,
+  added: JsonObject,
+): Promise<void> {
   const status = mapOf(request.status);
   const lastUpdateTime = formatTime(cluster.connection.now());
   const conditions = [...objects(status.conditions), { status: 'True', lastUpdateTime, ...added }];

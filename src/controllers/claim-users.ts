@@ -4,7 +4,7 @@ import { nameOf } from '../apiserver/resources/change.ts';
 import { isShutDown, nodeNameOf, owningPod } from '../apiserver/resources/controlled.ts';
 import { ephemeralClaimsOf, hasStopped, namedClaimsOf } from '../apiserver/resources/workload-triggers/attachments.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
-import { type Cluster, core } from './runtime/client.ts';
+import { type ControllerClient, core } from './runtime/client.ts';
 import { readView } from './runtime/views.ts';
 
 export interface ClaimUser {
@@ -33,7 +33,7 @@ function summarize(pod: KubeObject): ClaimUser | undefined {
 
 /** An ephemeral volume does not use a claim of its name that belongs to something else. Pass the claim if it exists. */
 export async function usersOf(
-  cluster: Cluster,
+  cluster: ControllerClient,
   namespace: string,
   name: string,
   claim: KubeObject | undefined,

@@ -8,7 +8,7 @@ import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../
 import type { Resource } from '../machinery/api/resource.ts';
 import { MAX_BODY_BYTES } from '../machinery/codec/limits.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { pathOf, unlessMissing } from './runtime/connection.ts';
 import type { Outcome } from './runtime/outcome.ts';
 import type { Sliced } from './runtime/step-meter.ts';
@@ -64,7 +64,7 @@ function* selectedKeys(role: Selecting, roles: Roles): Sliced<string[][]> {
 }
 
 /** The distinct rules. It stops once they exceed a request's size, so that the write is rejected as all of them would be. */
-async function selectedRules(cluster: Cluster, role: Selecting, roles: Roles): Promise<JsonValue[]> {
+async function selectedRules(cluster: ControllerClient, role: Selecting, roles: Roles): Promise<JsonValue[]> {
   const rules = new Map<string, JsonValue>();
   let bytes = 0;
   for (const keys of await cluster.meter.run(selectedKeys(role, roles))) {
@@ -97,7 +97,7 @@ function isReordering(distinct: readonly JsonValue[], before: readonly JsonValue
 }
 
 /** Returns whether the role changed. */
-async function aggregate(cluster: Cluster, name: string, roles: Roles): Promise<boolean> {
+async function aggregate(cluster: ControllerClient, name: string, roles: Roles): Promise<boolean> {
   const role = await cluster.get(clusterRoles(), '', name);
   if (role === undefined) return false;
   const selectors = selectorsOf(role);
@@ -112,7 +112,7 @@ async function aggregate(cluster: Cluster, name: string, roles: Roles): Promise<
   return unlessMissing(cluster.api.apply(path, applied)).then(() => true, retryLater(cluster, `ClusterRole ${name}`));
 }
 
-export async function aggregateClusterRoles(cluster: Cluster): Promise<Outcome> {
+export async function aggregateClusterRoles(cluster: ControllerClient): Promise<Outcome> {
   for (let turn = 0; turn < MAX_TURNS; turn++) {
     const roles = await readView(cluster, { name: 'aggregation', resource: clusterRoles(), filter: {}, summarize });
     let changed = false;

@@ -1,5 +1,5 @@
 import { CLEANUP_FINALIZER, namesDecided } from '../machinery/extensions/establish.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 import type { Outcome } from './runtime/outcome.ts';
 import { pageByPage } from './runtime/task.ts';
@@ -13,7 +13,7 @@ const PATIENCE = 2_000;
  * request that wrote the definition does so itself; this takes up the objects beyond the first page, and what a lost
  * process has left.
  */
-export async function settleDefinition(cluster: Cluster, name: string): Promise<Outcome> {
+export async function settleDefinition(cluster: ControllerClient, name: string): Promise<Outcome> {
   const { api, pause } = cluster;
   const path = `${PATH}/${encodeURIComponent(name)}`;
   const definition = await unlessMissing(api.get(path));

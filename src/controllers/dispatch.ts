@@ -31,7 +31,7 @@ import { syncResourceClaims } from './resource-claims.ts';
 import { recountQuotas } from './resource-quota.ts';
 import { resync } from './resync.ts';
 import { failedAs, isLostRace } from './runtime/api-error.ts';
-import { Cluster } from './runtime/client.ts';
+import { ControllerClient } from './runtime/client.ts';
 import { SERVER } from './runtime/connection.ts';
 import { type Controller, retryingConflicts } from './runtime/controller.ts';
 import { type Outcome, type Result, resultOf } from './runtime/outcome.ts';
@@ -104,7 +104,7 @@ function enabledLoops(queue: Queue, config: Config): ControlLoop[] {
 }
 
 async function run(controller: Controller, item: string, connection: RunConnection, pause: Pause): Promise<Outcome> {
-  const cluster = new Cluster(connection, pause, controller);
+  const cluster = new ControllerClient(connection, pause, controller);
   if (controller.lease !== undefined && (await isHeld(cluster, controller.lease))) return 'done';
   const handle = async (): Promise<Outcome> => (await controller.run(cluster, item)) ?? 'done';
   return controller.isOptimistic ? connection.run.reads.optimistically(handle) : handle();

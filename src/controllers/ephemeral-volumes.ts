@@ -1,7 +1,7 @@
 import { ephemeralVolumesOf, isDeleting, owningPod } from '../apiserver/resources/controlled.ts';
 import { at, mapOf, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
-import { type Cluster, core } from './runtime/client.ts';
+import { type ControllerClient, core } from './runtime/client.ts';
 import { pathOf } from './runtime/connection.ts';
 import { backOff, type EventText } from './runtime/events.ts';
 import type { Outcome } from './runtime/outcome.ts';
@@ -10,7 +10,7 @@ import { tryWrite, writeAll } from './runtime/write.ts';
 const claims = core('persistentvolumeclaims');
 
 /** Creates the claims of a pod's generic ephemeral volumes. */
-export async function createEphemeralClaims(cluster: Cluster, item: string): Promise<Outcome> {
+export async function createEphemeralClaims(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
   const pod = await cluster.get(core('pods'), namespace, name);
   if (pod === undefined || isDeleting(pod)) return 'done';
@@ -18,7 +18,7 @@ export async function createEphemeralClaims(cluster: Cluster, item: string): Pro
   return 'done';
 }
 
-async function ensureClaim(cluster: Cluster, pod: KubeObject, volume: JsonObject): Promise<void> {
+async function ensureClaim(cluster: ControllerClient, pod: KubeObject, volume: JsonObject): Promise<void> {
   const { namespace = '', name: podName, uid } = pod.metadata;
   const name = `${podName}-${text(volume.name)}`;
   const event = (cause: string): EventText => ({

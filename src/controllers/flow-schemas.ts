@@ -2,7 +2,7 @@ import { conditionsOf, danglingCondition, levelOf } from '../apiserver/flowcontr
 import { mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { type ApiClient, unlessMissing } from './runtime/connection.ts';
 import { againIn, type Outcome } from './runtime/outcome.ts';
 import { retryLater } from './runtime/write.ts';
@@ -25,7 +25,7 @@ const MAX_NOTED = 600;
 type Update = [schema: string, at: number];
 
 /** Sets the `Dangling` condition on the FlowSchemas of a priority level. */
-export async function markDangling(cluster: Cluster, level: string): Promise<Outcome> {
+export async function markDangling(cluster: ControllerClient, level: string): Promise<Outcome> {
   const { api, connection, notes } = cluster;
   const { names, condition } = await findOutdated(api, level);
   if (names.length === 0) return 'done';

@@ -7,7 +7,7 @@ import {
   Ownership,
   type Summary,
 } from './ownership.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { pathOf, unlessMissing } from './runtime/connection.ts';
 import { warn } from './runtime/events.ts';
 import { Resources } from './runtime/locate.ts';
@@ -25,7 +25,7 @@ const PARENTS_PER_STEP = 16;
  * owners may not exist, `finalize:KEY` after an object that waits for its dependents to go or to be orphaned.
  * Deletes carry the uid and resourceVersion that were looked at, so a lost race deletes nothing.
  */
-export async function collectGarbage(cluster: Cluster, item: string): Promise<Outcome> {
+export async function collectGarbage(cluster: ControllerClient, item: string): Promise<Outcome> {
   const colon = item.indexOf(':');
   const collection = new Collection(cluster, await Resources.load(cluster.connection));
   return collection.run(item.slice(0, colon), item.slice(colon + 1));
@@ -33,10 +33,10 @@ export async function collectGarbage(cluster: Cluster, item: string): Promise<Ou
 
 /** The reads and writes of one run. */
 class Collection {
-  readonly #cluster: Cluster;
+  readonly #cluster: ControllerClient;
   readonly #ownership: Ownership;
 
-  constructor(cluster: Cluster, resources: Resources) {
+  constructor(cluster: ControllerClient, resources: Resources) {
     this.#cluster = cluster;
     this.#ownership = new Ownership(cluster.connection.keyspace, resources, cluster.pause);
   }

@@ -11,7 +11,7 @@ import { hasEdgeNames, ingressWork } from '../apiserver/resources/workload-trigg
 import { mapOf } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { INGRESS_CLASS, INGRESS_CONTROLLER, ingressClassOf, ruleHostsOf } from '../machinery/meta/ingress.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { pathOf } from './runtime/connection.ts';
 import { warn } from './runtime/events.ts';
 import { retryLater, tryWrite } from './runtime/write.ts';
@@ -20,15 +20,15 @@ const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
 const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');
 const COMPONENT = 'gunwale-ingress-controller';
 
-async function hasEdgeClass(cluster: Cluster, ingress: KubeObject): Promise<boolean> {
+async function hasEdgeClass(cluster: ControllerClient, ingress: KubeObject): Promise<boolean> {
   const name = ingressClassOf(ingress);
   return cluster.connection.config.ingress !== 'off' && isEdgeClass(name, await cluster.get(classes, '', name));
 }
 
-export const isServedAtEdge = async (cluster: Cluster, ingress: KubeObject): Promise<boolean> =>
+export const isServedAtEdge = async (cluster: ControllerClient, ingress: KubeObject): Promise<boolean> =>
   servedDomain(cluster.connection.config) !== undefined && hasEdgeClass(cluster, ingress);
 
-async function syncAll(cluster: Cluster): Promise<void> {
+async function syncAll(cluster: ControllerClient): Promise<void> {
   const { config } = cluster.connection;
   if (!isServed(config, ingresses.groupVersion, ingresses.resource)) return;
   const isOn = config.ingress !== 'off';
@@ -36,7 +36,7 @@ async function syncAll(cluster: Cluster): Promise<void> {
   await cluster.enqueueFor(ingresses, {}, (each) => (isOn || hasEdgeNames(each) ? [ingressWork(each)] : []));
 }
 
-async function createClass(cluster: Cluster): Promise<void> {
+async function createClass(cluster: ControllerClient): Promise<void> {
   if ((await cluster.get(classes, '', INGRESS_CLASS)) !== undefined) return;
   const { groupVersion: apiVersion, kind } = classes;
   const object = { apiVersion, kind, metadata: { name: INGRESS_CLASS }, spec: { controller: INGRESS_CONTROLLER } };
@@ -51,7 +51,7 @@ function addressesOf(uid: string, ingress: KubeObject, authority: string): JsonO
   }));
 }
 
-export async function publishIngress(cluster: Cluster, item: string): Promise<void> {
+export async function publishIngress(cluster: ControllerClient, item: string): Promise<void> {
   if (item === '') return syncAll(cluster);
   const { config } = cluster.connection;
   const [namespace = '', name = ''] = item.split('/');

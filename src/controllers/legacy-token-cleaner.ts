@@ -5,7 +5,7 @@ import { secretNames } from '../apiserver/authz/node-relations.ts';
 import { isDeleting, TOKEN_SECRET } from '../apiserver/resources/controlled.ts';
 import { at, text } from '../machinery/api/fields.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
-import { type Cluster, core } from './runtime/client.ts';
+import { type ControllerClient, core } from './runtime/client.ts';
 import { againIn, type Outcome } from './runtime/outcome.ts';
 import { accountOf, refersTo, secretsOf } from './service-account-tokens.ts';
 
@@ -16,7 +16,7 @@ const PERIOD_MS = 365 * DAY_MS;
 /** The end of a day given as YYYY-MM-DD; NaN for other text. */
 const endOf = (date: string): number => (/^\d{4}-\d\d-\d\d$/.test(date) ? Date.parse(date) + DAY_MS : Number.NaN);
 
-export async function cleanLegacyTokens(cluster: Cluster, item: string): Promise<Outcome> {
+export async function cleanLegacyTokens(cluster: ControllerClient, item: string): Promise<Outcome> {
   const { namespace, names } = await secretsOf(cluster, item);
   let again = Infinity;
   for (const name of names) {
@@ -27,7 +27,7 @@ export async function cleanLegacyTokens(cluster: Cluster, item: string): Promise
 }
 
 /** Returns the time until the next check. A write of the Secret causes one too. */
-async function clean(cluster: Cluster, secret: KubeObject): Promise<number> {
+async function clean(cluster: ControllerClient, secret: KubeObject): Promise<number> {
   const { namespace = '', name, creationTimestamp, labels = {} } = secret.metadata;
   const account = await accountOf(cluster, secret);
   if (account === undefined || !refersTo(account, name)) return Infinity;

@@ -1,6 +1,6 @@
 import { type ContentLoop, namespaceContent } from '../apiserver/bootstrap/namespace-content.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 import type { Outcome } from './runtime/outcome.ts';
 
@@ -16,7 +16,7 @@ function republished(current: KubeObject, wanted: KubeObject): KubeObject | unde
 
 /** Puts the object of one loop (`serviceaccount`, `root-ca-cert-publisher`) into an active namespace. */
 export async function fillNamespace(
-  { api, connection }: Cluster,
+  { api, connection }: ControllerClient,
   namespace: string,
   loop: ContentLoop,
 ): Promise<Outcome> {

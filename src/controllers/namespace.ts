@@ -7,7 +7,7 @@ import type { StoredRecord } from '../protocol/keyspace.ts';
 import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
 import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
 import { ApiError, isLostRace } from './runtime/api-error.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { pathOf, unlessMissing } from './runtime/connection.ts';
 import { Resources } from './runtime/locate.ts';
 import { againIn, type Outcome } from './runtime/outcome.ts';
@@ -47,7 +47,7 @@ function finalizersOf(namespace: KubeObject): string[] {
  * Namespace termination: deletes everything in a namespace that is being deleted, pods first, tells in its conditions
  * what is left, and takes the finalizer `kubernetes` off when nothing is.
  */
-export async function terminateNamespace(cluster: Cluster, name: string): Promise<Outcome> {
+export async function terminateNamespace(cluster: ControllerClient, name: string): Promise<Outcome> {
   const namespace = await unlessMissing(cluster.api.get(path(name)));
   const isDue = namespace !== undefined && isTerminating(namespace) && finalizersOf(namespace).includes(FINALIZER);
   const outcome = isDue ? await terminate(cluster, namespace) : 'done';
@@ -56,7 +56,7 @@ export async function terminateNamespace(cluster: Cluster, name: string): Promis
 }
 
 /** Counted from the first sight of the deletion, whose timestamp is in whole seconds and from another clock. */
-async function graceLeft(cluster: Cluster, { metadata: { name, uid } }: KubeObject): Promise<number> {
+async function graceLeft(cluster: ControllerClient, { metadata: { name, uid } }: KubeObject): Promise<number> {
   const { notes, now } = cluster;
   const known = await notes.get<{ uid: string; until: number }>(`namespace/${name}`);
   if (known !== undefined && known.uid === uid) return known.until - now;
@@ -64,7 +64,7 @@ async function graceLeft(cluster: Cluster, { metadata: { name, uid } }: KubeObje
   return GRACE_MS;
 }
 
-async function terminate(cluster: Cluster, namespace: KubeObject): Promise<Outcome> {
+async function terminate(cluster: ControllerClient, namespace: KubeObject): Promise<Outcome> {
   const grace = await graceLeft(cluster, namespace);
   if (grace > 0) return againIn(grace);
   const report = await deleteContent(cluster, namespace);
@@ -74,7 +74,7 @@ async function terminate(cluster: Cluster, namespace: KubeObject): Promise<Outco
   return finalize(cluster, namespace);
 }
 
-async function deleteContent(cluster: Cluster, namespace: KubeObject): Promise<ContentReport> {
+async function deleteContent(cluster: ControllerClient, namespace: KubeObject): Promise<ContentReport> {
   const report: ContentReport = { remaining: new Map(), finalizers: new Map(), faults: [], undiscovered: [] };
   const aggregated = await discoverAggregated(cluster.api, await cluster.connection.aggregated(), report);
   const resources = await Resources.load(cluster.connection);
@@ -99,7 +99,7 @@ async function deleteContent(cluster: Cluster, namespace: KubeObject): Promise<C
 
 /** The first pages are deleted side by side, so that a slow webhook for one resource delays no other. */
 async function emptyAll(
-  cluster: Cluster,
+  cluster: ControllerClient,
   rows: readonly Resource[],
   namespace: KubeObject,
   report: ContentReport,
@@ -128,7 +128,7 @@ async function emptyAll(
 
 /** Returns the key after which the next page starts. */
 async function deletePage(
-  cluster: Cluster,
+  cluster: ControllerClient,
   row: Resource,
   namespace: KubeObject,
   after: string,
@@ -166,7 +166,12 @@ async function deletePage(
   return next;
 }
 
-function countStored(cluster: Cluster, row: Resource, namespace: KubeObject, report: ContentReport): Promise<void> {
+function countStored(
+  cluster: ControllerClient,
+  row: Resource,
+  namespace: KubeObject,
+  report: ContentReport,
+): Promise<void> {
   const count = (records: readonly StoredRecord[]): void => {
     for (const record of records) countRemaining(report, row, decodeStored(record).metadata.finalizers ?? []);
   };
@@ -175,12 +180,16 @@ function countStored(cluster: Cluster, row: Resource, namespace: KubeObject, rep
 }
 
 /** Undefined once the namespace is gone. During a long deletion someone may finalize it and reuse its name. */
-async function reread(cluster: Cluster, { metadata }: KubeObject): Promise<KubeObject | undefined> {
+async function reread(cluster: ControllerClient, { metadata }: KubeObject): Promise<KubeObject | undefined> {
   const current = await unlessMissing(cluster.api.get(path(metadata.name ?? '')));
   return current?.metadata.uid === metadata.uid ? current : undefined;
 }
 
-async function updateConditions(cluster: Cluster, namespace: KubeObject, report: ContentReport): Promise<void> {
+async function updateConditions(
+  cluster: ControllerClient,
+  namespace: KubeObject,
+  report: ContentReport,
+): Promise<void> {
   const status = isObject(namespace.status) ? namespace.status : {};
   const conditions = nextConditions(status.conditions, report, cluster.connection.now());
   if (conditions === undefined) return;
@@ -193,7 +202,7 @@ async function updateConditions(cluster: Cluster, namespace: KubeObject, report:
   );
 }
 
-async function finalize(cluster: Cluster, emptied: KubeObject): Promise<Outcome> {
+async function finalize(cluster: ControllerClient, emptied: KubeObject): Promise<Outcome> {
   const namespace = await reread(cluster, emptied);
   if (namespace === undefined) return 'done';
   const { name = '' } = namespace.metadata;

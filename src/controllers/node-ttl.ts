@@ -5,7 +5,7 @@ import { collectionPrefix } from '../apiserver/resources/keys.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
-import { type Cluster, core, pathTo } from './runtime/client.ts';
+import { type ControllerClient, core, pathTo } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 
 const nodes = core('nodes');
@@ -24,7 +24,7 @@ const ttlOf = ({ metadata }: KubeObject): string | undefined => metadata.annotat
  * The first node holds the cluster's current value, and is therefore changed last. Only the item without a name changes
  * all nodes, since many nodes often come or go together.
  */
-export async function annotateNodeTtl(cluster: Cluster, name: string): Promise<void> {
+export async function annotateNodeTtl(cluster: ControllerClient, name: string): Promise<void> {
   const request = { prefix: collectionPrefix(nodes, '', []), limit: 1, consistency: { type: 'linearizable' } } as const;
   const { records, remaining = 0 } = await cluster.connection.keyspace.list(request);
   if (records[0] === undefined) return;

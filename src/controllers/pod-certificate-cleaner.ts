@@ -1,10 +1,10 @@
 /** Deletes the expired PodCertificateRequests of a namespace. */
 import { servedRow } from '../apiserver/config/active-loops.ts';
 import { isDeleting, podCertificateRequestExpiry } from '../apiserver/resources/controlled.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { retryLater } from './runtime/write.ts';
 
-export async function cleanPodCertificateRequests(cluster: Cluster, namespace: string): Promise<void> {
+export async function cleanPodCertificateRequests(cluster: ControllerClient, namespace: string): Promise<void> {
   const requests = servedRow(cluster.connection.config, 'podcertificaterequests');
   if (requests === undefined) return;
   await cluster.each(requests, { namespace }, async (request) => {

@@ -5,7 +5,7 @@ import { at, objects } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
-import { type Cluster, core } from './runtime/client.ts';
+import { type ControllerClient, core } from './runtime/client.ts';
 import { againIn, type Outcome } from './runtime/outcome.ts';
 import { writeAll } from './runtime/write.ts';
 
@@ -27,7 +27,7 @@ const WRITES = { concurrency: 4, maxPending: 16 };
 const noteOf = (node: string): string => `podgc/${node}`;
 
 /** Items are `deleted/NODE`, `orphaned/NODE` (after its quarantine), `terminating/NODE` or `unscheduled/NAMESPACE/POD`. */
-export async function collectPods(cluster: Cluster, item: string): Promise<Outcome> {
+export async function collectPods(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [cause, name = '', podName = ''] = item.split('/');
   if (cause === 'unscheduled') {
     const pod = await cluster.get(pods, name, podName);
@@ -46,7 +46,7 @@ export async function collectPods(cluster: Cluster, item: string): Promise<Outco
 }
 
 /** The node is read again for each pod, since it may register while earlier writes are slow. */
-async function collectFrom(cluster: Cluster, name: string, isOrphaned: boolean): Promise<void> {
+async function collectFrom(cluster: ControllerClient, name: string, isOrphaned: boolean): Promise<void> {
   const readCause = async (): Promise<'gone' | 'out-of-service' | undefined> => {
     const node = await cluster.get(core('nodes'), '', name);
     if (node !== undefined) return !isOrphaned && isOutOfService(node) ? 'out-of-service' : undefined;
@@ -69,7 +69,7 @@ async function collectFrom(cluster: Cluster, name: string, isOrphaned: boolean):
   );
 }
 
-async function collect(cluster: Cluster, pod: KubeObject, condition?: JsonObject): Promise<void> {
+async function collect(cluster: ControllerClient, pod: KubeObject, condition?: JsonObject): Promise<void> {
   if (!isTerminal(pod)) {
     const observedGeneration = pod.metadata.generation;
     const others = objects(at(pod, 'status', 'conditions')).filter(({ type }) => type !== condition?.type);

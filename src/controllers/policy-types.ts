@@ -5,7 +5,7 @@ import { withGates } from '../machinery/api/features.ts';
 import { at, int } from '../machinery/api/fields.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { spend } from '../util/work-meter.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 import type { Outcome } from './runtime/outcome.ts';
 
@@ -31,7 +31,7 @@ function served(config: ApiSettings, custom: readonly Resource[]): Served {
 }
 
 /** Policy type checking: says in the status of a ValidatingAdmissionPolicy what the schemas tell against it. */
-export async function checkPolicyTypes(cluster: Cluster, name: string): Promise<Outcome> {
+export async function checkPolicyTypes(cluster: ControllerClient, name: string): Promise<Outcome> {
   const { api, connection } = cluster;
   const path = `${PATH}/${encodeURIComponent(name)}`;
   const policy = await unlessMissing(api.get(path));

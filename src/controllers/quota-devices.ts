@@ -14,7 +14,7 @@ import {
 import type { KubeObject } from '../machinery/api/object.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import { addInto, only, type ResourceList } from '../machinery/api/resource-lists.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { readView } from './runtime/views.ts';
 
 const podResource = builtinRow('v1', 'pods');
@@ -23,7 +23,7 @@ const deviceClasses = builtinRow('resource.k8s.io/v1', 'deviceclasses');
 
 /** What the pod of each claim is charged already. */
 async function usageOfPods(
-  cluster: Cluster,
+  cluster: ControllerClient,
   namespace: string,
   claims: PodClaim[],
 ): Promise<Map<PodClaim, ResourceList>> {
@@ -55,7 +55,7 @@ async function usageOfPods(
 
 /** What claims add to these entries of a quota, beyond the requests of pods. */
 export async function countDevices(
-  cluster: Cluster,
+  cluster: ControllerClient,
   quota: KubeObject,
   entries: readonly string[],
 ): Promise<ResourceList> {

@@ -10,7 +10,7 @@ import type { Resource } from '../machinery/api/resource.ts';
 import { add, addInto, listOf, type ResourceList } from '../machinery/api/resource-lists.ts';
 import { stringifyJson } from '../machinery/codec/json.ts';
 import { countDevices } from './quota-devices.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { filterSliced, stepsOfBytes } from './runtime/step-meter.ts';
 import { readKeys, readView } from './runtime/views.ts';
 
@@ -39,7 +39,11 @@ function addTimes(total: ResourceList, list: ResourceList, times: number): void 
     if (rest % 2 === 1) addInto(total, part);
 }
 
-export async function countUsage(cluster: Cluster, rows: readonly Resource[], quota: KubeObject): Promise<Usage> {
+export async function countUsage(
+  cluster: ControllerClient,
+  rows: readonly Resource[],
+  quota: KubeObject,
+): Promise<Usage> {
   const { namespace = '', name } = quota.metadata;
   const names = Object.keys(listOf(mapOf(quota.spec).hard));
   const { config } = cluster.connection;

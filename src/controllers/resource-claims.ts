@@ -13,7 +13,7 @@ import { at, mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { controllerWork } from '../protocol/controller-work.ts';
 import { ApiError, goneError } from './runtime/api-error.ts';
-import { type Cluster, core, pathTo } from './runtime/client.ts';
+import { type ControllerClient, core, pathTo } from './runtime/client.ts';
 import { pathOf, unlessMissing } from './runtime/connection.ts';
 import { warn } from './runtime/events.ts';
 import type { Outcome } from './runtime/outcome.ts';
@@ -31,7 +31,7 @@ const consumersOf = (claim: KubeObject): JsonObject[] => objects(at(claim, 'stat
 const podClaimsOf = (pod: KubeObject): JsonObject[] => objects(at(pod, 'spec', 'resourceClaims'));
 
 /** Items are `pod/NAMESPACE/NAME`, `claim/NAMESPACE/NAME` or `namespace/NAMESPACE`. */
-export async function syncResourceClaims(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncResourceClaims(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [kind, namespace = '', name = ''] = item.split('/');
   if (kind === 'namespace') {
     await enqueuePods(cluster, namespace);
@@ -45,7 +45,7 @@ export async function syncResourceClaims(cluster: Cluster, item: string): Promis
 }
 
 /** As items of their own, so that two runs never create a claim for the same pod. */
-async function enqueuePods(cluster: Cluster, namespace: string): Promise<void> {
+async function enqueuePods(cluster: ControllerClient, namespace: string): Promise<void> {
   await cluster.enqueueFor(pods, { namespace }, (pod) =>
     podClaimsOf(pod).length > 0 && !isPodDone(pod)
       ? [controllerWork('resource-claim', `pod/${namespace}/${pod.metadata.name}`)]
@@ -53,7 +53,7 @@ async function enqueuePods(cluster: Cluster, namespace: string): Promise<void> {
   );
 }
 
-async function syncPod(cluster: Cluster, pod: KubeObject): Promise<Outcome> {
+async function syncPod(cluster: ControllerClient, pod: KubeObject): Promise<Outcome> {
   if (isDeleting(pod) || isPodDone(pod)) return 'done';
   const before = objects(at(pod, 'status', 'resourceClaimStatuses'));
   const generated = await generatedClaims(cluster, pod);
@@ -100,7 +100,7 @@ function namePrefix(pod: string, claim: string): string {
 }
 
 /** By the pod's name for each. Found by their owner, since a run can end between creating one and recording its name. */
-async function generatedClaims(cluster: Cluster, pod: KubeObject): Promise<Map<string | undefined, string>> {
+async function generatedClaims(cluster: ControllerClient, pod: KubeObject): Promise<Map<string | undefined, string>> {
   const { namespace = '', uid } = pod.metadata;
   const found = new Map<string | undefined, string>();
   await cluster.each(claims, { namespace, term: `owner:${uid}` }, ({ metadata }) => {
@@ -110,7 +110,12 @@ async function generatedClaims(cluster: Cluster, pod: KubeObject): Promise<Map<s
   return found;
 }
 
-async function createClaim(cluster: Cluster, pod: KubeObject, podClaim: string, templateName: string): Promise<string> {
+async function createClaim(
+  cluster: ControllerClient,
+  pod: KubeObject,
+  podClaim: string,
+  templateName: string,
+): Promise<string> {
   const { namespace = '', name = '', uid } = pod.metadata;
   const template = await cluster.get(templates, namespace, templateName);
   if (template === undefined) {
@@ -133,7 +138,7 @@ async function createClaim(cluster: Cluster, pod: KubeObject, podClaim: string, 
 }
 
 /** For a pod that got its node without the scheduler. */
-async function reserveClaims(cluster: Cluster, pod: KubeObject): Promise<void> {
+async function reserveClaims(cluster: ControllerClient, pod: KubeObject): Promise<void> {
   const { namespace = '', name, uid } = pod.metadata;
   await writeAll([...new Set(resourceClaimNames(pod))], async (claimName) => {
     const claim = await cluster.get(claims, namespace, claimName);
@@ -149,7 +154,7 @@ async function reserveClaims(cluster: Cluster, pod: KubeObject): Promise<void> {
   });
 }
 
-async function releaseClaim(cluster: Cluster, claim: KubeObject): Promise<void> {
+async function releaseClaim(cluster: ControllerClient, claim: KubeObject): Promise<void> {
   const { namespace = '', name = '' } = claim.metadata;
   const isActive = async (reference: JsonObject): Promise<boolean> => {
     const pod = await cluster.get(pods, namespace, text(reference.name));

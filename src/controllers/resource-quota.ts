@@ -5,7 +5,7 @@ import { listOf, only, type ResourceList, sameList } from '../machinery/api/reso
 import { logLimited } from '../protocol/platform-errors.ts';
 import { countUsage } from './quota-usage.ts';
 import { isLostRace } from './runtime/api-error.ts';
-import { Cluster, core, pathTo } from './runtime/client.ts';
+import { ControllerClient, core, pathTo } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 import { Resources } from './runtime/locate.ts';
 import { againIn, type Outcome } from './runtime/outcome.ts';
@@ -18,17 +18,18 @@ const ATTEMPTS = 5;
  * Quota recount: puts the limits of a namespace's quotas in force and counts what they bound. Objects are counted after
  * the quota was read, and what is created meanwhile charges the quota, so a count that misses it is not stored.
  */
-export const recountQuotas = (cluster: Cluster, item: string): Promise<Outcome> => new Recount(cluster).run(item);
+export const recountQuotas = (cluster: ControllerClient, item: string): Promise<Outcome> =>
+  new Recount(cluster).run(item);
 
 /** The state of one run. */
 class Recount {
-  readonly #cluster: Cluster;
+  readonly #cluster: ControllerClient;
   /** Whether a collection took several pages. Such a count is not repeated at once. */
   #isLarge = false;
   #changesAt = Infinity;
 
-  constructor({ connection, pause }: Cluster) {
-    this.#cluster = new Cluster(connection, () => {
+  constructor({ connection, pause }: ControllerClient) {
+    this.#cluster = new ControllerClient(connection, () => {
       this.#isLarge = true;
       return pause();
     });

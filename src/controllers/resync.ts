@@ -12,7 +12,7 @@ import { workOfPut } from '../apiserver/resources/meta.ts';
 import { finishRollback } from '../management/versions/leftovers.ts';
 import { CONTROL_LOOPS, type LoopName } from '../protocol/control-loops.ts';
 import { controllerWork, parseControllerWork } from '../protocol/controller-work.ts';
-import type { Cluster } from './runtime/client.ts';
+import type { ControllerClient } from './runtime/client.ts';
 import { Resources } from './runtime/locate.ts';
 import type { Outcome } from './runtime/outcome.ts';
 import { repairServerObjects } from './server-objects.ts';
@@ -34,7 +34,7 @@ function loopsBehind(before: Synced | undefined, now: Synced): LoopName[] {
   return now.loops.filter((loop) => !before.loops.includes(loop) || (isNewCA && PUBLISH_CA.includes(loop)));
 }
 
-async function catchUp(cluster: Cluster, loops: readonly LoopName[]): Promise<void> {
+async function catchUp(cluster: ControllerClient, loops: readonly LoopName[]): Promise<void> {
   const { config } = cluster.connection;
   const behind = CONTROL_LOOPS.filter((loop) => loop.kind === 'optional' && loops.includes(loop.name));
   for (const resource of behind.length > 0 ? (await Resources.load(cluster.connection)).all() : []) {
@@ -55,7 +55,7 @@ async function catchUp(cluster: Cluster, loops: readonly LoopName[]): Promise<vo
   }
 }
 
-export async function resync(cluster: Cluster): Promise<Outcome> {
+export async function resync(cluster: ControllerClient): Promise<Outcome> {
   const { config, keyspace } = cluster.connection;
   await finishRollback(keyspace, config, cluster.pause);
   const before = parseMarker((await keyspace.get([MARKER], { type: 'linearizable' })).records[0])?.synced;

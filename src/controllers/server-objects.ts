@@ -10,7 +10,7 @@ import { AUTOMANAGED } from '../machinery/api/api-service.ts';
 import { at, mapOf, texts } from '../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../machinery/api/object.ts';
 import { ApiError } from './runtime/api-error.ts';
-import { type Cluster, core, pathTo } from './runtime/client.ts';
+import { type ControllerClient, core, pathTo } from './runtime/client.ts';
 import { pathOf } from './runtime/connection.ts';
 import { warn } from './runtime/events.ts';
 import type { Outcome } from './runtime/outcome.ts';
@@ -20,7 +20,7 @@ import { serviceCidrs } from './service-cidrs.ts';
 const services = core('services');
 const apiServices = builtinRow('apiregistration.k8s.io/v1', 'apiservices');
 
-export async function repairServerObjects(cluster: Cluster, cause: Cause): Promise<Outcome> {
+export async function repairServerObjects(cluster: ControllerClient, cause: Cause): Promise<Outcome> {
   const { config, keyspace, now } = cluster.connection;
   if (!(await reconcileObjects(config, keyspace, now(), cause))) return 'later';
   const cidr = await cluster.get(serviceCidrs, '', 'kubernetes');
@@ -39,7 +39,7 @@ export async function repairServerObjects(cluster: Cluster, cause: Cause): Promi
 }
 
 /** An edited Service stays as it is until the next start, and keeps its address for good. */
-async function repairService(cluster: Cluster, wanted: KubeObject, cause: Cause): Promise<void> {
+async function repairService(cluster: ControllerClient, wanted: KubeObject, cause: Cause): Promise<void> {
   const current = await cluster.get(services, 'default', 'kubernetes');
   const { ports, type } = mapOf(wanted.spec);
   const spec = { ...mapOf(current?.spec), ports, type };
@@ -60,7 +60,7 @@ async function repairService(cluster: Cluster, wanted: KubeObject, cause: Cause)
   }
 }
 
-async function removeUnservedVersions(cluster: Cluster): Promise<void> {
+async function removeUnservedVersions(cluster: ControllerClient): Promise<void> {
   const served = bootstrapTable(cluster.connection.config).apiservices.map(({ metadata }) => metadata.name);
   const selector = { labels: [{ op: 'in' as const, key: AUTOMANAGED, values: ['onstart'] }], fields: [] };
   await cluster.each(apiServices, { selector }, async (apiService) => {

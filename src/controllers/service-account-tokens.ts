@@ -6,7 +6,7 @@ import { ACCOUNT_NAME, TOKEN_SECRET } from '../apiserver/resources/controlled.ts
 import { mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { toBase64 } from '../util/base64.ts';
-import { type Cluster, core, fieldIs } from './runtime/client.ts';
+import { type ControllerClient, core, fieldIs } from './runtime/client.ts';
 import { retryLater } from './runtime/write.ts';
 
 const [secrets, accounts] = [core('secrets'), core('serviceaccounts')];
@@ -18,7 +18,7 @@ export const refersTo = (account: KubeObject, secret: string | undefined): boole
   objects(account.secrets).some(({ name }) => name === secret);
 
 /** Undefined if the account is gone, or was created again. */
-export async function accountOf(cluster: Cluster, { metadata }: KubeObject): Promise<KubeObject | undefined> {
+export async function accountOf(cluster: ControllerClient, { metadata }: KubeObject): Promise<KubeObject | undefined> {
   const { [ACCOUNT_NAME]: name = '', [ACCOUNT_UID]: uid = '' } = metadata.annotations ?? {};
   const account = await cluster.get(accounts, metadata.namespace ?? '', name);
   return uid === '' || uid === account?.metadata.uid ? account : undefined;
@@ -26,7 +26,7 @@ export async function accountOf(cluster: Cluster, { metadata }: KubeObject): Pro
 
 /** The names of the token Secrets that an item `NAMESPACE/ACCOUNT/SECRET` is about; without a Secret, all of the account's. */
 export async function secretsOf(
-  cluster: Cluster,
+  cluster: ControllerClient,
   item: string,
 ): Promise<{ namespace: string; account: string; names: string[] }> {
   const parts = item.split('/');
@@ -39,7 +39,7 @@ export async function secretsOf(
   return { namespace, account, names };
 }
 
-export async function syncTokenSecrets(cluster: Cluster, item: string): Promise<void> {
+export async function syncTokenSecrets(cluster: ControllerClient, item: string): Promise<void> {
   const { namespace, account, names } = await secretsOf(cluster, item);
   for (const name of names) {
     const secret = await cluster.get(secrets, namespace, name);
@@ -49,12 +49,16 @@ export async function syncTokenSecrets(cluster: Cluster, item: string): Promise<
   }
 }
 
-async function removeReference(cluster: Cluster, account: KubeObject | undefined, secret: string): Promise<void> {
+async function removeReference(
+  cluster: ControllerClient,
+  account: KubeObject | undefined,
+  secret: string,
+): Promise<void> {
   if (account === undefined || !refersTo(account, secret)) return;
   await cluster.patch(accounts, account, { secrets: objects(account.secrets).filter(({ name }) => name !== secret) });
 }
 
-async function syncSecret(cluster: Cluster, secret: KubeObject): Promise<void> {
+async function syncSecret(cluster: ControllerClient, secret: KubeObject): Promise<void> {
   const account = await accountOf(cluster, secret);
   if (account === undefined) return cluster.delete(secrets, secret);
   if (secret.immutable === true) return;

@@ -10,7 +10,7 @@ import {
 import { at, condition } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
-import { type Cluster, pathTo } from './runtime/client.ts';
+import { type ControllerClient, pathTo } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 import { againIn, type Outcome } from './runtime/outcome.ts';
 import { retryLater } from './runtime/write.ts';
@@ -27,7 +27,7 @@ const IN_USE = {
 };
 
 /** Handles them all, since one can free another. */
-export async function syncServiceCidrs(cluster: Cluster): Promise<Outcome> {
+export async function syncServiceCidrs(cluster: ControllerClient): Promise<Outcome> {
   const live: Range[] = [];
   const waiting: string[] = [];
   await cluster.each(serviceCidrs, {}, async (cidr) => {
@@ -51,7 +51,7 @@ export async function syncServiceCidrs(cluster: Cluster): Promise<Outcome> {
   return againIn(again);
 }
 
-function isInUse(cluster: Cluster, own: readonly Range[], others: readonly Range[]): Promise<boolean> {
+function isInUse(cluster: ControllerClient, own: readonly Range[], others: readonly Range[]): Promise<boolean> {
   const { key, value } = ALLOCATOR_LABEL;
   return cluster.some(
     ipAddresses,
@@ -64,13 +64,13 @@ function isInUse(cluster: Cluster, own: readonly Range[], others: readonly Range
   );
 }
 
-async function setProtected(cluster: Cluster, cidr: KubeObject, present: boolean): Promise<void> {
+async function setProtected(cluster: ControllerClient, cidr: KubeObject, present: boolean): Promise<void> {
   await cluster
     .setFinalizer(serviceCidrs, cidr, SERVICE_CIDR_PROTECTION, present)
     .catch(retryLater(cluster, `ServiceCIDR ${cidr.metadata.name}`));
 }
 
-async function setReady(cluster: Cluster, cidr: KubeObject, wanted: JsonObject): Promise<void> {
+async function setReady(cluster: ControllerClient, cidr: KubeObject, wanted: JsonObject): Promise<void> {
   if (condition(at(cidr, 'status', 'conditions'), 'Ready')?.status === wanted.status) return;
   const conditions = [{ type: 'Ready', ...wanted, lastTransitionTime: formatTime(cluster.connection.now()) }];
   const { apiVersion, kind, metadata } = cidr;

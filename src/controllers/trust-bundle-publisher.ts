@@ -6,11 +6,11 @@ import { SERVING_SIGNER } from '../apiserver/resources/controlled.ts';
 import { at } from '../machinery/api/fields.ts';
 import { logLimited } from '../protocol/platform-errors.ts';
 import { ApiError } from './runtime/api-error.ts';
-import { type Cluster, fieldIs } from './runtime/client.ts';
+import { type ControllerClient, fieldIs } from './runtime/client.ts';
 import { pathOf, unlessMissing } from './runtime/connection.ts';
 import { writeAll } from './runtime/write.ts';
 
-export async function publishTrustBundle(cluster: Cluster): Promise<void> {
+export async function publishTrustBundle(cluster: ControllerClient): Promise<void> {
   const { config } = cluster.connection;
   const [bundles, trustBundle] = [servedRow(config, 'clustertrustbundles'), rootCA(config)];
   if (bundles === undefined || trustBundle === '') return;

@@ -7,7 +7,7 @@ import { receiveBody } from '../apiserver/request/upload.ts';
 import { MembershipError } from '../keyspace/admin/members.ts';
 import { ShardRecovery } from '../keyspace/admin/recovery.ts';
 import { routeOf } from '../keyspace/routing/tenant-routes.ts';
-import { WORKER } from '../keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../keyspace/shared/dependencies.ts';
 import { MAIN } from '../keyspace/shared/shards.ts';
 import { badRequest, notFound } from '../machinery/status/status.ts';
 import { announceRecovery } from '../management/shards/members.ts';
@@ -37,13 +37,13 @@ export async function serveRecovery(
     await runtime.server(passivePolicy).catch((error) => logPlatformError('reading the shard map', error));
   const route = routeOf(deployment.env, { ...runtime.shards(), create: false }, shard);
   if (route === undefined) throw notFound({ group: '', name: 'shard' }, shard);
-  const recovery = new ShardRecovery(route, WORKER);
+  const recovery = new ShardRecovery(route, RUNTIME);
   try {
     if (request.method === 'GET') return Response.json(await recovery.plan());
     const wanted = v.safeParse(schema, new TextDecoder().decode(await receiveBody(request, MAX_BODY_BYTES)));
     if (!wanted.success) throw badRequest('expected {"survivor": ID} or {}');
     if (wanted.output.survivor !== undefined) await recovery.force(wanted.output.survivor);
-    const progress = await recovery.advance(WORKER.now() + WORK_MS);
+    const progress = await recovery.advance(RUNTIME.now() + WORK_MS);
     if (wanted.output.survivor !== undefined || progress.pending === undefined)
       await announceRecovery(deployment.open(runtime.ref), shard);
     await deployment.repairs.noteMembers(runtime, shard, progress.members);

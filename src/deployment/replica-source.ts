@@ -10,7 +10,7 @@ import { type RecoveryPlan, ShardRecovery } from '../keyspace/admin/recovery.ts'
 import { ReplicaReader } from '../keyspace/admin/replica-reader.ts';
 import type { Route } from '../keyspace/routing/route.ts';
 import { routeOf } from '../keyspace/routing/tenant-routes.ts';
-import { WORKER } from '../keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../keyspace/shared/dependencies.ts';
 import { MAIN, Placement, type ShardSpec } from '../keyspace/shared/shards.ts';
 import { badRequest } from '../machinery/status/status.ts';
 import type { ObjectSource } from '../management/snapshots/reader.ts';
@@ -44,7 +44,7 @@ interface Survey extends RecoveryPlan {
 
 async function survey({ env }: IsolateDeployment, runtime: TenantRuntime, side?: ShardSpec): Promise<Survey> {
   const route = routeOf(env, { ...runtime.shards(), shards: side ? [side] : [], create: false }, side?.name ?? MAIN)!;
-  const plan = await new ShardRecovery(route, WORKER).plan().catch((error: unknown) => {
+  const plan = await new ShardRecovery(route, RUNTIME).plan().catch((error: unknown) => {
     throw error instanceof MembershipError ? badRequest(error.message) : error;
   });
   return { ...plan, route };

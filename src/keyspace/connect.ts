@@ -9,8 +9,8 @@ import { awaitShard } from './client/replicated.ts';
 import { claimSeats } from './client/seats.ts';
 import { combineShards, latestInMain } from './combine.ts';
 import { cachesOf } from './layers/caches.ts';
-import { InTurn, type Platform } from './layers/key-locking.ts';
-import { Remembering } from './layers/recent-records.ts';
+import { KeyLocking, type Platform } from './layers/key-locking.ts';
+import { CachingKeyspace } from './layers/recent-records.ts';
 import type { OpenShard } from './layers/sharded.ts';
 import { SharedLists } from './layers/shared-lists.ts';
 import { SharedWatches } from './layers/shared-watches.ts';
@@ -19,7 +19,7 @@ import { nearbyReplica } from './routing/nearby.ts';
 import { idlePolicyRevision } from './routing/passive.ts';
 import type { Route } from './routing/route.ts';
 import { routeOf, type ShardedTenant } from './routing/tenant-routes.ts';
-import { WORKER } from './shared/dependencies.ts';
+import { RUNTIME } from './shared/dependencies.ts';
 import { isExpendable, MAIN, shardNames } from './shared/shards.ts';
 import { type KeyspaceView, partsOf, type ShardView, wrap } from './shared/view.ts';
 
@@ -27,20 +27,20 @@ import { type KeyspaceView, partsOf, type ShardView, wrap } from './shared/view.
 export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platform['keep']): () => KeyspaceView {
   const routeTo = (name: string): Route => routeOf(env, tenant, name, keep)!;
   const clientOf = (route: Route, reads?: 'passive'): ShardView =>
-    ((route.shard === MAIN && tenant.decorate) || partsOf)(new Client(route, WORKER, reads));
+    ((route.shard === MAIN && tenant.decorate) || partsOf)(new Client(route, RUNTIME, reads));
   const connect = (name: string) => {
     const route = routeTo(name);
     const platform: Platform = { keep, timeout: (ms, callback) => realTime.timeout(ms * route.timeoutScale, callback) };
-    const { lines, floor, lists: memory, feeds, recent, inputs } = cachesOf(route.memory);
-    const hasNearbyReplica = () => nearbyReplica(route, WORKER.now()) !== undefined;
+    const { queues, floor, lists: memory, feeds, recent, inputs } = cachesOf(route.memory);
+    const hasNearbyReplica = () => nearbyReplica(route, RUNTIME.now()) !== undefined;
     const client = clientOf(route);
-    const cached = wrap(client.records, new Remembering(client.records, recent, WORKER.now, hasNearbyReplica));
+    const cached = wrap(client.records, new CachingKeyspace(client.records, recent, RUNTIME.now, hasNearbyReplica));
     const lists = wrap(cached, new SharedLists(cached, memory, platform));
-    const watches = wrap(lists, new SharedWatches(cached, lists, feeds, WORKER));
-    const shared = inputs.over(watches, WORKER.now);
+    const watches = wrap(lists, new SharedWatches(cached, lists, feeds, RUNTIME));
+    const shared = inputs.over(watches, RUNTIME.now);
     return () => {
-      const locking = new InTurn(shared, lines, platform);
-      return { view: { ...client, records: wrap(shared, locking) }, floor, unlock: () => locking.endTurn() };
+      const locking = new KeyLocking(shared, queues, platform);
+      return { view: { ...client, records: wrap(shared, locking) }, floor, unlock: () => locking.unlock() };
     };
   };
   const shards = new Map(shardNames(tenant.shards).map((name) => [name, connect(name)]));
@@ -77,7 +77,7 @@ export function keyspaceClient(env: Bindings, tenant: ShardedTenant, keep: Platf
 /** The members of a tenant's shard, to be changed; undefined where there is no such shard. */
 export function membersClient(env: Bindings, tenant: ShardedTenant, shard: string): ShardMembers | undefined {
   const route = routeOf(env, tenant, shard);
-  return route && new ShardMembers(route, WORKER, new LayoutStore(new Client(route, WORKER)));
+  return route && new ShardMembers(route, RUNTIME, new LayoutStore(new Client(route, RUNTIME)));
 }
 
 /** What asks the leader of a tenant's `main` for seats of priority levels, under a name of this isolate's own. */

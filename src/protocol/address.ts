@@ -1,6 +1,6 @@
 import type { Bindings } from './bindings.ts';
 import { Channel, type Keep } from './channel.ts';
-import { decodeAnswer } from './messages.ts';
+import { decodeResponse } from './messages.ts';
 import type { Caller } from './operations.ts';
 import { deployedPlacement, type Location, locationOf, placementOf, tenantObject } from './placement.ts';
 import { CALL_HEADER, encodeCallHeader, PROTOCOL_VERSION } from './version.ts';
@@ -117,7 +117,7 @@ export async function dialCalls(link: ReplicaLink): Promise<WebSocket> {
   });
   if (response.webSocket !== null) return response.webSocket;
   const body = new Uint8Array(await response.arrayBuffer());
-  const rejection = response.status === 200 ? decodeAnswer(body) : undefined;
+  const rejection = response.status === 200 ? decodeResponse(body) : undefined;
   if (rejection?.status === 'unsupportedVersion')
     throw new Error(`the replica reads protocol versions up to ${rejection.revision}, not ${PROTOCOL_VERSION}`);
   throw new Error(`the replica takes no calls: ${rejection?.status ?? response.status}`);

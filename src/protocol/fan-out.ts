@@ -5,9 +5,9 @@ import { Reader, Writer } from './bytes.ts';
  * bytes of its own; `data`: the same bytes for several answers; `end`: nothing more comes here.
  */
 export type FanOutFrame =
-  | { type: 'join'; answer: number; after: number }
+  | { type: 'join'; response: number; after: number }
   | { type: 'data'; answers: number[]; parts: readonly Uint8Array[] }
-  | { type: 'end'; answer: number };
+  | { type: 'end'; response: number };
 
 /** The part of `request.cf` that the front sets: the header in which an answer says its number, and what is asked for. */
 export interface FanOutOffer {
@@ -25,8 +25,8 @@ export function encodeFanOut(frames: readonly FanOutFrame[], bytes: number): Uin
   writer.raw(new Uint8Array(LENGTH_BYTES));
   for (const frame of frames) {
     if (frame.type === 'data') writeData(writer, frame);
-    else if (frame.type === 'join') writer.varint(0).varint(frame.answer).varint(frame.after);
-    else writer.varint(1).varint(frame.answer);
+    else if (frame.type === 'join') writer.varint(0).varint(frame.response).varint(frame.after);
+    else writer.varint(1).varint(frame.response);
   }
   const message = writer.finish();
   new DataView(message.buffer).setUint32(0, message.length - LENGTH_BYTES);
@@ -36,7 +36,7 @@ export function encodeFanOut(frames: readonly FanOutFrame[], bytes: number): Uin
 /** Begins with the number of answers and one more: 0 and 1 stand for the other types. */
 function writeData(writer: Writer, { answers, parts }: Extract<FanOutFrame, { type: 'data' }>): void {
   writer.varint(answers.length + 1);
-  for (const answer of answers) writer.varint(answer);
+  for (const response of answers) writer.varint(response);
   writer.varint(parts.reduce((sum, part) => sum + part.length, 0));
   for (const part of parts) writer.raw(part);
 }
@@ -46,8 +46,8 @@ export function* decodeFanOut(message: Uint8Array): Iterable<FanOutFrame> {
   const reader = new Reader(message);
   while (!reader.done) {
     const kind = reader.varint();
-    if (kind === 0) yield { type: 'join', answer: reader.varint(), after: reader.varint() };
-    else if (kind === 1) yield { type: 'end', answer: reader.varint() };
+    if (kind === 0) yield { type: 'join', response: reader.varint(), after: reader.varint() };
+    else if (kind === 1) yield { type: 'end', response: reader.varint() };
     else {
       const answers = Array.from({ length: kind - 1 }, () => reader.varint());
       yield { type: 'data', answers, parts: [reader.bytes()] };

@@ -34,7 +34,7 @@ export const tagOf = (group: Group | undefined): GroupTag | undefined =>
   group && { id: group.id, epoch: epochOf(group) };
 
 /** Every first member has agreed to the same tokens, also in a group that an earlier release founded. */
-export const foundedGroup = (founders: Record<number, string>): Group => ({
+export const bootstrappedGroup = (founders: Record<number, string>): Group => ({
   id: Object.values(founders)[0]!.replace(/\W/g, '').slice(0, ID_LENGTH),
 });
 

@@ -72,4 +72,4 @@ export type JoinRequest = Named &
 export type PurgeRequest = Named & Tombstone;
 
 /** What the disk says afterwards; null: still empty. */
-export type JoinAnswer = Identity | null;
+export type JoinResponse = Identity | null;

@@ -114,7 +114,7 @@ export type ProposeResult<Failed = Condition> =
  * `leader`: what the leader has applied, unconfirmed: only for values whose use is guarded by a condition.
  * `turn`: as `leader`, but reads of the first key for a change are let through one after another, each once the one before
  * has proposed or read again (at most 1 s; advisory).
- * `remembered`: what this isolate saw last of the record will do: only for decisions that commit on condition that it is
+ * `cached`: what this isolate saw last of the record will do: only for decisions that commit on condition that it is
  * still the present one, and that are confirmed where they write nothing. A nearby follower's record will do too, and with
  * `unlessNearby` a nearby replica is preferred to the cache.
  * `notOlderThan`: some state at or after that revision; throws {@link FutureRevisionError} after 3 s.
@@ -125,11 +125,11 @@ export type ProposeResult<Failed = Condition> =
 export type Consistency =
   | { type: 'linearizable' }
   | { type: 'any' }
-  | { type: 'leader' | 'turn'; remembered?: true | 'unlessNearby'; nearby?: true }
+  | { type: 'leader' | 'lock'; cached?: true | 'unlessNearby'; nearby?: true }
   | { type: 'notOlderThan'; revision: Revision; nearby?: true }
   | { type: 'exact'; revision: Revision; nearby?: true };
 
-export const isUnconfirmed = ({ type }: Consistency): boolean => type === 'leader' || type === 'turn';
+export const isUnconfirmed = ({ type }: Consistency): boolean => type === 'leader' || type === 'lock';
 
 /** One requirement of a label or field selector; all must hold. */
 export type Requirement =
@@ -219,11 +219,11 @@ export interface ListPage {
   /** Present if `records` has only those that changed `since`: the changed keys that are deleted or do not match. */
   removed?: string[];
   /** Answers already made of this page, by form; there where other requests may have got the same page. */
-  answers?: Map<string, EncodedAnswer>;
+  answers?: Map<string, EncodedResponse>;
 }
 
 /** The bytes of an answer, and their gzip once somebody wanted that. */
-export interface EncodedAnswer {
+export interface EncodedResponse {
   body: Uint8Array;
   /** The second, since 1970, for which it was made, where it tells ages. */
   second?: number;

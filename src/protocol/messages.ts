@@ -21,7 +21,7 @@ import type {
 import { decodeRecord } from './records.ts';
 import { readSelector, writeSelector } from './selectors.ts';
 
-const CONSISTENCIES = ['linearizable', 'any', 'leader', 'notOlderThan', 'exact', 'turn'] as const;
+const CONSISTENCIES = ['linearizable', 'any', 'leader', 'notOlderThan', 'exact', 'lock'] as const;
 
 /**
  * Why a replica could not answer. `notLeader`, `unavailable` and `overloaded` say that nothing was proposed;
@@ -50,7 +50,7 @@ export const STATUSES = [
 export type Status = (typeof STATUSES)[number];
 
 /** An answer's head; `payload` is for the decoder of the operation, or after a failure an optional `Forwarding`. */
-export interface Answer {
+export interface ReplicaResponse {
   status: Status;
   /** 0: none known. */
   leader: number;
@@ -63,7 +63,7 @@ export interface Answer {
 export type Encoded<Kind extends 'get' | 'list' | 'policy'> = Uint8Array & { readonly kind?: Kind };
 
 /** Begins an answer that an operation's encoder goes on with. */
-export function answerWriter(leader: number, capacity = 256): Writer {
+export function responseWriter(leader: number, capacity = 256): Writer {
   return new Writer(capacity).u8(0).varint(leader);
 }
 
@@ -73,7 +73,7 @@ export function encodeFailure(status: Exclude<Status, 'ok'>, leader: number, rev
 }
 
 /** Reads the head of an answer. Throws RangeError on malformed input. */
-export function decodeAnswer(bytes: Uint8Array): Answer {
+export function decodeResponse(bytes: Uint8Array): ReplicaResponse {
   const reader = new Reader(bytes);
   const status = STATUSES[reader.u8()];
   if (status === undefined) throw new RangeError('unknown status');
@@ -122,19 +122,19 @@ export function decodeGet(bytes: Uint8Array): GetRequest {
 }
 
 /** Encodes the answer to a point read; records in stored form, in the order of the keys. */
-export function encodeGetAnswer(
+export function encodeGetResponse(
   leader: number,
   revision: Revision,
   policy: Revision,
   records: readonly (Uint8Array | undefined)[],
 ): Encoded<'get'> {
-  const writer = answerWriter(leader, sizeOf(records)).f64(revision).f64(policy).varint(records.length);
+  const writer = responseWriter(leader, sizeOf(records)).f64(revision).f64(policy).varint(records.length);
   for (const record of records) writeOptional(writer, record);
   return writer.finish();
 }
 
 /** Decodes the answer to a point read. */
-export function decodeGetAnswer(payload: Uint8Array): GetResult {
+export function decodeGetResponse(payload: Uint8Array): GetResult {
   const reader = new Reader(payload);
   const revision = reader.f64();
   const policyRevision = reader.f64();
@@ -202,20 +202,20 @@ export function decodeList(bytes: Uint8Array): ListQuery {
 const [LAST, MORE, UNCHANGED, CHANGES] = [0, 1, 2, 3];
 
 /** Encodes the response to a list with `since`; records in stored form. */
-export function encodeChangesAnswer(
+export function encodeChangesResponse(
   leader: number,
   revision: Revision,
   policy: Revision,
   { records, removed, more }: { records: readonly Uint8Array[]; removed: readonly string[]; more: boolean },
 ): Encoded<'list'> {
-  const writer = answerWriter(leader, sizeOf(records)).f64(revision).f64(policy).u8(CHANGES);
+  const writer = responseWriter(leader, sizeOf(records)).f64(revision).f64(policy).u8(CHANGES);
   writer.u8(more ? MORE : LAST).varint(records.length);
   for (const record of records) writer.bytes(record);
   return writer.strings(removed).finish();
 }
 
 /** Encodes a page; records in stored form. Undefined: it is the one that was known. */
-export function encodeListAnswer(
+export function encodeListResponse(
   leader: number,
   revision: Revision,
   policy: Revision,
@@ -223,7 +223,7 @@ export function encodeListAnswer(
     | { records: readonly Uint8Array[]; more: boolean; remaining: number | undefined; lastKey?: string | undefined }
     | undefined,
 ): Encoded<'list'> {
-  const writer = answerWriter(leader, sizeOf(page?.records ?? []))
+  const writer = responseWriter(leader, sizeOf(page?.records ?? []))
     .f64(revision)
     .f64(policy);
   if (page === undefined) return writer.u8(UNCHANGED).finish();
@@ -240,7 +240,7 @@ export interface ListResponse extends ListPage {
 }
 
 /** Decodes a page. */
-export function decodeListAnswer(payload: Uint8Array): ListResponse {
+export function decodeListResponse(payload: Uint8Array): ListResponse {
   const reader = new Reader(payload);
   const revision = reader.f64();
   const policyRevision = reader.f64();
@@ -265,9 +265,9 @@ export interface PolicyPage extends Pick<PolicyChanges, 'revision' | 'more'> {
 }
 
 /** Encodes changes of policy. */
-export function encodePolicyAnswer(leader: number, { revision, more, changed }: PolicyPage): Encoded<'policy'> {
+export function encodePolicyResponse(leader: number, { revision, more, changed }: PolicyPage): Encoded<'policy'> {
   const records = [...(changed?.values() ?? [])];
-  const writer = answerWriter(leader, sizeOf(records))
+  const writer = responseWriter(leader, sizeOf(records))
     .f64(revision)
     .u8(more ? 1 : 0)
     .u8(changed === undefined ? 0 : 1);
@@ -277,7 +277,7 @@ export function encodePolicyAnswer(leader: number, { revision, more, changed }: 
 }
 
 /** Decodes changes of policy. */
-export function decodePolicyAnswer(payload: Uint8Array): PolicyChanges {
+export function decodePolicyResponse(payload: Uint8Array): PolicyChanges {
   const reader = new Reader(payload);
   const told = { revision: reader.f64(), more: reader.u8() === 1 };
   if (reader.u8() === 0) return told;
@@ -303,9 +303,9 @@ export interface ProposalReply {
   outcome: ProposalOutcome;
 }
 
-export function encodeProposeAnswer(leader: number, { policy, outcome }: ProposalReply): Uint8Array {
+export function encodeProposeResponse(leader: number, { policy, outcome }: ProposalReply): Uint8Array {
   const records = outcome.type === 'done' ? outcome.previous : outcome.type === 'failed' ? [outcome.current] : [];
-  const writer = answerWriter(leader, sizeOf(records)).u8(OUTCOMES.indexOf(outcome.type)).f64(policy);
+  const writer = responseWriter(leader, sizeOf(records)).u8(OUTCOMES.indexOf(outcome.type)).f64(policy);
   if (outcome.type === 'failed') writer.varint(outcome.failed);
   if (outcome.type === 'expired') writer.f64(outcome.time);
   if (outcome.type === 'done')
@@ -315,7 +315,7 @@ export function encodeProposeAnswer(leader: number, { policy, outcome }: Proposa
 }
 
 /** Decodes the response to a proposal, which names a failed condition by its index. */
-export function decodeProposeAnswer(payload: Uint8Array): ProposeResult<number> | ExpiredProposal {
+export function decodeProposeResponse(payload: Uint8Array): ProposeResult<number> | ExpiredProposal {
   const reader = new Reader(payload);
   const type = OUTCOMES[reader.u8()];
   const policyRevision = reader.f64();
@@ -330,17 +330,17 @@ export function decodeProposeAnswer(payload: Uint8Array): ProposeResult<number> 
 export type WorkRow = { id: number; loop: WorkItem['loop']; item: string };
 
 /** Encodes outbox rows. */
-export function encodeWorkAnswer(
+export function encodeWorkResponse(
   leader: number,
   { rows, revision }: { rows: readonly WorkRow[]; revision: Revision },
 ): Uint8Array {
-  const writer = answerWriter(leader).varint(rows.length);
+  const writer = responseWriter(leader).varint(rows.length);
   for (const { id, loop, item } of rows) writer.f64(id).u8(LOOPS.indexOf(loop)).string(item);
   return writer.f64(revision).finish();
 }
 
 /** Decodes outbox rows. Earlier releases send no revision. */
-export function decodeWorkAnswer(payload: Uint8Array): { rows: WorkRow[]; revision: Revision | undefined } {
+export function decodeWorkResponse(payload: Uint8Array): { rows: WorkRow[]; revision: Revision | undefined } {
   const reader = new Reader(payload);
   const rows = repeat(reader, () => {
     const id = reader.f64();

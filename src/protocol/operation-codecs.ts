@@ -1,7 +1,7 @@
 /** The small codecs of `operations.ts`. Those of reads and proposals are in `messages.ts`. */
 import { jsonBytes, parseJsonBytes } from '../util/json-bytes.ts';
 import { Reader, Writer } from './bytes.ts';
-import { answerWriter } from './messages.ts';
+import { responseWriter } from './messages.ts';
 
 /** `decode` throws RangeError if the body is malformed. */
 export interface RequestCodec<Sent, Received = Sent> {
@@ -42,7 +42,7 @@ export const json = <T>(): RequestCodec<T> => ({
 export const payload = <T>({ encode, decode }: RequestCodec<T>): ResponseCodec<T> => ({
   encode(leader, result) {
     const bytes = encode(result);
-    return answerWriter(leader, bytes.length + 16)
+    return responseWriter(leader, bytes.length + 16)
       .raw(bytes)
       .finish();
   },

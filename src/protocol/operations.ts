@@ -2,27 +2,27 @@
  * Every operation of a replica. Callers and handlers take their types from this table, so they cannot disagree, and an
  * operation without a handler does not compile. Names and bytes must not change, because consecutive releases call each other.
  */
-import type { JoinAnswer, JoinRequest, PurgeRequest, Tombstone } from './join.ts';
+import type { JoinRequest, JoinResponse, PurgeRequest, Tombstone } from './join.ts';
 import type { GetResult, PolicyChanges } from './keyspace.ts';
 import type { Members, MembersRequest } from './members.ts';
 import {
-  type Answer,
-  decodeAnswer,
   decodeGet,
-  decodeGetAnswer,
+  decodeGetResponse,
   decodeList,
-  decodeListAnswer,
-  decodePolicyAnswer,
-  decodeProposeAnswer,
+  decodeListResponse,
+  decodePolicyResponse,
+  decodeProposeResponse,
+  decodeResponse,
   decodeWork,
-  decodeWorkAnswer,
+  decodeWorkResponse,
   type Encoded,
   encodeGet,
   encodeList,
-  encodeProposeAnswer,
+  encodeProposeResponse,
   encodeWork,
-  encodeWorkAnswer,
+  encodeWorkResponse,
   type ListResponse,
+  type ReplicaResponse,
 } from './messages.ts';
 import { decodeConditional, decodeProposalHead, encodeConditional, encodeProposalHead } from './nearby.ts';
 import {
@@ -66,10 +66,10 @@ const [active, passive] = [declaring(false), declaring(true)];
 
 const GET = { encode: encodeGet, decode: decodeGet };
 const LIST = { encode: encodeList, decode: decodeList };
-const RECORDS = prebuilt<Encoded<'get'>, GetResult>(decodeGetAnswer);
-const PAGE = prebuilt<Encoded<'list'>, ListResponse>(decodeListAnswer);
-const POLICY = prebuilt<Encoded<'policy'>, PolicyChanges>(decodePolicyAnswer);
-const OUTCOME = { encode: encodeProposeAnswer, decode: decodeProposeAnswer };
+const RECORDS = prebuilt<Encoded<'get'>, GetResult>(decodeGetResponse);
+const PAGE = prebuilt<Encoded<'list'>, ListResponse>(decodeListResponse);
+const POLICY = prebuilt<Encoded<'policy'>, PolicyChanges>(decodePolicyResponse);
+const OUTCOME = { encode: encodeProposeResponse, decode: decodeProposeResponse };
 
 export const OPERATIONS = {
   get: active('get', GET, RECORDS),
@@ -80,7 +80,7 @@ export const OPERATIONS = {
   work: active(
     'work',
     { encode: encodeWork, decode: decodeWork },
-    { encode: encodeWorkAnswer, decode: decodeWorkAnswer },
+    { encode: encodeWorkResponse, decode: decodeWorkResponse },
   ),
   /** The body is an encoded proposal, which goes into the log as it is. */
   propose: active('propose', BYTES, OUTCOME),
@@ -121,7 +121,7 @@ export const OPERATIONS = {
   /** Deletes some compacted history, and some of the log up to an index. The result is whether none is left. */
   sweep: active('sweep', NUMBER, payload(FLAG)),
   members: active('members', json<MembersRequest>(), payload(json<Members>())),
-  join: active('join', json<JoinRequest>(), leaderless<JoinAnswer>()),
+  join: active('join', json<JoinRequest>(), leaderless<JoinResponse>()),
   purge: active('purge', json<PurgeRequest>(), leaderless<Tombstone>()),
   recover: active('recover', json<RecoverRequest>(), leaderless<null>()),
   /** For debugging and tests. */
@@ -142,7 +142,7 @@ const BY_NAME = new Map(Object.values(OPERATIONS).map((operation) => [operation.
 export const operationNamed = (name: string): Pick<ReplicaOperation<never, unknown>, 'isPassive'> | undefined =>
   BY_NAME.get(name);
 
-export interface TypedResponse<Result> extends Answer {
+export interface TypedResponse<Result> extends ReplicaResponse {
   /** Decodes the payload of a response that is `ok`. */
   result(): Result;
 }
@@ -151,7 +151,7 @@ export function responseTo<Result>(
   { response }: ReplicaOperation<never, Result>,
   bytes: Uint8Array,
 ): TypedResponse<Result> {
-  const { status, leader, revision, payload: rest } = decodeAnswer(bytes);
+  const { status, leader, revision, payload: rest } = decodeResponse(bytes);
   return { status, leader, revision, payload: rest, result: () => response.decode(rest) };
 }
 

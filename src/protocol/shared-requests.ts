@@ -22,7 +22,7 @@ export type RequestFrame =
  * From the Worker: an answer begins with `head`, goes on with `data` and ends with one that is `last`, or with `failed`.
  * `lines`: its headers as in HTTP/1.1.
  */
-export type AnswerFrame =
+export type ResponseFrame =
   | { type: 'head'; id: number; status: number; lines: Uint8Array; body: Uint8Array; last: boolean }
   | { type: 'data'; id: number; body: Uint8Array; last: boolean }
   | { type: 'failed'; id: number };
@@ -54,7 +54,7 @@ export function* readRequests(message: Uint8Array): Iterable<RequestFrame> {
   }
 }
 
-export function sendAnswer(sender: FrameSender, frame: AnswerFrame): void {
+export function sendResponse(sender: FrameSender, frame: ResponseFrame): void {
   const bytes = (frame.type === 'head' ? frame.lines.length : 0) + (frame.type === 'failed' ? 0 : frame.body.length);
   const writer = sender
     .open(FRAME_BYTES + bytes)
@@ -65,7 +65,7 @@ export function sendAnswer(sender: FrameSender, frame: AnswerFrame): void {
 }
 
 /** Byte strings are views of the message. Throws RangeError for one that is no such message. */
-export function* readAnswers(message: Uint8Array): Iterable<AnswerFrame> {
+export function* readResponses(message: Uint8Array): Iterable<ResponseFrame> {
   const reader = new Reader(message);
   while (!reader.done) {
     const type = ANSWER_TYPES[reader.u8()];

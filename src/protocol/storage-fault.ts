@@ -1,6 +1,6 @@
 /** Failures of a replica's database. A response carries the code in place of a revision, which earlier releases ignore. */
 import { UnavailableError } from './keyspace.ts';
-import type { Answer } from './messages.ts';
+import type { ReplicaResponse } from './messages.ts';
 import { SPENDING_LIMIT, SPENDING_LIMIT_ERROR } from './spending-limit.ts';
 
 /** A code is the position here plus one. The runtime names SQLite's result only in the message. */
@@ -25,5 +25,5 @@ export function faultOf(code: number, replica: number): StorageFaultError | unde
   return fault === undefined ? undefined : new StorageFaultError(`replica ${replica} cannot serve, because ${fault}`);
 }
 
-export const faultIn = ({ status, revision }: Answer, replica: number): StorageFaultError | undefined =>
+export const faultIn = ({ status, revision }: ReplicaResponse, replica: number): StorageFaultError | undefined =>
   status === 'unavailable' || status === 'unknown' ? faultOf(revision, replica) : undefined;

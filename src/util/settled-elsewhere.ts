@@ -31,7 +31,7 @@ export class Settlement<T = void> {
   }
 
   /** As {@link resolve}, but lets only so many of those who wait go on before each `pause`. */
-  async resolveByTurns(value: T, atOnce: number, pause: () => Promise<void>): Promise<void> {
+  async resolveInBatches(value: T, atOnce: number, pause: () => Promise<void>): Promise<void> {
     const later = this.#waiters.splice(atOnce);
     this.resolve(value);
     while (later.length > 0) {

@@ -7,7 +7,7 @@ import { builtins } from '../../src/machinery/api/resource.ts';
 import { encodeStored } from '../../src/machinery/codec/stored.ts';
 import { encodeProposal, proposalId } from '../../src/protocol/commands.ts';
 import type { Operation } from '../../src/protocol/keyspace.ts';
-import { decodeAnswer, decodeProposeAnswer } from '../../src/protocol/messages.ts';
+import { decodeProposeResponse, decodeResponse } from '../../src/protocol/messages.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
 import type { Rig } from './rig.ts';
 
@@ -70,8 +70,8 @@ async function propose(rig: Rig, operations: Operation[]): Promise<void> {
     const body = encodeProposal(id, { conditions: [], operations }, undefined);
     const response = await rig.fetch(`/${replica}`, { body, isolate: 0 });
     if (!response.ok) throw new Error(`Loading failed with ${response.status}: ${await response.text()}`);
-    const { status, leader, payload } = decodeAnswer(new Uint8Array(await response.arrayBuffer()));
-    if (status === 'ok' && 'revisions' in decodeProposeAnswer(payload)) return;
+    const { status, leader, payload } = decodeResponse(new Uint8Array(await response.arrayBuffer()));
+    if (status === 'ok' && 'revisions' in decodeProposeResponse(payload)) return;
     if (attempt === ATTEMPTS) throw new Error(`Replica ${replica} did not commit a batch: ${status}.`);
     if (leader === 0 || leader === replica) await sleep(1000);
     else replica = leader;

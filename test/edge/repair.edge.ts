@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { RecoveryPlan, RecoveryProgress } from '../../src/keyspace/admin/recovery.ts';
 import type { Members } from '../../src/protocol/members.ts';
-import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { decodeResponse } from '../../src/protocol/messages.ts';
 import type { Fault } from './model.ts';
 import { type Rig, startRig } from './rig.ts';
 import { CONFIG_MAPS } from './write-load.ts';
@@ -63,7 +63,7 @@ it('recovers default from one replica, and erases the other two when they return
 
   await rig.configure({ faults: [] });
   for (const id of [1, 2])
-    await expect.poll(async () => decodeAnswer(await rig.callReplica(id, 'status')).status).toBe('notReplica');
+    await expect.poll(async () => decodeResponse(await rig.callReplica(id, 'status')).status).toBe('notReplica');
   await rig.redeploy();
   await expectStored(kept, later, await create('last'));
   expect((await voters()).toSorted()).toEqual([3, 4, 5]);

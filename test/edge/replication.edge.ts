@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import { decodeAnswer, encodeGet } from '../../src/protocol/messages.ts';
+import { decodeResponse, encodeGet } from '../../src/protocol/messages.ts';
 import { type Rig, startRig } from './rig.ts';
 import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
 
@@ -83,7 +83,7 @@ it('builds no chain of calls from watch starts and reads at followers', async ()
     await watch.body!.cancel();
   }
   // These reads do not count as requests, so nothing resets the depth between them.
-  for (let n = 0; n < 30; n++) expect(decodeAnswer(await rig.callReplica(2, 'get', READ)).status).toBe('ok');
+  for (let n = 0; n < 30; n++) expect(decodeResponse(await rig.callReplica(2, 'get', READ)).status).toBe('ok');
   const between = { from: REPLICAS, to: REPLICAS };
   const [requests, messages] = [
     await rig.trace({ ...between, kind: /rpc|upgrade/ }),

@@ -26,7 +26,7 @@ import { lockFolder } from '../../src/local/folder-lock.ts';
 import { kubeconfig, operatorKubeconfig } from '../../src/local/kubeconfig.ts';
 import { type ClusterKeys, clusterKeys } from '../../src/local/pki/certificates.ts';
 import { replicaName } from '../../src/protocol/address.ts';
-import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { decodeResponse } from '../../src/protocol/messages.ts';
 import type { Placement } from '../../src/protocol/placement.ts';
 import type { ReplicaStatus } from '../support/replica-status.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
@@ -113,7 +113,7 @@ export class Rig extends Platform {
   }
 
   async replicaStatus(id: number, tenant = CLUSTER): Promise<ReplicaStatus> {
-    const { status, payload } = decodeAnswer(await this.callReplica(id, 'status', undefined, tenant));
+    const { status, payload } = decodeResponse(await this.callReplica(id, 'status', undefined, tenant));
     if (status !== 'ok') throw new Error(`Replica ${id} responded with ${status}.`);
     return JSON.parse(new TextDecoder().decode(payload));
   }

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { VERSION_PATH } from '../../src/apiserver/tenants/management.ts';
-import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { decodeResponse } from '../../src/protocol/messages.ts';
 import { RELEASE_0_1_0 } from '../support/release.ts';
 import { type Rig, startRig } from './rig.ts';
 import { expectNothingLost, lead, storedNames, versionsWith, watchLoad } from './rolling-support.ts';
@@ -24,7 +24,7 @@ beforeAll(async () => {
 afterAll(() => rig?.stop());
 
 async function versionOf(id: number): Promise<Version> {
-  return decodeAnswer(await rig.callReplica(id, 'peekstanding')).status === 'malformed' ? 'released' : 'current';
+  return decodeResponse(await rig.callReplica(id, 'peekstanding')).status === 'malformed' ? 'released' : 'current';
 }
 
 it('loses no write and no watch event while replicas are upgraded, replaced and rolled back', async () => {

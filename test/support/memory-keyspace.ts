@@ -30,7 +30,7 @@ import {
   type WatchRequest,
   type WatchStream,
 } from '../../src/protocol/keyspace.ts';
-import { decodeAnswer, decodePolicyAnswer, encodePolicyAnswer } from '../../src/protocol/messages.ts';
+import { decodePolicyResponse, decodeResponse, encodePolicyResponse } from '../../src/protocol/messages.ts';
 import { decodeRecord } from '../../src/protocol/records.ts';
 import { isValueTooLarge } from '../../src/protocol/value-limit.ts';
 import { decodeFrame } from '../../src/protocol/watch.ts';
@@ -147,7 +147,7 @@ class Memory implements MemoryKeyspace {
   }
 
   async policyChanges(after: Revision): Promise<PolicyChanges> {
-    return decodePolicyAnswer(decodeAnswer(encodePolicyAnswer(0, policyPage(this.#state, after))).payload);
+    return decodePolicyResponse(decodeResponse(encodePolicyResponse(0, policyPage(this.#state, after))).payload);
   }
 
   latestRevision(): Revision {

@@ -3,7 +3,7 @@ import { decodeFrame, encodeFrame } from '../../durable-objects/raft/codec.ts';
 import type { Message } from '../../durable-objects/raft/types.ts';
 import { Driver } from '../../durable-objects/replica/driver/driver.ts';
 import type { Host } from '../../durable-objects/replica/driver/host.ts';
-import type { Refusal } from '../../durable-objects/replica/driver/rejection.ts';
+import type { Rejection } from '../../durable-objects/replica/driver/rejection.ts';
 import { RaftLog } from '../../durable-objects/replica/sql/raft-log.ts';
 import type { Sql } from '../../durable-objects/replica/sql/sql.ts';
 import { SqlStaging } from '../../durable-objects/replica/sql/staging.ts';
@@ -150,7 +150,7 @@ export class Group {
       ({ type }) => {
         settled = type;
       },
-      (refusal: Refusal) => {
+      (refusal: Rejection) => {
         settled = refusal.status;
       },
     );

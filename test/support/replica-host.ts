@@ -29,7 +29,7 @@ export function testHost(
     transaction: (write) => write(),
     sleep: () => undefined,
     orphaned: () => undefined,
-    pokeLoops: () => undefined,
+    notifyLoops: () => undefined,
     prefers: () => false,
     isSpread: () => false,
     defersCompaction: () => false,

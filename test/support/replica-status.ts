@@ -2,7 +2,7 @@ import { request } from 'node:http';
 import { agentFor, type Endpoint } from '../../src/local/transport/endpoint.ts';
 import { runningEndpoint } from '../../src/local/transport/open.ts';
 import { replicaName } from '../../src/protocol/address.ts';
-import { decodeAnswer } from '../../src/protocol/messages.ts';
+import { decodeResponse } from '../../src/protocol/messages.ts';
 import type { StartedCluster } from './local-cluster.ts';
 
 /** What a replica says of itself, as far as tests look at it. */
@@ -34,7 +34,7 @@ export async function replicaStatus(cluster: StartedCluster, id: number): Promis
   const role = places > 0 ? `replica-${((id - 1) % places) + 1}` : 'replicas';
   const path = `/${replicaName(cluster.tenant, 'main', id)}/status`;
   const bytes = await askReplica(runningEndpoint(sockets, role), path);
-  const { status, payload } = decodeAnswer(bytes);
+  const { status, payload } = decodeResponse(bytes);
   if (status !== 'ok') throw new Error(`replica ${id} answered ${status}`);
   return JSON.parse(new TextDecoder().decode(payload)) as ReplicaStatus;
 }

@@ -1,6 +1,6 @@
 /** Tells a cluster's users, who may have no access to `system`, what is using up the controllers' allowance. */
 import { CONTROLLERS_THROTTLED } from '../../../src/apiserver/tenants/conditions.ts';
-import type { Cluster } from '../../../src/controllers/runtime/client.ts';
+import type { ControllerClient } from '../../../src/controllers/runtime/client.ts';
 import { warn } from '../../../src/controllers/runtime/events.ts';
 import type { StoredState } from '../stored-state.ts';
 import type { Consumer } from './consumers.ts';
@@ -28,10 +28,10 @@ function describe([namespace, controller, name]: readonly string[]): string {
 
 export class BudgetWarnings {
   readonly #budget: WriteBudget;
-  readonly #clientFor: (account: Account) => Cluster;
+  readonly #clientFor: (account: Account) => ControllerClient;
   #last: Check | undefined;
 
-  constructor(state: StoredState, budget: WriteBudget, clientFor: (account: Account) => Cluster) {
+  constructor(state: StoredState, budget: WriteBudget, clientFor: (account: Account) => ControllerClient) {
     [this.#budget, this.#clientFor] = [budget, clientFor];
     this.#last = state.part('budgetWarning', () => this.#last);
   }

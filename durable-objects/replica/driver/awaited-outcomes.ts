@@ -1,7 +1,7 @@
 import { proposalOf } from '../../../src/protocol/commands.ts';
 import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 /** The leader may have refused the proposal, so that it never arrives. */
 const WAIT_MS = 1_500;
@@ -10,7 +10,7 @@ const MAX_WAITING = 4_096;
 interface Waiter {
   deadline: number;
   resolve: (outcome: Outcome) => void;
-  reject: (reason: Refusal) => void;
+  reject: (reason: Rejection) => void;
 }
 
 /** Workers that have sent a proposal to the leader, and wait for its outcome at this follower too. */
@@ -23,7 +23,7 @@ export class AwaitedOutcomes {
   }
 
   add(proposal: string, now: number): Promise<Outcome> {
-    if (this.#waiting.size >= MAX_WAITING || this.#waiting.has(proposal)) throw new Refusal('unavailable');
+    if (this.#waiting.size >= MAX_WAITING || this.#waiting.has(proposal)) throw new Rejection('unavailable');
     return new Promise((resolve, reject) => {
       this.#waiting.set(proposal, { deadline: now + WAIT_MS, resolve, reject });
     });
@@ -44,7 +44,7 @@ export class AwaitedOutcomes {
     for (const [proposal, { deadline, reject }] of this.#waiting) {
       if (deadline > now) return;
       this.#waiting.delete(proposal);
-      reject(new Refusal('unavailable'));
+      reject(new Rejection('unavailable'));
     }
   }
 }

@@ -6,7 +6,7 @@ import { proposalOperations } from '../../../src/protocol/commands.ts';
 import type { Group } from '../../../src/protocol/group.ts';
 import { REGISTRY_PREFIX } from '../../../src/protocol/keyspace.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 interface Shard {
   group: Group | undefined;
@@ -17,12 +17,12 @@ interface Shard {
 const isClosed = ({ group, state }: Shard): boolean => group?.rebuilt === true && state.scalars.policy === 0;
 
 export function requireOpen(shard: Shard): void {
-  if (isClosed(shard)) throw new Refusal('unavailable');
+  if (isClosed(shard)) throw new Rejection('unavailable');
 }
 
 /** The rebuild itself needs the server's own records. */
 export function requireOpenFor(shard: Shard, keys: readonly string[]): void {
-  if (isClosed(shard) && keys.some((key) => key.startsWith(REGISTRY_PREFIX))) throw new Refusal('unavailable');
+  if (isClosed(shard) && keys.some((key) => key.startsWith(REGISTRY_PREFIX))) throw new Rejection('unavailable');
 }
 
 export function requireOpenForProposal(shard: Shard, proposal: Uint8Array): void {

@@ -19,7 +19,7 @@ export interface Core {
   /** Somebody asks for something: the replica stays awake. */
   touch(now: number): void;
   /** A turn of the core in the next macrotask: all that arrives before it shares it. */
-  turnSoon(): void;
+  scheduleStep(): void;
   /** Sets the timer anew: a part has another deadline. */
   arm(): void;
 }

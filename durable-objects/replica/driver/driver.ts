@@ -31,9 +31,9 @@ import { Membership } from './members.ts';
 import { Pairing } from './pairing.ts';
 import { PreferredLeader } from './preferred-leader.ts';
 import { Proposer } from './proposer.ts';
-import { Reading } from './read-barrier.ts';
+import { ReadBarrier } from './read-barrier.ts';
 import { ReadServer, type ReadSource } from './read-server.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 import { PAIRS, type Report, Reports } from './reports.ts';
 import { RoundTrips } from './round-trips.ts';
 import { SeatLedger } from './seat-ledger.ts';
@@ -58,7 +58,7 @@ export class Driver {
   readonly #log: RaftLog;
   readonly #node: RawNode;
   readonly group: Host['group'];
-  readonly reading: Reading;
+  readonly readBarrier: ReadBarrier;
   readonly readServer: ReadServer;
   readonly tailView: TailView;
   readonly #indexBuilder: IndexBuilder;
@@ -116,14 +116,14 @@ export class Driver {
     this.#replayTo = log.lastIndex();
     this.#preferred = new PreferredLeader(this.#node, prefers, this.roundTrips);
     this.transfer = new StateTransfer(host, this.#transferOwner(), staging);
-    this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#turnSoon());
+    this.#search = new LeaderSearch(this.#node, this.roundTrips, prefers, () => this.#scheduleStep());
     const core = this.#core();
     this.pairing = new Pairing(core, () => this.#isSpread);
     if (resumeAt?.pairs && this.#node.isQuiescent) this.pairing.heard(resumeAt.leader, { pairs: PAIRS.active });
-    this.reading = new Reading(core);
+    this.readBarrier = new ReadBarrier(core);
     this.#proposer = new Proposer(core, host, {
       format: this.#format,
-      reading: this.reading,
+      readBarrier: this.readBarrier,
       pairing: this.pairing,
       commonLevel: () => this.#reports.level(log.members, host.id, this.#format.level),
       allKnowRiders: () => log.members.every((id) => id === host.id || this.#reports.knowsRiders(id)),
@@ -200,10 +200,10 @@ export class Driver {
   /** Whether a quorum confirms that the applied state is current. */
   async confirm(): Promise<boolean> {
     try {
-      await this.reading.readable({ type: 'linearizable' }, 0);
+      await this.readBarrier.readable({ type: 'linearizable' }, 0);
       return true;
     } catch (error) {
-      if (error instanceof Refusal) return false;
+      if (error instanceof Rejection) return false;
       throw error;
     }
   }
@@ -236,7 +236,7 @@ export class Driver {
     this.pairing.heard(peer, report);
     this.#housekeeping.hold(report.paged);
     this.#housekeeping.pins.heard(this.#logTime(), peer, report.pinned);
-    if (this.#preferred.heard(peer, report.quorumMs, this.#host.now())) this.#turnSoon();
+    if (this.#preferred.heard(peer, report.quorumMs, this.#host.now())) this.#scheduleStep();
     if (this.#preferred.shouldMeasure(this.#host.now())) this.#host.greetPeers();
     const verdict = this.#reports.heard(peer, report, this.state.checkpoints, this.#log.members);
     if (verdict?.type === 'outvoted')
@@ -270,7 +270,7 @@ export class Driver {
     this.#node.reportUnreachable(peer);
     this.#preferred.unreachable(peer);
     this.pairing.unreachable(peer);
-    if (peer === this.#node.leader) this.reading.refuseQuestions();
+    if (peer === this.#node.leader) this.readBarrier.rejectQuestions();
   }
 
   /** Lets time pass. For `stalledMs` of it this replica did not run. */
@@ -281,7 +281,7 @@ export class Driver {
     if (now >= this.#quietAt()) this.#rest(now);
     this.#node.tick(now);
     this.#indexBuilder.tick(now);
-    this.reading.tick(now);
+    this.readBarrier.tick(now);
     this.#proposer.tick(now);
     this.#writeBack.runIfDue();
     if (this.#housekeeping.isDue(now)) this.#keepHouse(now);
@@ -303,7 +303,7 @@ export class Driver {
 
   /** See {@link Proposer.outcomeOf}. */
   outcomeOf(head: ProposalHead): Promise<Outcome> {
-    return this.#stopped ? Promise.reject(new Refusal('unavailable')) : this.#proposer.outcomeOf(head);
+    return this.#stopped ? Promise.reject(new Rejection('unavailable')) : this.#proposer.outcomeOf(head);
   }
 
   /**
@@ -319,7 +319,7 @@ export class Driver {
   /** One step of deleting the log up to `index` and all compacted history, spare rows included. Returns whether it is done. */
   async sweep(index: number): Promise<boolean> {
     while (this.#busy && !this.#stopped) await this.#running;
-    if (this.#stopped) throw new Refusal('unavailable');
+    if (this.#stopped) throw new Rejection('unavailable');
     const done = this.#housekeeping.sweep(index);
     this.turn();
     return done;
@@ -332,16 +332,16 @@ export class Driver {
   /** Wakes a sleeping replica for its alarm. */
   async wake(): Promise<void> {
     this.#activeAt = this.#host.now();
-    if (this.#node.isLeader && this.hasWork) this.#host.pokeLoops();
+    if (this.#node.isLeader && this.hasWork) this.#host.notifyLoops();
     await this.#findLeader(0);
-    if (this.#node.isLeader) await this.reading.linearizable();
+    if (this.#node.isLeader) await this.readBarrier.linearizable();
     this.#keepHouse(this.#host.now());
     this.turn();
   }
 
   /** For a caller that suspects the controllers' object, or the Telemetry object, to be lost. */
   remindLoops(checksTelemetry: boolean): void {
-    this.#host.pokeLoops(checksTelemetry);
+    this.#host.notifyLoops(checksTelemetry);
   }
 
   /** Carries out what the core wants, until it wants nothing more. One at a time: the one under way takes all in. */
@@ -353,7 +353,7 @@ export class Driver {
   async #run(): Promise<void> {
     this.#busy = true;
     this.#asleep = false;
-    this.reading.ask(this.#host.now());
+    this.readBarrier.ask(this.#host.now());
     let yielded = false;
     while (!yielded && this.#node.hasReady()) {
       // Messages that rest on nothing unwritten go first. A leader's entries leave before it writes them itself: it counts
@@ -367,7 +367,7 @@ export class Driver {
       yielded = ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader;
       if (yielded) await this.#host.yieldTask();
       this.#carryOut(ready);
-      this.reading.ask(this.#host.now());
+      this.readBarrier.ask(this.#host.now());
     }
     this.#busy = false;
     this.#arm();
@@ -376,7 +376,7 @@ export class Driver {
   }
 
   /** A turn in the next macrotask: all that arrives before it shares it. */
-  #turnSoon(): void {
+  #scheduleStep(): void {
     if (this.#soon || this.#busy) return;
     this.#soon = true;
     this.#host
@@ -406,10 +406,10 @@ export class Driver {
     const appliedBytes = this.#apply(ready.committedEntries, ready.membership);
     this.#node.advance(ready);
     this.#host.send(ready.messagesAfterPersist);
-    this.reading.settle(ready);
+    this.readBarrier.settle(ready);
     this.#writeBack.applied(ready.committedEntries.length, appliedBytes);
     if (this.#node.leader !== 0) this.#search.end();
-    if (ready.softState?.role === 'leader' && this.#inheritsWork) this.#host.pokeLoops();
+    if (ready.softState?.role === 'leader' && this.#inheritsWork) this.#host.notifyLoops();
     if (ready.wantedSnapshot !== undefined) this.transfer.receive(ready.wantedSnapshot.from);
   }
 
@@ -457,7 +457,7 @@ export class Driver {
       touch: (now) => {
         this.#activeAt = now;
       },
-      turnSoon: () => this.#turnSoon(),
+      scheduleStep: () => this.#scheduleStep(),
       arm: () => this.#arm(),
     };
   }
@@ -477,7 +477,7 @@ export class Driver {
     this.#writeBack.inherited();
     this.#proposer.giveUp();
     this.#node.restore(head, this.#host.now());
-    this.reading.applied(this.#host.now());
+    this.readBarrier.applied(this.#host.now());
     this.turn();
   }
 
@@ -486,7 +486,7 @@ export class Driver {
     this.#stopped = true;
     this.#busy = true;
     this.#proposer.stop();
-    this.reading.stop();
+    this.readBarrier.stop();
     this.#writeBack.stop();
     this.tailView.release();
     this.#log.cache.clear();
@@ -523,9 +523,9 @@ export class Driver {
     if (changes.length > 0) {
       const bytes = changes.reduce((sum, { version }) => sum + version.record.length, 0);
       this.#housekeeping.grown(bytes);
-      this.reading.applied(this.#host.now());
+      this.readBarrier.applied(this.#host.now());
     }
-    if (this.state.takeWork() && this.#node.isLeader) this.#host.pokeLoops();
+    if (this.state.takeWork() && this.#node.isLeader) this.#host.notifyLoops();
     let replacedBytes = 0;
     for (const { replaced } of changes)
       if (replaced !== undefined && replaced.revision <= state.storedRevision) replacedBytes += replaced.record.length;
@@ -534,14 +534,14 @@ export class Driver {
 
   /** Waits a moment for a leader where none is known, the suspect aside. */
   async #findLeader(suspect: number): Promise<void> {
-    if (this.#stopped) throw new Refusal('unavailable');
+    if (this.#stopped) throw new Rejection('unavailable');
     const now = this.#host.now();
     const found = this.#search.find(suspect, now);
     if (found === undefined) return;
     this.#activeAt = now;
     this.#arm();
     await found;
-    if (this.#stopped) throw new Refusal('unavailable');
+    if (this.#stopped) throw new Rejection('unavailable');
   }
 
   /** Makes an entry as all members read it. */
@@ -561,7 +561,7 @@ export class Driver {
   #rest(now: number): void {
     this.#triedRestAt = now;
     this.#keepHouse(now);
-    const waiting = this.#proposer.pending || this.reading.pending;
+    const waiting = this.#proposer.pending || this.readBarrier.pending;
     if (!waiting) this.#node.quiesce();
   }
 
@@ -569,7 +569,7 @@ export class Driver {
   #arm(): void {
     const now = this.#host.now();
     let next = earliest(this.#node.nextDeadline(), this.#writeBack.deadline(now));
-    next = earliest(next, earliest(this.reading.deadline, this.#search.deadline));
+    next = earliest(next, earliest(this.readBarrier.deadline, this.#search.deadline));
     next = earliest(next, earliest(this.#indexBuilder.deadline, this.#proposer.deadline));
     if (this.#node.isLeader && !this.#node.isQuiescent)
       next = earliest(next, Math.min(this.#housekeeping.deadline, this.#quietAt()));

@@ -1,6 +1,6 @@
 import { OPERATIONS } from '../../../src/protocol/operations.ts';
 import type { Host } from './host.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 const MAX_BYTES = 4 << 20;
 /** What a call counts as at least, which bounds their number. */
@@ -28,7 +28,7 @@ export class Forwarder {
     const response = await this.#host.forward(leader, body, timeoutMs, operation).catch(() => undefined);
     this.#bytes -= bytes;
     charged.release();
-    if (response === undefined) throw new Refusal('unknown');
+    if (response === undefined) throw new Rejection('unknown');
     return response;
   }
 }

@@ -34,7 +34,7 @@ export interface Host {
   /** No leader has been known for a while: watchers would hear nothing here, so they should go on elsewhere. */
   orphaned(): void;
   /** The leader wrote outbox rows, or found some when it took over. */
-  pokeLoops(checksTelemetry?: boolean): void;
+  notifyLoops(checksTelemetry?: boolean): void;
   /** Whether the control loops wait for timers that are not in the outbox. */
   hasTimers: boolean;
   /** Whether a replica is in the location where the leader should be, unless the shard's layout says. */

@@ -1,6 +1,6 @@
 import type { RawNode } from '../../raft/node.ts';
 import type { Message } from '../../raft/types.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 import type { RoundTrips } from './round-trips.ts';
 
 /** How long a replica without a leader keeps its watchers. */
@@ -50,7 +50,7 @@ export class LeaderSearch {
     const at = now + (lost ? 0 : rank * CAMPAIGN_STEP_MS);
     this.#campaignAt = Math.min(at, this.#campaignAt ?? at);
     this.#campaignIfDue(now);
-    if (this.#waits.length >= MAX_WAITS) throw new Refusal('overloaded');
+    if (this.#waits.length >= MAX_WAITS) throw new Rejection('overloaded');
     return new Promise((resolve) => {
       this.#waits.push({ resolve, deadline: now + this.#roundTrips.timeouts.leaderWait });
     });

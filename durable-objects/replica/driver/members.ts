@@ -1,6 +1,6 @@
 import type { MembershipChange, ProposeResult } from '../../raft/types.ts';
 import type { Core } from './core.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 /** Changes of who belongs to the group and who leads it; only a leader takes them. */
 export class Membership {
@@ -21,16 +21,16 @@ export class Membership {
     try {
       result = this.#core.node.proposeMembership(change, now);
     } catch (error) {
-      if (error instanceof RangeError) throw new Refusal('malformed');
+      if (error instanceof RangeError) throw new Rejection('malformed');
       throw error;
     }
-    if (!result.ok) throw new Refusal(result.reason === 'not-leader' ? 'notLeader' : 'unavailable');
-    this.#core.turnSoon();
+    if (!result.ok) throw new Rejection(result.reason === 'not-leader' ? 'notLeader' : 'unavailable');
+    this.#core.scheduleStep();
   }
 
   /** Refuses with `unavailable` as long as those who left may still be needed. */
   requireSettled(): void {
-    if (!this.#core.node.isMembershipSettled) throw new Refusal('unavailable');
+    if (!this.#core.node.isMembershipSettled) throw new Rejection('unavailable');
   }
 
   /** Begins to hand leadership to a voter; refuses with `notLeader` or `malformed`. */
@@ -38,7 +38,7 @@ export class Membership {
     const now = this.#core.now();
     this.#core.touch(now);
     const result = this.#core.node.transferLeadership(to, now);
-    if (!result.ok) throw new Refusal(result.reason === 'not-leader' ? 'notLeader' : 'malformed');
-    this.#core.turnSoon();
+    if (!result.ok) throw new Rejection(result.reason === 'not-leader' ? 'notLeader' : 'malformed');
+    this.#core.scheduleStep();
   }
 }

@@ -2,7 +2,7 @@ import { type BatchCommand, type Command, type Format, levelOf } from '../../../
 import { fitsRow, MAX_PROPOSAL_BYTES, ROW_PART_BYTES } from '../../../src/protocol/sizes.ts';
 import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 /** Proposals that may wait for their commit at once; more are refused as `overloaded`, and never get into the log. */
 const MAX_PROPOSALS = 4_096;
@@ -12,7 +12,7 @@ interface Proposal {
   /** The keys that it writes. */
   keys: readonly string[];
   resolve: (outcome: Outcome) => void;
-  reject: (reason: Refusal) => void;
+  reject: (reason: Rejection) => void;
 }
 
 /** Entries that this replica put into its log as leader, until they are applied. */
@@ -35,7 +35,7 @@ export class Proposals {
   /** Resolves with what becomes of the entry at an index; refused as `notLeader` when another took its place. */
   add(index: number, term: number, keys: readonly string[] = []): Promise<Outcome> {
     // An index repeats when this replica leads again after its log was truncated. Another replica may hold the old entry.
-    this.#waiting.get(index)?.reject(new Refusal('unknown'));
+    this.#waiting.get(index)?.reject(new Rejection('unknown'));
     return new Promise((resolve, reject) => {
       this.#waiting.set(index, { term, keys, resolve, reject });
     });
@@ -47,12 +47,12 @@ export class Proposals {
     if (proposal === undefined) return;
     this.#waiting.delete(index);
     if (proposal.term === term && outcome !== undefined) proposal.resolve(outcome);
-    else proposal.reject(new Refusal('notLeader'));
+    else proposal.reject(new Rejection('notLeader'));
   }
 
   /** Nothing more is heard of any: they may commit yet, through other replicas. */
   giveUp(): void {
-    for (const { reject } of this.#waiting.values()) reject(new Refusal('unknown'));
+    for (const { reject } of this.#waiting.values()) reject(new Rejection('unknown'));
     this.#waiting.clear();
   }
 }
@@ -65,16 +65,16 @@ export function inspectBatch(
   entry: Uint8Array,
   format: Format,
 ): { keys: string[]; level: number; command: BatchCommand } {
-  if (entry.length > MAX_PROPOSAL_BYTES) throw new Refusal('tooLarge');
+  if (entry.length > MAX_PROPOSAL_BYTES) throw new Rejection('tooLarge');
   let command: Command;
   try {
     command = format.decode(entry);
   } catch {
-    throw new Refusal('malformed');
+    throw new Rejection('malformed');
   }
-  if (command.kind !== 'batch' || command.riders !== undefined) throw new Refusal('malformed');
+  if (command.kind !== 'batch' || command.riders !== undefined) throw new Rejection('malformed');
   const isStorable = (each: (typeof command.operations)[number]): boolean =>
     each.type !== 'put' || fitsRow(each.key, each.body, each.work);
-  if (entry.length > ROW_PART_BYTES / 2 && !command.operations.every(isStorable)) throw new Refusal('tooLarge');
+  if (entry.length > ROW_PART_BYTES / 2 && !command.operations.every(isStorable)) throw new Rejection('tooLarge');
   return { keys: command.conditions.map(({ key }) => key), level: levelOf(command), command };
 }

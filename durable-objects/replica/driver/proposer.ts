@@ -11,14 +11,14 @@ import { earliest } from './leader-alarm.ts';
 import type { Pairing } from './pairing.ts';
 import { isOutdated } from './preconditions.ts';
 import { inspectBatch, Proposals } from './proposals.ts';
-import type { Reading } from './read-barrier.ts';
-import { Refusal } from './rejection.ts';
+import type { ReadBarrier } from './read-barrier.ts';
+import { Rejection } from './rejection.ts';
 import { zeroStaleSecrets } from './stale-secrets.ts';
 import { reserveUncommitted } from './uncommitted.ts';
 
 export interface ProposerParts {
   format: Format;
-  reading: Reading;
+  readBarrier: ReadBarrier;
   pairing: Pairing;
   /** The highest feature level that every member reads. */
   commonLevel(): number;
@@ -62,14 +62,14 @@ export class Proposer {
 
   /** Refuses with `notLeader`, `overloaded` or `malformed` when the batch is certainly not in the log. */
   async propose(payload: Uint8Array, suspect: number): Promise<Outcome> {
-    const { format, reading, pairing } = this.#parts;
+    const { format, readBarrier, pairing } = this.#parts;
     await this.#core.findLeader(suspect);
     const state = this.#core.state();
     const entry = encodeEntry(KIND.batch, this.#parts.logTime(), payload, state.scalars.level);
     const { keys, level, command } = inspectBatch(entry, format);
-    if (!this.#core.node.isLeader) throw new Refusal('notLeader');
+    if (!this.#core.node.isLeader) throw new Rejection('notLeader');
     try {
-      if (this.#proposals.full) throw new Refusal('overloaded');
+      if (this.#proposals.full) throw new Rejection('overloaded');
       requireOpenForProposal({ group: this.#host.group, state }, payload);
       this.#host.checkQuota(state, payload);
       zeroStaleSecrets(state, command);
@@ -79,14 +79,14 @@ export class Proposer {
         return await this.#append(level <= state.scalars.level ? entry : this.#encodeAt(level, payload), written);
       return await (this.#hold({ payload, command }) ?? this.#appendWith(entry, written, this.#held.take()));
     } finally {
-      for (const key of keys) reading.turnDone(key);
+      for (const key of keys) readBarrier.unlock(key);
     }
   }
 
   /** On a follower: the outcome of a proposal that is on its way to the leader. A refusal says nothing about it. */
   async outcomeOf(head: ProposalHead): Promise<Outcome> {
     const state = this.#core.state();
-    if (state.mayHaveDecided(head.id)) throw new Refusal('unavailable');
+    if (state.mayHaveDecided(head.id)) throw new Rejection('unavailable');
     if (isOutdated(state, head)) return { type: 'policyMoved' };
     const outcome = this.awaited.add(head.id, this.#core.now());
     this.#core.arm();
@@ -101,7 +101,7 @@ export class Proposer {
   /** What was proposed here may still commit, through other replicas. */
   giveUp(): void {
     this.#proposals.giveUp();
-    for (const { settle } of this.#held.take()) settle(Promise.reject(new Refusal('notLeader')));
+    for (const { settle } of this.#held.take()) settle(Promise.reject(new Rejection('notLeader')));
   }
 
   stop(): void {
@@ -114,8 +114,8 @@ export class Proposer {
   #encodeAt(level: number, batch: Uint8Array): Uint8Array {
     if (this.#parts.commonLevel() >= level) return encodeEntry(KIND.batch, this.#parts.logTime(), batch, level);
     // A resumed leader has no reports until it calls its peers.
-    this.#parts.reading.linearizable().catch(() => undefined);
-    throw new Refusal('unavailable');
+    this.#parts.readBarrier.linearizable().catch(() => undefined);
+    throw new Rejection('unavailable');
   }
 
   /** Undefined unless the proposal waits for another entry. */
@@ -158,9 +158,9 @@ export class Proposer {
 
   #append(entry: Uint8Array, keys: readonly string[]): Promise<Outcome> {
     try {
-      if (this.#isStopped) throw new Refusal('unavailable');
+      if (this.#isStopped) throw new Rejection('unavailable');
       const outcome = this.#enter(entry, keys);
-      if (this.#parts.pairing.isPossible) this.#parts.reading.pendingWrites.add(keys, outcome);
+      if (this.#parts.pairing.isPossible) this.#parts.readBarrier.pendingWrites.add(keys, outcome);
       return outcome;
     } catch (error) {
       return Promise.reject(error);
@@ -174,8 +174,8 @@ export class Proposer {
     const reserved = reserveUncommitted(this.#host.memory, node.unappliedBytes, entry.length);
     const result = node.propose(entry, now);
     if (!result.ok) reserved?.release();
-    if (!result.ok) throw new Refusal(result.reason === 'overloaded' ? 'overloaded' : 'notLeader');
-    this.#core.turnSoon();
+    if (!result.ok) throw new Rejection(result.reason === 'overloaded' ? 'overloaded' : 'notLeader');
+    this.#core.scheduleStep();
     const outcome = this.#proposals.add(result.index, result.term, keys);
     return reserved === undefined ? outcome : outcome.finally(reserved.release);
   }

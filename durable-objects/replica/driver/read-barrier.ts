@@ -2,21 +2,21 @@ import { type Consistency, isUnconfirmed, type Revision } from '../../../src/pro
 import { elapsedSince } from '../../../src/util/elapsed.ts';
 import type { Ready } from '../../raft/types.ts';
 import type { Core } from './core.ts';
-import { Turns } from './key-locks.ts';
+import { KeyLocks } from './key-locks.ts';
 import { PendingWrites } from './pending-writes.ts';
-import { Reads, RevisionWaits } from './read-index-queue.ts';
-import { Refusal } from './rejection.ts';
+import { ReadIndexQueue, RevisionWaits } from './read-index-queue.ts';
+import { Rejection } from './rejection.ts';
 
 const FUTURE_WAIT_MS = 3_000;
 /** A replica that has no proof this recent of being current asks a quorum, even for a relaxed read. */
 const MAX_STALE_MS = 30_000;
 
 /** When the state may be read, and whose turn it is to read what is to be changed. */
-export class Reading {
+export class ReadBarrier {
   readonly #core: Core;
-  readonly #reads: Reads;
+  readonly #reads: ReadIndexQueue;
   readonly #waits = new RevisionWaits();
-  readonly #turns = new Turns();
+  readonly #turns = new KeyLocks();
   readonly pendingWrites = new PendingWrites();
   /** Whether a leader's own commit has shown how far this replica had answered before it was restarted. */
   #current = false;
@@ -25,7 +25,7 @@ export class Reading {
 
   constructor(core: Core) {
     this.#core = core;
-    this.#reads = new Reads(core.node, core.random());
+    this.#reads = new ReadIndexQueue(core.node, core.random());
   }
 
   /** Whether anybody waits for something to be applied. */
@@ -46,7 +46,7 @@ export class Reading {
     if (consistency.type === 'any' && this.#isFresh) return;
     await this.#core.findLeader(suspect);
     const unconfirmed = isUnconfirmed(consistency);
-    if (unconfirmed && !node.isLeader) throw new Refusal('notLeader');
+    if (unconfirmed && !node.isLeader) throw new Rejection('notLeader');
     // A new leader may not have applied what the last one acknowledged.
     if (unconfirmed && log.term(node.applied) === node.term) return;
     if (
@@ -61,7 +61,7 @@ export class Reading {
     if (consistency.type !== 'notOlderThan' && consistency.type !== 'exact') return;
     await this.reached(consistency.revision);
     const { compacted } = this.#core.state().scalars;
-    if (consistency.type === 'exact' && consistency.revision < compacted) throw new Refusal('compacted', compacted);
+    if (consistency.type === 'exact' && consistency.revision < compacted) throw new Rejection('compacted', compacted);
   }
 
   /** An applied entry proves that every write acknowledged before its time is applied too. */
@@ -73,7 +73,7 @@ export class Reading {
   /** Resolves once everything committed before the call is applied. */
   linearizable(): Promise<void> {
     const read = this.#reads.add();
-    this.#core.turnSoon();
+    this.#core.scheduleStep();
     return read;
   }
 
@@ -86,14 +86,14 @@ export class Reading {
   }
 
   /** Resolves when it is this read's turn on the key. */
-  async turnOn(key: string): Promise<void> {
+  async lock(key: string): Promise<void> {
     const turn = this.#turns.take(key, this.#core.now());
     this.#core.arm();
     await turn;
   }
 
   /** A read shows that the holder of the key's turn is done. */
-  turnDone(key: string): void {
+  unlock(key: string): void {
     this.#turns.release(key, this.#core.now());
   }
 
@@ -118,21 +118,21 @@ export class Reading {
     const { node, log } = this.#core;
     this.#current ||= node.leader !== 0 && log.term(node.commit) === node.term && node.applied === node.commit;
     this.#reads.settle(readStates, droppedReads, this.#core.state().scalars.applied);
-    if (softState !== undefined) this.#reads.refuseBeyond(node.commit);
+    if (softState !== undefined) this.#reads.rejectBeyond(node.commit);
     if (node.isLeader) return;
     this.#turns.releaseAll();
     this.pendingWrites.releaseAll();
   }
 
   /** The leader was not reached: what was asked of it may be lost. */
-  refuseQuestions(): void {
-    this.#reads.refuseAll();
+  rejectQuestions(): void {
+    this.#reads.rejectAll();
   }
 
   /** Gives up all that waits. */
   stop(): void {
-    this.#reads.refuseAll();
-    this.#waits.refuseAll();
+    this.#reads.rejectAll();
+    this.#waits.rejectAll();
     this.#turns.releaseAll();
   }
 }

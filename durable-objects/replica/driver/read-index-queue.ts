@@ -1,18 +1,18 @@
 import type { Revision } from '../../../src/protocol/keyspace.ts';
 import type { RawNode } from '../../raft/node.ts';
 import type { ReadState } from '../../raft/types.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 interface Waiter {
   resolve: () => void;
-  reject: (reason: Refusal) => void;
+  reject: (reason: Rejection) => void;
 }
 
 /** Reads that may wait at once, of both kinds. */
 const MAX_READS = 20_000;
 
 /** Reads on their way through ReadIndex: all that arrive before a turn of the core share one question to it. */
-export class Reads {
+export class ReadIndexQueue {
   readonly #node: RawNode;
   #arrived: Waiter[] = [];
   #asked = new Map<number, Waiter[]>();
@@ -35,7 +35,7 @@ export class Reads {
 
   /** Resolves when the state machine may answer a linearizable read that arrived now. Run a turn of the core after it. */
   add(): Promise<void> {
-    if (this.#count >= MAX_READS) return Promise.reject(new Refusal('overloaded'));
+    if (this.#count >= MAX_READS) return Promise.reject(new Rejection('overloaded'));
     this.#count++;
     return new Promise((resolve, reject) => {
       this.#arrived.push({ resolve, reject });
@@ -66,13 +66,13 @@ export class Reads {
   }
 
   /** The leader has changed. The next one may drop the entries after `commit`, and never reach their indexes. */
-  refuseBeyond(commit: number): void {
+  rejectBeyond(commit: number): void {
     for (const { index, waiters } of this.#confirmed) if (index > commit) this.#refuse(waiters);
     this.#confirmed = this.#confirmed.filter(({ index }) => index <= commit);
   }
 
   /** Gives up every read that waits: a message may have been lost. */
-  refuseAll(): void {
+  rejectAll(): void {
     for (const context of [...this.#asked.keys()]) this.#refuse(this.#take(context));
     for (const { waiters } of this.#confirmed.splice(0)) this.#refuse(waiters);
     this.#refuse(this.#arrived.splice(0));
@@ -86,7 +86,7 @@ export class Reads {
 
   #refuse(waiters: Waiter[]): void {
     this.#count -= waiters.length;
-    for (const { reject } of waiters) reject(new Refusal('unavailable'));
+    for (const { reject } of waiters) reject(new Rejection('unavailable'));
   }
 }
 
@@ -105,22 +105,22 @@ export class RevisionWaits {
 
   /** Resolves once `revision` is applied; refused as `future` when {@link settle} sees the deadline pass. */
   add(revision: Revision, deadline: number): Promise<void> {
-    if (this.#waits.length >= MAX_READS) return Promise.reject(new Refusal('overloaded'));
+    if (this.#waits.length >= MAX_READS) return Promise.reject(new Rejection('overloaded'));
     return new Promise((resolve, reject) => {
       this.#waits.push({ revision, deadline, waiter: { resolve, reject } });
     });
   }
 
   /** Gives up all of them. */
-  refuseAll(): void {
-    for (const { waiter } of this.#waits.splice(0)) waiter.reject(new Refusal('unavailable'));
+  rejectAll(): void {
+    for (const { waiter } of this.#waits.splice(0)) waiter.reject(new Rejection('unavailable'));
   }
 
   settle(revision: Revision, now: number): void {
     if (this.#waits.length === 0) return;
     this.#waits = this.#waits.filter((wait) => {
       if (wait.revision <= revision) wait.waiter.resolve();
-      else if (wait.deadline <= now) wait.waiter.reject(new Refusal('future', revision));
+      else if (wait.deadline <= now) wait.waiter.reject(new Rejection('future', revision));
       else return true;
       return false;
     });

@@ -1,10 +1,10 @@
 import { REGISTRY_PREFIX, type Revision } from '../../../src/protocol/keyspace.ts';
 import {
   type Encoded,
-  encodeChangesAnswer,
-  encodeGetAnswer,
-  encodeListAnswer,
-  encodePolicyAnswer,
+  encodeChangesResponse,
+  encodeGetResponse,
+  encodeListResponse,
+  encodePolicyResponse,
   type ListQuery,
 } from '../../../src/protocol/messages.ts';
 import { MemoryExhaustedError } from '../../../src/util/memory-budget.ts';
@@ -15,7 +15,7 @@ import { PageReader, policyPage } from '../../keyspace/list.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import { rangeOf } from '../../keyspace/storage.ts';
 import type { Host } from './host.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 /** Smaller responses are built without a reservation. */
 const SMALL_BYTES = 32 << 10;
@@ -52,10 +52,10 @@ export class ReadServer {
     for (const key of keys) {
       const record = state.get(key)?.record;
       bytes += record?.length ?? 0;
-      if (bytes > MAX_RESPONSE_BYTES) throw new Refusal('tooLarge');
+      if (bytes > MAX_RESPONSE_BYTES) throw new Rejection('tooLarge');
       if (bytes <= SMALL_BYTES) records.push(record);
     }
-    if (bytes > maxBytes) throw new Refusal('tooLarge', bytes);
+    if (bytes > maxBytes) throw new Rejection('tooLarge', bytes);
     if (bytes <= SMALL_BYTES) return this.#encodeGet(records);
     return this.#withMemory(bytes, () => this.#encodeGet(keys.map((key) => this.#state().get(key)?.record)));
   }
@@ -64,7 +64,7 @@ export class ReadServer {
     const state = this.#state();
     const revision = consistency.type === 'exact' ? consistency.revision : state.scalars.revision;
     if (known !== undefined && state.isUnchanged(known, rangeOf(query.prefix)))
-      return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, undefined);
+      return encodeListResponse(this.#source.leader(), revision, state.scalars.policy, undefined);
     if (since !== undefined && consistency.type !== 'exact' && query.limit === 0) {
       const changes = this.#changes(() => changedPage(this.#state(), query, since));
       if (changes !== undefined) return changes;
@@ -83,7 +83,7 @@ export class ReadServer {
       this.#requireSnapshot(state, revision);
       const page = reader.load();
       if (pin !== undefined && !page.more) this.#source.pin?.(pin, revision, true);
-      return encodeListAnswer(this.#source.leader(), revision, state.scalars.policy, page);
+      return encodeListResponse(this.#source.leader(), revision, state.scalars.policy, page);
     });
   }
 
@@ -101,15 +101,15 @@ export class ReadServer {
   policy(after: Revision): Promise<Encoded<'policy'>> {
     let bytes = 0;
     for (const record of policyPage(this.#state(), after).changed?.values() ?? []) bytes += record?.length ?? 0;
-    return this.#withMemory(bytes, () => encodePolicyAnswer(this.#source.leader(), policyPage(this.#state(), after)));
+    return this.#withMemory(bytes, () => encodePolicyResponse(this.#source.leader(), policyPage(this.#state(), after)));
   }
 
   /** A large page is dropped, and selected again once there is memory for it. */
   #changes(select: () => ChangedPage | undefined): Uint8Array | Promise<Uint8Array> | undefined {
     const encode = (page: ChangedPage | undefined): Uint8Array => {
-      if (page === undefined) throw new Refusal('unavailable');
+      if (page === undefined) throw new Rejection('unavailable');
       const { revision, policy } = this.#state().scalars;
-      return encodeChangesAnswer(this.#source.leader(), revision, policy, page);
+      return encodeChangesResponse(this.#source.leader(), revision, policy, page);
     };
     const page = select();
     if (page === undefined) return undefined;
@@ -118,7 +118,7 @@ export class ReadServer {
 
   #encodeGet(records: readonly (Uint8Array | undefined)[]): Uint8Array {
     const { revision, policy } = this.#state().scalars;
-    return encodeGetAnswer(this.#source.leader(), revision, policy, records);
+    return encodeGetResponse(this.#source.leader(), revision, policy, records);
   }
 
   /** Holds the reservation until the next task, by which time the runtime has taken the response. */
@@ -132,14 +132,14 @@ export class ReadServer {
 
   #state(): StateMachine {
     const state = this.#source.state();
-    if (state === undefined) throw new Refusal('unavailable');
+    if (state === undefined) throw new Rejection('unavailable');
     return state;
   }
 
   /** During any wait the state may be compacted, or replaced by a transfer. */
   #requireSnapshot(state: StateMachine, revision: Revision): void {
-    if (this.#state() !== state || revision > state.scalars.revision) throw new Refusal('unavailable');
-    if (revision < state.scalars.compacted) throw new Refusal('compacted', state.scalars.compacted);
+    if (this.#state() !== state || revision > state.scalars.revision) throw new Rejection('unavailable');
+    if (revision < state.scalars.compacted) throw new Rejection('compacted', state.scalars.compacted);
   }
 }
 
@@ -149,5 +149,5 @@ function implicitPin(query: Pick<ListQuery, 'prefix' | 'selector' | 'term'>, rev
 }
 
 function refuse(error: unknown): never {
-  throw error instanceof MemoryExhaustedError ? new Refusal('overloaded') : error;
+  throw error instanceof MemoryExhaustedError ? new Rejection('overloaded') : error;
 }

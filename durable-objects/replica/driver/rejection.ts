@@ -2,7 +2,7 @@ import type { Revision } from '../../../src/protocol/keyspace.ts';
 import type { Status } from '../../../src/protocol/messages.ts';
 
 /** Why a replica does not serve an operation; becomes the status of its answer. */
-export class Refusal extends Error {
+export class Rejection extends Error {
   readonly status: Exclude<Status, 'ok'>;
   readonly revision: Revision;
 

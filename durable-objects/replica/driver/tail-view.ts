@@ -11,7 +11,7 @@ import type { Storage } from '../../keyspace/storage.ts';
 import type { RaftLog } from '../sql/raft-log.ts';
 import type { Host } from './host.ts';
 import { ReadServer, type ReadSource } from './read-server.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 const NO_DATA = new Uint8Array(0);
 const STEP_BYTES = 1 << 20;
@@ -81,8 +81,8 @@ export class TailView {
   /** A state machine that has applied the log up to `end` at least. Refuses if that entry is gone or replaced. */
   #stateAt(end: LogPosition | undefined): StateMachine {
     const base = this.#source.state();
-    if (base === undefined) throw new Refusal('unavailable');
-    if (end !== undefined && this.#source.log.term(end.index) !== end.term) throw new Refusal('compacted');
+    if (base === undefined) throw new Rejection('unavailable');
+    if (end !== undefined && this.#source.log.term(end.index) !== end.term) throw new Rejection('compacted');
     if (end === undefined || end.index <= base.scalars.applied) return base;
     const tail = this.#validTail();
     if (tail?.index !== end.index || tail.term !== end.term) this.#apply(base, end);
@@ -109,7 +109,7 @@ export class TailView {
         state.apply(index, type === 'normal' ? data : NO_DATA);
       state.takeFresh();
       state.prune();
-      if (state.unflushedBytes > MAX_TAIL_BYTES) throw new Refusal('tooLarge');
+      if (state.unflushedBytes > MAX_TAIL_BYTES) throw new Rejection('tooLarge');
     }
     this.#tail = { ...end, state, base, flushed: flushedIndex(base) };
   }

@@ -1,5 +1,5 @@
 import { Reader, Writer } from '../../../src/protocol/bytes.ts';
-import { decodeAnswer } from '../../../src/protocol/messages.ts';
+import { decodeResponse } from '../../../src/protocol/messages.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
 import { decodeFrame, encodeFrame } from '../../raft/codec.ts';
 import type { Message } from '../../raft/types.ts';
@@ -197,7 +197,7 @@ export class Transport {
       peer.latency += (ms - peer.latency) / 8;
       roundTrips.add(id, ms);
       // A rejection names leader 0 where a frame has the length of its report.
-      if (response[1] === 0) throw new Error(`rejected as ${decodeAnswer(response).status}`);
+      if (response[1] === 0) throw new Error(`rejected as ${decodeResponse(response).status}`);
       const messages = this.#open(id, response);
       if (messages.length > 0) await this.#host.step(messages);
     } catch (error) {

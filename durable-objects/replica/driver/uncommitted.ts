@@ -1,5 +1,5 @@
 import { MemoryBudget, type Reservation } from '../../../src/util/memory-budget.ts';
-import { Refusal } from './rejection.ts';
+import { Rejection } from './rejection.ts';
 
 /** For all leaders of an isolate together. Each byte is held twice, as request and as entry. */
 const SHARED_BYTES = 16 << 20;
@@ -14,6 +14,6 @@ export function reserveUncommitted(isolate: MemoryBudget, held: number, bytes: n
   if (held + bytes <= OWN_BYTES) return undefined;
   if (!shared.has(isolate)) shared.set(isolate, new MemoryBudget(SHARED_BYTES));
   const reservation = shared.get(isolate)!.tryReserve(bytes, 'storage');
-  if (reservation === undefined) throw new Refusal('overloaded');
+  if (reservation === undefined) throw new Rejection('overloaded');
   return reservation;
 }

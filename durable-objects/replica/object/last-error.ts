@@ -6,7 +6,7 @@ const KEY = 'corrupt';
 const SHOWN_MS = 60_000;
 
 /** A replica's last storage error, as a code of `storage-fault.ts`. A corrupt page counts until the replica is replaced. */
-export class LastFault {
+export class LastError {
   readonly #kv: Pick<SyncKvStorage, 'get' | 'put'>;
   #last = { code: 0, at: 0 };
   #isCorrupt: boolean | undefined;

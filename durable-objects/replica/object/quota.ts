@@ -10,7 +10,7 @@ import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
 import { decodeRecord, HEADER, stampRecord } from '../../../src/protocol/records.ts';
 import { EVENT_SHARE, MAX_QUOTA_BYTES } from '../../../src/protocol/replica-settings.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
-import { Refusal } from '../driver/rejection.ts';
+import { Rejection } from '../driver/rejection.ts';
 import { FailoverReserve, MAX_RESERVE_BYTES, type Put } from './failover-reserve.ts';
 
 /** How far past the quota the history of permitted updates may grow. */
@@ -52,13 +52,13 @@ export class StorageQuota {
         'storage quota',
         new Error(`events are refused: the database has ${this.#size} bytes and its quota is ${quota}`),
       );
-      throw new Refusal('noSpace');
+      throw new Rejection('noSpace');
     }
     if (excess < 0) this.#full = undefined;
     else if (!this.#admitsWhenFull(state, proposal, excess, quota)) {
       const cause = `the database has ${this.#size} bytes and its quota is ${quota}: delete objects or raise the quota`;
       logPlatformError('storage quota', new Error(cause));
-      throw new Refusal('noSpace');
+      throw new Rejection('noSpace');
     }
   }
 

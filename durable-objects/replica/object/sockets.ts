@@ -16,7 +16,7 @@ import { WatchLease, watchQuota } from '../../../src/util/watch-quota.ts';
 import type { Cursor, Hub, HubSink, WatcherState } from '../../keyspace/watch.ts';
 import { requireOpen } from '../driver/closed.ts';
 import type { Driver } from '../driver/driver.ts';
-import { Refusal } from '../driver/rejection.ts';
+import { Rejection } from '../driver/rejection.ts';
 import { blob, firstRow, type Sql } from '../sql/sql.ts';
 import { SendBacklog } from './send-backlog.ts';
 
@@ -182,8 +182,8 @@ export class WatchSockets implements HubSink {
       socket.send(encodeFrame('started', cursor.revision));
       driver.hub.open(id, spec.prefix, spec.selector, cursor);
     } catch (error) {
-      if (!(error instanceof Refusal)) logPlatformError('starting a watch', error);
-      const refusal = error instanceof Refusal ? error : new Refusal('unavailable');
+      if (!(error instanceof Rejection)) logPlatformError('starting a watch', error);
+      const refusal = error instanceof Rejection ? error : new Rejection('unavailable');
       this.#close(id, WATCH_CLOSE + STATUSES.indexOf(refusal.status), String(refusal.revision));
     }
   }
@@ -191,7 +191,7 @@ export class WatchSockets implements HubSink {
   #keepSpec(id: string, bytes: Uint8Array): void {
     watchQuota.renew(this.#lease, this.#bytes);
     const held = traitsOf(this.#ctx.id.name ?? '').limitedByDefault ? this.#bytes : 0;
-    if (!watchQuota.admits(watchBytes(bytes), held)) throw new Refusal('overloaded');
+    if (!watchQuota.admits(watchBytes(bytes), held)) throw new Rejection('overloaded');
     this.#specs.set(id, bytes);
     this.#bytes += watchBytes(bytes);
     if (bytes.length > MAX_ATTACHED_SPEC) this.#sql.exec('INSERT INTO watches (id, spec) VALUES (?, ?)', id, bytes);
@@ -249,9 +249,9 @@ function closeQuietly(socket: WebSocket, code: number, reason: string): void {
 /** Where a watch begins, once the replica is as fresh as it must be. */
 async function startOf(driver: Driver, { start }: WatchSpec): Promise<Cursor> {
   const resumed = start.type === 'after' || start.type === 'state';
-  await driver.reading.readable(resumed ? { type: 'linearizable' } : start.consistency, 0);
+  await driver.readBarrier.readable(resumed ? { type: 'linearizable' } : start.consistency, 0);
   requireOpen(driver);
-  if (resumed) await driver.reading.reached(start.revision);
+  if (resumed) await driver.readBarrier.reached(start.revision);
   const { revision } = driver.state.scalars;
   if (start.type === 'after') return { phase: 'events', revision: start.revision };
   if (start.type === 'state') return { phase: 'state', revision: start.revision, after: start.after };

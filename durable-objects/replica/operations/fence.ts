@@ -3,7 +3,7 @@
 import { type GroupTag, isFenced, isForeign, isRelated, tagOf } from '../../../src/protocol/group.ts';
 import type { Forwarding, Identity } from '../../../src/protocol/join.ts';
 import { forwardingIn } from '../../../src/protocol/join.ts';
-import { decodeAnswer, encodeFailure, STATUSES } from '../../../src/protocol/messages.ts';
+import { decodeResponse, encodeFailure, STATUSES } from '../../../src/protocol/messages.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
 import type { Driver } from '../driver/driver.ts';
 import { forwardingOf, tombstoneResponse } from './tombstone.ts';
@@ -22,7 +22,7 @@ export function rejectStranger(driver: Driver, peer: number, tag: GroupTag | und
 /** The recovered group, if a peer's response says that this replica was left behind. */
 export function successorIn(response: Uint8Array, { id, group }: Identity): Forwarding | undefined {
   if (response[0] !== NOT_REPLICA) return undefined;
-  const forwarding = forwardingIn(decodeAnswer(response));
+  const forwarding = forwardingIn(decodeResponse(response));
   if (forwarding === undefined) return undefined;
   return isRelated(group, forwarding.group) && isFenced(forwarding.group?.recovery, id, tagOf(group))
     ? forwarding

@@ -5,7 +5,7 @@ import type { Outcome } from '../../keyspace/state.ts';
 import { requireOpen } from '../driver/closed.ts';
 import type { Driver } from '../driver/driver.ts';
 import { isUnchanged } from '../driver/preconditions.ts';
-import { Refusal } from '../driver/rejection.ts';
+import { Rejection } from '../driver/rejection.ts';
 import type { Handlers } from './dispatch.ts';
 
 /** A follower's response would be a second copy of larger records in the Worker. */
@@ -14,8 +14,8 @@ const MAX_OUTCOME_BYTES = 256 << 10;
 /** Refuses at once what the leader would serve as fast, or what this follower is behind for. */
 async function readable(driver: Driver, consistency: Consistency): Promise<void> {
   const isBehind = 'revision' in consistency && consistency.revision > driver.state.scalars.revision;
-  if (isBehind || !driver.pairing.followsActive) throw new Refusal('notLeader');
-  if (consistency.type === 'linearizable') await driver.reading.readable(consistency, 0);
+  if (isBehind || !driver.pairing.followsActive) throw new Rejection('notLeader');
+  if (consistency.type === 'linearizable') await driver.readBarrier.readable(consistency, 0);
   requireOpen(driver);
 }
 
@@ -34,19 +34,19 @@ export const NEARBY_HANDLERS: Handlers<Driver, 'nearbyGet' | 'nearbyList' | 'nea
       return driver.readServer.policy(after);
     },
     async outcome(driver, head) {
-      if (!driver.pairing.followsActive) throw new Refusal('notLeader');
+      if (!driver.pairing.followsActive) throw new Rejection('notLeader');
       const applied = await driver.outcomeOf(head);
-      if (applied.type === 'expired' || sizeOf(applied) > MAX_OUTCOME_BYTES) throw new Refusal('unavailable');
+      if (applied.type === 'expired' || sizeOf(applied) > MAX_OUTCOME_BYTES) throw new Rejection('unavailable');
       return proposeResponse(driver, applied);
     },
     async proposeIf(driver, { preconditions, proposal }, suspect) {
-      await driver.reading.readable({ type: 'leader' }, suspect);
-      await driver.reading.pendingWrites.of(preconditions.map(({ key }) => key));
-      if (!driver.isLeader) throw new Refusal('notLeader');
+      await driver.readBarrier.readable({ type: 'leader' }, suspect);
+      await driver.readBarrier.pendingWrites.of(preconditions.map(({ key }) => key));
+      if (!driver.isLeader) throw new Rejection('notLeader');
       // A retry gets its first outcome, even if the write itself has changed what it read.
       const isRetry = proposal.length > 0 && driver.state.mayHaveDecided(decodeProposalHead(proposal).id);
       const unmet = isRetry ? -1 : preconditions.findIndex((each) => !isUnchanged(driver.state, each));
-      if (unmet >= 0) throw new Refusal('stale', unmet);
+      if (unmet >= 0) throw new Rejection('stale', unmet);
       if (proposal.length === 0) return proposeResponse(driver, { type: 'done', revisions: [], previous: [] });
       return proposeResponse(driver, await driver.propose(proposal, suspect));
     },

@@ -1,9 +1,9 @@
-/** The handlers that need only the driver. Each rejects a call by throwing a {@link Refusal}. */
+/** The handlers that need only the driver. Each rejects a call by throwing a {@link Rejection}. */
 import { type Consistency, isUnconfirmed, POLICY_PREFIXES } from '../../../src/protocol/keyspace.ts';
 import { OPERATIONS } from '../../../src/protocol/operations.ts';
 import { requireOpen, requireOpenFor } from '../driver/closed.ts';
 import type { Driver } from '../driver/driver.ts';
-import { Refusal } from '../driver/rejection.ts';
+import { Rejection } from '../driver/rejection.ts';
 import { encodeRow } from '../sql/repair.ts';
 import { encodeVersion } from '../sql/version-codec.ts';
 import { type DriverOperation, dispatchTable, type Handler, type Handlers, type Serve } from './dispatch.ts';
@@ -18,45 +18,45 @@ function applied<T extends { consistency: Consistency }>(driver: Driver, request
   requireOpen(driver);
   const { consistency } = request;
   const { revision, compacted } = driver.state.scalars;
-  if ('revision' in consistency && consistency.revision > revision) throw new Refusal('future', revision);
-  if (consistency.type === 'exact' && consistency.revision < compacted) throw new Refusal('compacted', compacted);
+  if ('revision' in consistency && consistency.revision > revision) throw new Rejection('future', revision);
+  if (consistency.type === 'exact' && consistency.revision < compacted) throw new Rejection('compacted', compacted);
   return request;
 }
 
 const passiveList: Handler<Driver, 'passiveList'> = async (driver, request) => {
-  await driver.reading.pendingWrites.of([request.prefix]);
+  await driver.readBarrier.pendingWrites.of([request.prefix]);
   return driver.readServer.list(applied(driver, request));
 };
 
 const HANDLERS: Handlers<Driver, DriverOperation> = {
   async get(driver, { consistency, keys, maxBytes }, suspect) {
-    await driver.reading.readable(consistency, suspect);
+    await driver.readBarrier.readable(consistency, suspect);
     requireOpenFor(driver, keys);
-    if (consistency.type === 'turn') await driver.reading.turnOn(keys[0] ?? '');
-    else if (consistency.type === 'linearizable') for (const key of keys) driver.reading.turnDone(key);
-    if (isUnconfirmed(consistency)) await driver.reading.pendingWrites.of(keys);
+    if (consistency.type === 'lock') await driver.readBarrier.lock(keys[0] ?? '');
+    else if (consistency.type === 'linearizable') for (const key of keys) driver.readBarrier.unlock(key);
+    if (isUnconfirmed(consistency)) await driver.readBarrier.pendingWrites.of(keys);
     return driver.readServer.get(keys, maxBytes);
   },
   async list(driver, request, suspect) {
-    await driver.reading.readable(request.consistency, suspect);
-    if (isUnconfirmed(request.consistency)) await driver.reading.pendingWrites.of([request.prefix]);
+    await driver.readBarrier.readable(request.consistency, suspect);
+    if (isUnconfirmed(request.consistency)) await driver.readBarrier.pendingWrites.of([request.prefix]);
     requireOpen(driver);
     return driver.readServer.list(request);
   },
   async policy(driver, after, suspect) {
-    await driver.reading.readable(LINEARIZABLE, suspect);
+    await driver.readBarrier.readable(LINEARIZABLE, suspect);
     requireOpen(driver);
     return driver.readServer.policy(after);
   },
   async work(driver, { limit, consistency, after }, suspect) {
-    await driver.reading.readable(consistency, suspect);
+    await driver.readBarrier.readable(consistency, suspect);
     return { rows: driver.state.work(limit, after), revision: driver.state.scalars.revision };
   },
   propose: async (driver, proposal, suspect) => proposeResponse(driver, await driver.propose(proposal, suspect)),
   ...NEARBY_HANDLERS,
 
   async passiveGet(driver, request) {
-    await driver.reading.pendingWrites.of(request.keys);
+    await driver.readBarrier.pendingWrites.of(request.keys);
     return driver.readServer.get(applied(driver, request).keys);
   },
   passiveList,
@@ -71,7 +71,7 @@ const HANDLERS: Handlers<Driver, DriverOperation> = {
     return responses;
   },
   async passivePolicy(driver, after) {
-    await driver.reading.pendingWrites.of(POLICY_PREFIXES);
+    await driver.readBarrier.pendingWrites.of(POLICY_PREFIXES);
     requireOpen(driver);
     return driver.readServer.policy(after);
   },
@@ -79,23 +79,23 @@ const HANDLERS: Handlers<Driver, DriverOperation> = {
   listView: (driver, { end, query }) => driver.tailView.list(end, query),
 
   async members(driver, request, suspect) {
-    if (suspect !== 0 && driver.leader === suspect) await driver.reading.readable({ type: 'leader' }, suspect);
+    if (suspect !== 0 && driver.leader === suspect) await driver.readBarrier.readable({ type: 'leader' }, suspect);
     // A resumed leader has measured no round trip, and may have been deposed.
     if (driver.isLeader && driver.hasJustResumed) await driver.confirm();
-    if (request.action !== 'show' && !driver.isLeader) throw new Refusal('notLeader');
+    if (request.action !== 'show' && !driver.isLeader) throw new Rejection('notLeader');
     return serveMembers(driver, request);
   },
   async remind(driver, checksTelemetry, suspect) {
-    await driver.reading.readable(LINEARIZABLE, suspect);
-    if (!driver.isLeader) throw new Refusal('notLeader');
+    await driver.readBarrier.readable(LINEARIZABLE, suspect);
+    if (!driver.isLeader) throw new Rejection('notLeader');
     driver.remindLoops(checksTelemetry);
   },
   seats(driver, request) {
-    if (!driver.isLeader) throw new Refusal('notLeader');
+    if (!driver.isLeader) throw new Rejection('notLeader');
     return driver.seats.claim(request);
   },
   async sweep(driver, index, suspect) {
-    await driver.reading.readable(LINEARIZABLE, suspect);
+    await driver.readBarrier.readable(LINEARIZABLE, suspect);
     return driver.sweep(index);
   },
   state: (driver, request, peer) => driver.transfer.serve(peer, request),
@@ -110,7 +110,7 @@ const orAtLeader =
     suspect === 0
       ? serve(driver, body, suspect)
       : serve(driver, body, suspect).catch((error: unknown) => {
-          const needsLeader = error instanceof Refusal && error.status === 'notLeader';
+          const needsLeader = error instanceof Rejection && error.status === 'notLeader';
           return (needsLeader && driver.forward(suspect, body, name)) || Promise.reject(error);
         });
 

@@ -2,20 +2,20 @@ import type { Members, MembersRequest } from '../../../src/protocol/members.ts';
 import { OPERATION_KEY, runNumberOf } from '../../../src/protocol/operation-record.ts';
 import { decodeRecord } from '../../../src/protocol/records.ts';
 import type { Driver } from '../driver/driver.ts';
-import { Refusal } from '../driver/rejection.ts';
+import { Rejection } from '../driver/rejection.ts';
 
 /** A replica without a vote that lacks no more entries than this may get one: it holds the others up but for a moment. */
 const CLOSE = 64;
 
 /** Carries out a change of membership, as far as it is due, and tells what the membership is. */
 export function serveMembers(driver: Driver, request: MembersRequest): Members {
-  if (request.run !== undefined && request.run < lastRun(driver)) throw new Refusal('malformed');
+  if (request.run !== undefined && request.run < lastRun(driver)) throw new Rejection('malformed');
   if (request.action === 'add') add(driver, request.id);
   else if (request.action === 'replace') replace(driver, request.id, request.old);
   else if (request.action === 'remove') remove(driver, request.id);
   else if (request.action === 'reconfigure') reconfigure(driver, request.voters);
   else if (request.action === 'transfer') transfer(driver, request.to);
-  else if (request.action !== 'show') throw new Refusal('malformed');
+  else if (request.action !== 'show') throw new Rejection('malformed');
   return membersOf(driver);
 }
 
@@ -46,33 +46,33 @@ function membersOf(driver: Driver): Members {
 function add(driver: Driver, id: number): void {
   const { membership, highestId } = driver.status();
   if (membership.learners.includes(id) || membership.voters.includes(id)) return;
-  if (id <= highestId) throw new Refusal('malformed');
+  if (id <= highestId) throw new Rejection('malformed');
   driver.membership.change({ steps: [{ type: 'add-learner', id }] });
 }
 
 function remove(driver: Driver, id: number): void {
   const { voters, votersOutgoing, learners } = driver.status().membership;
-  if (voters.includes(id) || votersOutgoing.includes(id)) throw new Refusal('malformed');
+  if (voters.includes(id) || votersOutgoing.includes(id)) throw new Rejection('malformed');
   if (learners.includes(id)) driver.membership.change({ steps: [{ type: 'remove', id }] });
 }
 
 function replace(driver: Driver, id: number, old: number): void {
   const { id: self, membership, lastIndex, peers } = driver.status();
   const { voters, learners, votersOutgoing } = membership;
-  if (votersOutgoing.length > 0) throw new Refusal('unavailable');
+  if (votersOutgoing.length > 0) throw new Rejection('unavailable');
   if (voters.includes(id) && !voters.includes(old)) {
     driver.membership.requireSettled();
     return;
   }
-  if (!learners.includes(id) || !voters.includes(old)) throw new Refusal('malformed');
+  if (!learners.includes(id) || !voters.includes(old)) throw new Rejection('malformed');
   const progress = peers.find((peer) => peer.id === id);
-  if (progress?.state !== 'replicate' || lastIndex - progress.match > CLOSE) throw new Refusal('unavailable');
+  if (progress?.state !== 'replicate' || lastIndex - progress.match > CLOSE) throw new Rejection('unavailable');
   if (old === self) {
     const others = peers.filter((peer) => voters.includes(peer.id) && peer.id !== self);
     const next = others.reduce((best, peer) => (peer.match > best.match ? peer : best), others[0] ?? progress);
     if (others.length > 0) {
       transfer(driver, next.id);
-      throw new Refusal('unavailable');
+      throw new Rejection('unavailable');
     }
   }
   driver.membership.change({
@@ -87,9 +87,9 @@ function replace(driver: Driver, id: number, old: number): void {
 function reconfigure(driver: Driver, wanted: number[]): void {
   const { id: self, membership, lastIndex, peers } = driver.status();
   const { voters, learners, votersOutgoing } = membership;
-  if (votersOutgoing.length > 0) throw new Refusal('unavailable');
+  if (votersOutgoing.length > 0) throw new Rejection('unavailable');
   const promoted = wanted.filter((id) => !voters.includes(id));
-  if (wanted.length === 0 || promoted.some((id) => !learners.includes(id))) throw new Refusal('malformed');
+  if (wanted.length === 0 || promoted.some((id) => !learners.includes(id))) throw new Rejection('malformed');
   const removed = voters.filter((id) => !wanted.includes(id));
   if (promoted.length + removed.length === 0) {
     driver.membership.requireSettled();
@@ -97,14 +97,15 @@ function reconfigure(driver: Driver, wanted: number[]): void {
   }
   const caughtUp = peers.filter(({ state, match }) => state === 'replicate' && lastIndex - match <= CLOSE);
   const ready = wanted.filter((id) => id === self || caughtUp.some((peer) => peer.id === id));
-  if (ready.length * 2 <= wanted.length || promoted.some((id) => !ready.includes(id))) throw new Refusal('unavailable');
+  if (ready.length * 2 <= wanted.length || promoted.some((id) => !ready.includes(id)))
+    throw new Rejection('unavailable');
   const steps = [
     ...promoted.map((id) => ({ type: 'add-voter', id }) as const),
     ...removed.filter((id) => id !== self).map((id) => ({ type: 'remove', id }) as const),
   ];
   if (promoted.length === 0 && removed.includes(self)) transfer(driver, ready[0]!);
   else driver.membership.change({ steps });
-  throw new Refusal('unavailable');
+  throw new Rejection('unavailable');
 }
 
 function transfer(driver: Driver, to: number): void {

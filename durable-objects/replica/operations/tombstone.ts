@@ -4,7 +4,7 @@ import { encodeFailure } from '../../../src/protocol/messages.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
 import { jsonBytes } from '../../../src/util/json-bytes.ts';
 import type { Driver } from '../driver/driver.ts';
-import type { Refusal } from '../driver/rejection.ts';
+import type { Rejection } from '../driver/rejection.ts';
 import { IdentityStore } from '../sql/identity.ts';
 
 /** The tombstone after a purge. A late request never replaces a deletion or a newer forwarding. */
@@ -31,7 +31,7 @@ export function tombstoneResponse({ forwarding }: Tombstone): Uint8Array {
 }
 
 /** Between its removal and its purge a replica knows no leader. The voters that it knows lead callers to the group. */
-export function refusalResponse(driver: Driver, { status, revision }: Refusal): Uint8Array {
+export function rejectionResponse(driver: Driver, { status, revision }: Rejection): Uint8Array {
   const failure = encodeFailure(status, driver.leader, revision);
   if (driver.leader !== 0) return failure;
   return withForwarding(failure, forwardingOf(driver));

@@ -1,4 +1,4 @@
-import { foundedGroup, type Group } from '../../../src/protocol/group.ts';
+import { bootstrappedGroup, type Group } from '../../../src/protocol/group.ts';
 import type { Identity, JoinRequest, JoinState, PurgeRequest, Tombstone } from '../../../src/protocol/join.ts';
 import { firstRow, type Sql } from './sql.ts';
 
@@ -41,7 +41,7 @@ export class IdentityStore {
     const first = typeof founders === 'string' ? parseFounders(founders) : undefined;
     // The column exists once migration 6 has run.
     const stored = typeof row[7] === 'string' ? (JSON.parse(row[7]) as Group) : undefined;
-    const group = first ? { ...foundedGroup(first), ...stored } : stored;
+    const group = first ? { ...bootstrappedGroup(first), ...stored } : stored;
     return { ...identity, ...(first && { founders: first }), ...(group && { group }) };
   }
 

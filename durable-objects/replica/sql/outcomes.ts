@@ -21,7 +21,7 @@ export function readProposal(bytes: Uint8Array): { id: string; made: number } {
 }
 
 /** Answers to proposals in one value. */
-export function answersBytes(answers: readonly Answered[]): Uint8Array {
+export function outcomesBytes(answers: readonly Answered[]): Uint8Array {
   const writer = new Writer(answers.length * 24);
   for (const { id, answer } of answers) {
     writer.raw(bytesOf(id)).u8(answer.type === 'done' ? 0 : 1);
@@ -31,8 +31,8 @@ export function answersBytes(answers: readonly Answered[]): Uint8Array {
   return writer.finish();
 }
 
-/** Reverses {@link answersBytes}. */
-export function* readAnswers(bytes: Uint8Array): Iterable<Answered> {
+/** Reverses {@link outcomesBytes}. */
+export function* readOutcomes(bytes: Uint8Array): Iterable<Answered> {
   const reader = new Reader(bytes);
   while (!reader.done) {
     const id = latin1(reader.raw(PROPOSAL_ID_LENGTH));

@@ -15,7 +15,7 @@ import {
 import { answerOf } from '../../keyspace/unwritten.ts';
 import { verify } from './damage.ts';
 import { buildIndex, writeLive } from './live.ts';
-import { answersBytes, proposalBytes, readAnswers, readProposal } from './outcomes.ts';
+import { outcomesBytes, proposalBytes, readOutcomes, readProposal } from './outcomes.ts';
 import { deletePacks, planPacks, writePacks } from './packs.ts';
 import { indexedTo, SqlReads } from './reads.ts';
 import { rowChecksum } from './row-checksums.ts';
@@ -78,7 +78,7 @@ export class SqlStorage extends SqlReads implements Storage {
       stamp === undefined
         ? this.#sql.exec('SELECT data FROM answers ORDER BY batch')
         : this.#sql.exec('SELECT data FROM answers WHERE instr(data, ?) > 0 ORDER BY batch', stamp);
-    for (const [data] of rows.raw()) yield* readAnswers(blob(data));
+    for (const [data] of rows.raw()) yield* readOutcomes(blob(data));
     const { from = 0, to = Number.MAX_SAFE_INTEGER } = only ?? {};
     yield* this.#carried(Math.max(sweptRevision(this.#sql), from - 1), to);
   }
@@ -166,7 +166,7 @@ export class SqlStorage extends SqlReads implements Storage {
     const kept = answers.filter(({ id }) => stampOf(id) >= horizon);
     if (kept.length === 0) return;
     const newest = kept.reduce((latest, { id }) => Math.max(latest, stampOf(id)), 0);
-    this.#sql.exec('INSERT INTO answers (newest, data) VALUES (?, ?)', newest, answersBytes(kept));
+    this.#sql.exec('INSERT INTO answers (newest, data) VALUES (?, ?)', newest, outcomesBytes(kept));
     const oldest = 'SELECT batch FROM answers ORDER BY batch LIMIT 4';
     this.#sql.exec(`DELETE FROM answers WHERE batch IN (${oldest}) AND newest < ?`, horizon);
   }

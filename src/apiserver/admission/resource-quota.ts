@@ -37,7 +37,7 @@ type Records = (StoredRecord | undefined)[];
 async function read({ ctx }: Attributes, keys: string[], inTurn: boolean): Promise<Records> {
   if (keys.length === 0) return [];
   if (!inTurn) return (await ctx.keyspace.get(keys, { type: 'leader' })).records;
-  const [first] = (await ctx.keyspace.get(keys.slice(0, 1), { type: 'turn' })).records;
+  const [first] = (await ctx.keyspace.get(keys.slice(0, 1), { type: 'lock' })).records;
   const rest = keys.slice(1);
   return [first, ...(rest.length === 0 ? [] : (await ctx.keyspace.get(rest, { type: 'leader' })).records)];
 }

@@ -61,7 +61,7 @@ export async function checkObjects(deps: TokenDeps, token: Dependencies): Promis
     return isValid(records) ? records : confirm();
   }
   if (deps.defer === undefined) return confirm();
-  const cached = await read({ type: 'leader', remembered: true });
+  const cached = await read({ type: 'leader', cached: true });
   if (!isValid(cached)) return confirm();
   deps.defer({
     conditions: cached.map((record) => ({ type: 'revision', key: record!.key, revision: record!.modRevision })),

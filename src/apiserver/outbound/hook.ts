@@ -31,7 +31,7 @@ export function answerTo(review: JsonObject, response: Response, body: string): 
   if (response.status < 200 || response.status > 206) throw refusal(response, body);
   // A conversion webhook returns the objects that it was sent.
   const maxValues = body.length > MAX_VALUES ? MAX_VALUES + treeSize(review).values : MAX_VALUES;
-  return asKind(decodeAnswer(response, body, maxValues), review);
+  return asKind(decodeResponse(response, body, maxValues), review);
 }
 
 const SENTENCES: ReadonlyMap<number, string> = new Map([
@@ -103,7 +103,7 @@ function parsed(body: string, values: number): JsonValue {
   }
 }
 
-function decodeAnswer(response: Response, body: string, maxValues: number): JsonObject {
+function decodeResponse(response: Response, body: string, maxValues: number): JsonObject {
   const bad = (message: string) => new HookError(message, UNREACHABLE_CODE);
   if (body === '') {
     const type = response.headers.get('content-type') ?? 'application/json';

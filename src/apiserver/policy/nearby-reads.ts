@@ -88,7 +88,7 @@ export class NearbyReads {
     if (this.#state !== 'deciding') return false;
     // A write that waits for a quorum may be about to respond without a proposal, so the check runs beside that read.
     if (consistency.type === 'linearizable') this.#isCurrent().catch(() => undefined);
-    return consistency.type === 'leader' && !consistency.remembered;
+    return consistency.type === 'leader' && !consistency.cached;
   }
 
   async #verified<T>(act: () => Promise<T>): Promise<T> {

@@ -136,7 +136,7 @@ export async function deleteObject(
 ): Promise<Deleted> {
   const { ctx, resource } = scope;
   const key = keyOf(resource, scope.namespace, scope.name);
-  let record = known ?? (await ctx.keyspace.get([key], { type: 'leader', remembered: 'unlessNearby' })).records[0];
+  let record = known ?? (await ctx.keyspace.get([key], { type: 'leader', cached: 'unlessNearby' })).records[0];
   let confirmed = false;
   for (;;) {
     const act = () => attempt(scope, options, key, record, confirmed || isConfirmed);

@@ -6,7 +6,7 @@ import { badRequest, expired } from '../../machinery/status/status.ts';
 import {
   CompactedError,
   type Consistency,
-  type EncodedAnswer,
+  type EncodedResponse,
   type ListPage,
   type ListRequest,
   type Revision,
@@ -139,7 +139,7 @@ class ListResponder {
   }
 
   /** The body that another request encoded from the same page, or else a new one. */
-  #shared({ answers }: ListPage, encode: () => Uint8Array): EncodedAnswer {
+  #shared({ answers }: ListPage, encode: () => Uint8Array): EncodedResponse {
     const { as, mediaType, pretty } = this.#form;
     const { groupVersion, listKind, custom } = this.#resource;
     const includeObject = as && this.#ctx.url.searchParams.get('includeObject');

@@ -13,7 +13,7 @@ import {
   toPartialObjectMetadataList,
 } from '../../machinery/printers/partial.ts';
 import { parseIncludeObject, toTable } from '../../machinery/printers/table.ts';
-import type { EncodedAnswer, StoredRecord } from '../../protocol/keyspace.ts';
+import type { EncodedResponse, StoredRecord } from '../../protocol/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import { bufferedResponse } from '../request/buffered-response.ts';
 import { acceptsGzip, GZIP_THRESHOLD, gzipInit } from '../request/compression.ts';
@@ -164,7 +164,7 @@ export function respond(ctx: RequestContext, body: Uint8Array, contentType: stri
 /** As {@link respond}, with bytes that other requests may answer with as well: they are compressed once. */
 export function respondEncoded(
   ctx: RequestContext,
-  encoded: EncodedAnswer,
+  encoded: EncodedResponse,
   contentType: string,
   status = 200,
 ): Response {

@@ -136,8 +136,8 @@ async function confirm(scope: Scope, update: Update, key: string): Promise<Store
 /** A version that the client names shows whether the isolate's cached record is current. */
 async function readUnconfirmed({ ctx }: Scope, key: string, update: Update): Promise<StoredRecord | undefined> {
   const { version, queues } = update;
-  const remembered = version === undefined ? 'unlessNearby' : true;
-  const { records, revision } = await ctx.keyspace.get([key], { type: queues ? 'turn' : 'leader', remembered });
+  const cached = version === undefined ? 'unlessNearby' : true;
+  const { records, revision } = await ctx.keyspace.get([key], { type: queues ? 'lock' : 'leader', cached });
   const isOutdatedCopy = revision === 0 && (version ?? 0) > (records[0]?.modRevision ?? Number.POSITIVE_INFINITY);
   return isOutdatedCopy ? (await ctx.keyspace.get([key], { type: 'leader', nearby: true })).records[0] : records[0];
 }

@@ -4,18 +4,18 @@ import { nameOf } from '../../apiserver/resources/change.ts';
 import { migrationIs, migrationTarget } from '../../apiserver/resources/controlled.ts';
 import { at, condition, int, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
-import { type Cluster, pathTo } from '../runtime/client.ts';
+import { type ControllerClient, pathTo } from '../runtime/client.ts';
 import { conditionsOf, stamp } from '../workloads/nodes/objects.ts';
 
 const definitions = builtinRow('apiextensions.k8s.io/v1', 'customresourcedefinitions');
 const MIGRATING = 'StorageMigrating';
 
-const definitionOf = (cluster: Cluster, migration: KubeObject): Promise<KubeObject | undefined> =>
+const definitionOf = (cluster: ControllerClient, migration: KubeObject): Promise<KubeObject | undefined> =>
   cluster.get(definitions, '', migrationTarget(migration).split('/').reverse().join('.'));
 
 /** Always applies `storedVersions`: leaving out a field that this manager owns would remove it. */
 function report(
-  cluster: Cluster,
+  cluster: ControllerClient,
   definition: KubeObject,
   state: JsonObject,
   storedVersions = texts(at(definition, 'status', 'storedVersions')),
@@ -31,7 +31,7 @@ function report(
   });
 }
 
-export async function reportStart(cluster: Cluster, migration: KubeObject): Promise<void> {
+export async function reportStart(cluster: ControllerClient, migration: KubeObject): Promise<void> {
   const definition = await definitionOf(cluster, migration);
   const message = `Migration ${nameOf(migration)} is running`;
   if (definition !== undefined)
@@ -42,7 +42,7 @@ export async function reportStart(cluster: Cluster, migration: KubeObject): Prom
  * Older versions leave `storedVersions` only if the definition has not changed since the start. Upstream also removes them
  * after a failure, although objects may still be stored in them.
  */
-export async function reportEnd(cluster: Cluster, migration: KubeObject): Promise<void> {
+export async function reportEnd(cluster: ControllerClient, migration: KubeObject): Promise<void> {
   const definition = await definitionOf(cluster, migration);
   const known = definition && condition(conditionsOf(definition), MIGRATING);
   if (definition === undefined || known?.status === 'False') return;

@@ -8,7 +8,7 @@ import { migrationHasEnded, migrationIs, migrationTarget } from '../../apiserver
 import { at, mapOf, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import type { Cluster } from '../runtime/client.ts';
+import type { ControllerClient } from '../runtime/client.ts';
 import type { Outcome } from '../runtime/outcome.ts';
 import { readView } from '../runtime/views.ts';
 import { conditionsOf, timeOf, withCondition } from '../workloads/nodes/objects.ts';
@@ -41,13 +41,17 @@ const COMPLETED = 'Migration completed';
 const SUCCEEDED = { type: 'Succeeded', status: 'True', reason: 'StorageVersionMigrationSucceeded', message: COMPLETED };
 const STOPPED = { type: 'Running', status: 'False', reason: 'MigrationCompleted', message: COMPLETED };
 
-async function setConditions(cluster: Cluster, migration: KubeObject, ...next: JsonObject[]): Promise<'done'> {
+async function setConditions(cluster: ControllerClient, migration: KubeObject, ...next: JsonObject[]): Promise<'done'> {
   const conditions = next.reduce((all, one) => withCondition(all, one, cluster.now), conditionsOf(migration));
   await cluster.updateStatus(migrations(), migration, { ...mapOf(migration.status), conditions });
   return 'done';
 }
 
-async function recordResourceVersion(cluster: Cluster, migration: KubeObject, source: Source): Promise<Outcome> {
+async function recordResourceVersion(
+  cluster: ControllerClient,
+  migration: KubeObject,
+  source: Source,
+): Promise<Outcome> {
   const { resourceVersion } = await source.page('');
   if (!isResourceVersion(resourceVersion)) {
     const cause = `resource version is not well formed: ${resourceVersion.slice(0, MAX_ERROR_CHARS)}`;
@@ -63,7 +67,7 @@ async function recordResourceVersion(cluster: Cluster, migration: KubeObject, so
 
 const nameIn = ({ target }: Source): string => `${target.group}/${target.version}, Resource=${target.resource}`;
 
-async function migrate(cluster: Cluster, migration: KubeObject, source: Source): Promise<Outcome> {
+async function migrate(cluster: ControllerClient, migration: KubeObject, source: Source): Promise<Outcome> {
   const { uid } = migration.metadata;
   let latest = migration;
   const ending = await rewriteAll(cluster, source, { subject: migrationTarget(migration), uid }, async () => {
@@ -85,7 +89,7 @@ async function migrate(cluster: Cluster, migration: KubeObject, source: Source):
   return 'failed';
 }
 
-async function advance(cluster: Cluster, migration: KubeObject): Promise<Outcome> {
+async function advance(cluster: ControllerClient, migration: KubeObject): Promise<Outcome> {
   const [group = '', resource = ''] = migrationTarget(migration).split('/');
   const hasVersion = text(at(migration, 'status', 'resourceVersion')) !== '';
   const source = await findSource(cluster, group, resource);
@@ -119,7 +123,7 @@ function summarize(migration: KubeObject): Summary | undefined {
   return { name: nameOf(migration), target: migrationTarget(migration), rank, createdAt };
 }
 
-export async function syncMigrations(cluster: Cluster, subject: string): Promise<Outcome> {
+export async function syncMigrations(cluster: ControllerClient, subject: string): Promise<Outcome> {
   const open = await readView(cluster, { name: 'migrations', resource: migrations(), filter: {}, summarize });
   const [first] = [...open.values()]
     .filter(({ target }) => target === subject)

@@ -1,7 +1,7 @@
 /** Sends an empty patch to every object of a resource, which stores it again if its stored form is outdated. */
 
 import { ApiError } from '../runtime/api-error.ts';
-import type { Cluster } from '../runtime/client.ts';
+import type { ControllerClient } from '../runtime/client.ts';
 import { pathOf } from '../runtime/connection.ts';
 import { pageByPage } from '../runtime/task.ts';
 import type { Item, Source } from './source.ts';
@@ -27,7 +27,7 @@ const isNewer = (a: string, b: string): boolean =>
   isResourceVersion(a) && isResourceVersion(b) && BigInt(a) > BigInt(b);
 
 /** The migration's own resourceVersion is no bound here, because a restore gives old objects newer ones. */
-async function count(cluster: Cluster, source: Source, uid: string | undefined): Promise<Progress> {
+async function count(cluster: ControllerClient, source: Source, uid: string | undefined): Promise<Progress> {
   let [resourceVersion, total] = ['', 0];
   await pageByPage(cluster.pause, async (cursor) => {
     const page = await source.page(cursor);
@@ -39,7 +39,7 @@ async function count(cluster: Cluster, source: Source, uid: string | undefined):
 }
 
 /** Returns the rejection, if any. An object that has changed or is gone needs no patch. */
-async function rewrite(cluster: Cluster, { target }: Source, item: Item): Promise<ApiError | undefined> {
+async function rewrite(cluster: ControllerClient, { target }: Source, item: Item): Promise<ApiError | undefined> {
   const path = `${pathOf(target, item.namespace, item.name)}?fieldManager=storage-version-migrator-controller`;
   const metadata = { resourceVersion: item.resourceVersion };
   try {
@@ -53,7 +53,7 @@ async function rewrite(cluster: Cluster, { target }: Source, item: Item): Promis
 
 /** Continues where the last run ended. `isWanted` is asked before each page. */
 export async function rewriteAll(
-  cluster: Cluster,
+  cluster: ControllerClient,
   source: Source,
   { subject, uid }: { subject: string; uid: string | undefined },
   isWanted: () => Promise<boolean>,

@@ -6,7 +6,7 @@ import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { compareVersions } from '../../machinery/api/version.ts';
 import { ApiError } from '../runtime/api-error.ts';
-import type { Cluster } from '../runtime/client.ts';
+import type { ControllerClient } from '../runtime/client.ts';
 import { pathOf } from '../runtime/connection.ts';
 
 /** Of keys, so a page has some hundred objects at most. */
@@ -36,7 +36,7 @@ export interface Source {
   page(cursor: string): Promise<Page>;
 }
 
-function keyspaceSource(cluster: Cluster, row: Resource): Source {
+function keyspaceSource(cluster: ControllerClient, row: Resource): Source {
   async function page(after: string): Promise<Page> {
     const prefix = collectionPrefix(row, '', []);
     const found: Omit<Page, 'next'> = { items: [], resourceVersion: '' };
@@ -53,7 +53,7 @@ function keyspaceSource(cluster: Cluster, row: Resource): Source {
   return { target: row, verbs: row.verbs, page };
 }
 
-function aggregatedSource(cluster: Cluster, target: Target, verbs: string[]): Source {
+function aggregatedSource(cluster: ControllerClient, target: Target, verbs: string[]): Source {
   async function page(token: string): Promise<Page> {
     const query = new URLSearchParams({ limit: String(PAGE_LIMIT), ...(token !== '' && { continue: token }) });
     const list = await cluster.api.listMetadata(`${pathOf({ ...target, namespaced: false }, '')}?${query}`);
@@ -68,7 +68,11 @@ function aggregatedSource(cluster: Cluster, target: Target, verbs: string[]): So
 }
 
 /** In the preferred version. Undefined if discovery does not list the resource. */
-export async function findSource(cluster: Cluster, group: string, resource: string): Promise<Source | undefined> {
+export async function findSource(
+  cluster: ControllerClient,
+  group: string,
+  resource: string,
+): Promise<Source | undefined> {
   const { connection } = cluster;
   const builtin = [...servedApis(connection.config).values()].flatMap((rows) => rows.get(resource) ?? []);
   const [row] = [...builtin, ...(await connection.customResources())]

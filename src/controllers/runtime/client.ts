@@ -34,10 +34,10 @@ export const pathTo = (resource: Resource, { metadata }: KubeObject, subresource
   pathOf(resource, metadata.namespace ?? '', metadata.name, subresource);
 
 /** Handles one item of a queue. No outcome means `done`. */
-export type Handler = (cluster: Cluster, item: string) => Promise<Outcome | undefined> | Promise<void>;
+export type Handler = (cluster: ControllerClient, item: string) => Promise<Outcome | undefined> | Promise<void>;
 
 /** A controller's view of the built-in objects: reads of storage (see `RunReads`), and writes through the API. */
-export class Cluster {
+export class ControllerClient {
   readonly connection: RunConnection;
   readonly api: ApiClient;
   readonly pause: Pause;

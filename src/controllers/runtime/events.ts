@@ -5,7 +5,7 @@ import { formatTime } from '../../machinery/api/time.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
 import { trimRight } from '../../util/go-strings.ts';
 import { ApiError, failedAs, isRejection } from './api-error.ts';
-import { type Cluster, core } from './client.ts';
+import { type ControllerClient, core } from './client.ts';
 import { pathOf } from './connection.ts';
 
 const events = core('events');
@@ -28,16 +28,16 @@ export interface EventText {
 /** Rejections of pods from one template differ only in the random end of the name. */
 const withoutGeneratedNames = (message: string): string => message.replace(/-[a-z0-9]{5}" (is |already )/, '" $1');
 
-export async function warn(cluster: Cluster, subject: KubeObject, event: EventText): Promise<void> {
+export async function warn(cluster: ControllerClient, subject: KubeObject, event: EventText): Promise<void> {
   await record(cluster, subject, 'Warning', event);
 }
 
-export async function inform(cluster: Cluster, subject: KubeObject, event: EventText): Promise<void> {
+export async function inform(cluster: ControllerClient, subject: KubeObject, event: EventText): Promise<void> {
   await record(cluster, subject, 'Normal', event);
 }
 
 /** Records a failure, and has the item retried with backoff. The caller may continue with its other writes. */
-export async function backOff(cluster: Cluster, subject: KubeObject, event: EventText): Promise<'failed'> {
+export async function backOff(cluster: ControllerClient, subject: KubeObject, event: EventText): Promise<'failed'> {
   await warn(cluster, subject, event);
   return cluster.fail();
 }
@@ -47,7 +47,7 @@ export async function backOff(cluster: Cluster, subject: KubeObject, event: Even
  * memory between runs. An event that cannot be written is dropped.
  */
 async function record(
-  cluster: Cluster,
+  cluster: ControllerClient,
   subject: KubeObject,
   type: 'Normal' | 'Warning',
   { component, reason, message, action, once, annotations, fieldPath }: EventText,

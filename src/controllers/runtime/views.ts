@@ -9,7 +9,7 @@ import { isBefore, positionOf, successor } from '../../protocol/key-order.ts';
 import type { Requirement, Revision, StoredRecord } from '../../protocol/keyspace.ts';
 import { holds } from '../../protocol/selector-match.ts';
 import { ownValue } from '../../util/own.ts';
-import type { Cluster, Filter } from './client.ts';
+import type { ControllerClient, Filter } from './client.ts';
 import { stepsOfBytes } from './step-meter.ts';
 import { pageByPage } from './task.ts';
 import type { CachedView } from './view-cache.ts';
@@ -38,9 +38,9 @@ type Summarize<T> = (record: StoredRecord) => T | undefined;
 
 /**
  * A read of the current state, by storage key and in its order. The result never changes, and is the same Map as long as no
- * record does. It may pause, so it must not be called from a visitor of `Cluster.each` or in parallel branches.
+ * record does. It may pause, so it must not be called from a visitor of `ControllerClient.each` or in parallel branches.
  */
-export function readView<T>(cluster: Cluster, view: View<T>): Promise<ReadonlyMap<string, T>> {
+export function readView<T>(cluster: ControllerClient, view: View<T>): Promise<ReadonlyMap<string, T>> {
   const { name, version = '', resource, filter, summarize } = view;
   const { sent, kept } = splitSelector(filter);
   return read(
@@ -57,7 +57,11 @@ export function readView<T>(cluster: Cluster, view: View<T>): Promise<ReadonlyMa
 }
 
 /** As {@link readView}, without reading any value. */
-export function readKeys(cluster: Cluster, resource: Resource, filter: Filter): Promise<ReadonlyMap<string, true>> {
+export function readKeys(
+  cluster: ControllerClient,
+  resource: Resource,
+  filter: Filter,
+): Promise<ReadonlyMap<string, true>> {
   if (splitSelector(filter).kept.length > 0)
     return readView<true>(cluster, { name: '', resource, filter, summarize: () => true });
   return read(cluster, '', '', { ...queryOf(resource, filter), keysOnly: true }, () => true);
@@ -81,7 +85,7 @@ const queryOf = (resource: Resource, { namespace = '', ...rest }: Filter): Query
 
 /** Takes no lock, which a paused item would keep. Each reader builds on the snapshot that it found, and the newest stays. */
 async function read<T>(
-  cluster: Cluster,
+  cluster: ControllerClient,
   name: string,
   version: string,
   query: Query,
@@ -103,7 +107,7 @@ async function read<T>(
  * changed between them. Undefined if `base` has writes that a recovery has lost.
  */
 async function refresh<T>(
-  cluster: Cluster,
+  cluster: ControllerClient,
   query: Query,
   base: CachedView<T>,
   summarize: Summarize<T>,

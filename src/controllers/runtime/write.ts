@@ -4,7 +4,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
 import { MAX_WRITES, type PoolOptions, runWrites } from '../../util/write-pool.ts';
 import { ApiError, isLostRace, isRejection } from './api-error.ts';
-import type { Cluster } from './client.ts';
+import type { ControllerClient } from './client.ts';
 import { type EventText, warn } from './events.ts';
 import { STALL_MS } from './step-pool.ts';
 
@@ -27,14 +27,14 @@ export interface Rejected<T> {
 type Describe = string | ((cause: string) => EventText);
 
 /** The retry contract: every error has the item retried, unless its namespace is terminating. */
-function retryAfter(cluster: Cluster, error: ApiError): void {
+function retryAfter(cluster: ControllerClient, error: ApiError): void {
   if (isLostRace(error) && cluster.onLostRace !== undefined) cluster.onLostRace();
   else if (error.kind !== 'terminating') cluster.fail();
 }
 
 /** Has the item retried, and records a Warning event if the error is a rejection. */
 export async function reportError(
-  cluster: Cluster,
+  cluster: ControllerClient,
   subject: KubeObject,
   describe: Describe,
   error: ApiError,
@@ -51,7 +51,7 @@ export async function reportError(
 
 /** Makes writes that the rest of the run does not depend on. Returns whether they succeeded; see {@link reportError}. */
 export async function tryWrite(
-  cluster: Cluster,
+  cluster: ControllerClient,
   subject: KubeObject,
   describe: Describe,
   send: () => Promise<unknown>,
@@ -68,7 +68,7 @@ export async function tryWrite(
 
 /** Catches the error of one write among many, where upstream logs it and records no event. Throttling ends the run. */
 export const retryLater =
-  (cluster: Cluster, what: string) =>
+  (cluster: ControllerClient, what: string) =>
   (error: unknown): false => {
     if (!(error instanceof ApiError) || error.kind === 'throttled') throw error;
     if (isRejection(error)) logLimited('control loop', `${what}: ${error.message}`);

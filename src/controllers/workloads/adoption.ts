@@ -12,7 +12,7 @@ import { stringifyJson } from '../../machinery/codec/json.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { ApiError, conflictError } from '../runtime/api-error.ts';
-import { type Cluster, core, pathTo } from '../runtime/client.ts';
+import { type ControllerClient, core, pathTo } from '../runtime/client.ts';
 import { unlessMissing } from '../runtime/connection.ts';
 import { readKeys, readView } from '../runtime/views.ts';
 
@@ -39,7 +39,7 @@ export const controllerReference = ({ apiVersion = '', kind = '', metadata }: Ku
   blockOwnerDeletion: true,
 });
 
-export async function wakeAdopters(cluster: Cluster, item: string): Promise<void> {
+export async function wakeAdopters(cluster: ControllerClient, item: string): Promise<void> {
   const { namespace, labels } = parseLabelSubject(item);
   const summarize = (workload: KubeObject): { selector: JsonObject; work: WorkItem } => ({
     selector: selectorOf(workload),
@@ -76,7 +76,7 @@ function referenceTo({ metadata }: KubeObject): KubeObject {
 }
 
 function setOwner<T>(
-  cluster: Cluster,
+  cluster: ControllerClient,
   owner: KubeObject,
   { resource, finalizer }: Claim<T>,
   object: KubeObject,
@@ -96,7 +96,7 @@ function setOwner<T>(
  * Adopts and releases, and returns the objects that the owner controls afterwards. If a write fails, it makes the
  * others and then throws, because the result would be incomplete.
  */
-export async function claim<T>(cluster: Cluster, owner: KubeObject, rules: Claim<T>): Promise<T[]> {
+export async function claim<T>(cluster: ControllerClient, owner: KubeObject, rules: Claim<T>): Promise<T[]> {
   const { resource, summarize, accepts = () => true } = rules;
   const { namespace = '', uid } = owner.metadata;
   const selector = selectorOf(owner);
@@ -146,7 +146,7 @@ export async function claim<T>(cluster: Cluster, owner: KubeObject, rules: Claim
 }
 
 /** The orphan may be one that the owner's deletion has just released. Adopting it would get it deleted. */
-async function requireLive(cluster: Cluster, { kind, metadata }: KubeObject): Promise<void> {
+async function requireLive(cluster: ControllerClient, { kind, metadata }: KubeObject): Promise<void> {
   cluster.requireConfirmedReads();
   const current = await cluster.get(ADOPTERS.find((row) => row.kind === kind)!, metadata.namespace!, metadata.name!);
   if (current === undefined || current.metadata.uid !== metadata.uid || isDeleting(current))

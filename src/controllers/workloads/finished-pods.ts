@@ -4,7 +4,7 @@ import { phaseOf } from '../../apiserver/resources/controlled.ts';
 import { at } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Selector } from '../../protocol/keyspace.ts';
-import { type Cluster, core } from '../runtime/client.ts';
+import { type ControllerClient, core } from '../runtime/client.ts';
 import { againIn, type Outcome } from '../runtime/outcome.ts';
 import { readView } from '../runtime/views.ts';
 import { writeAll } from '../runtime/write.ts';
@@ -47,7 +47,7 @@ const inDeletionOrder = (a: Finished, b: Finished): number =>
   (a.metadata.name < b.metadata.name ? -1 : 1);
 
 /** Each pod's end takes a revision, so pods are read only after enough revisions to pass the threshold. */
-export async function collectFinishedPods(cluster: Cluster): Promise<Outcome> {
+export async function collectFinishedPods(cluster: ControllerClient): Promise<Outcome> {
   const { config, keyspace } = cluster.connection;
   const threshold = config.terminatedPodGCThreshold;
   if (threshold <= 0) return 'done';

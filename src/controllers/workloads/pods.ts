@@ -6,7 +6,7 @@ import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
 import { ownValue } from '../../util/own.ts';
 import { isRejection } from '../runtime/api-error.ts';
-import { type Cluster, core } from '../runtime/client.ts';
+import { type ControllerClient, core } from '../runtime/client.ts';
 import { pathOf } from '../runtime/connection.ts';
 import { type EventText, inform } from '../runtime/events.ts';
 import { attemptAll, type Rejected } from '../runtime/write.ts';
@@ -122,7 +122,11 @@ export interface Failure extends EventText {
 }
 
 /** Refuses further pods to a workload that has so many, unless the cluster's controllers have no limit. */
-export function tooManyPods({ connection }: Cluster, component: string, existing: number): Failure | undefined {
+export function tooManyPods(
+  { connection }: ControllerClient,
+  component: string,
+  existing: number,
+): Failure | undefined {
   if (existing < MAX_PODS || (connection.config.limits?.controllerWritesPerHour ?? Infinity) === Infinity)
     return undefined;
   const cause = `the built-in controllers create no more pods for a workload that has ${MAX_PODS}`;
@@ -147,7 +151,7 @@ function failureOf(
  * conflict if a slow run finds the owner's spec changed.
  */
 export async function createPods(
-  cluster: Cluster,
+  cluster: ControllerClient,
   owner: KubeObject,
   component: string,
   wanted: readonly KubeObject[],
@@ -170,7 +174,7 @@ export async function createPods(
  * conflict if a slow run finds the owner's spec changed.
  */
 export async function deletePods(
-  cluster: Cluster,
+  cluster: ControllerClient,
   owner: KubeObject,
   component: string,
   surplus: readonly KubeObject[],

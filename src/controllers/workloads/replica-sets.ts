@@ -8,7 +8,7 @@ import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { formatTime } from '../../machinery/api/time.ts';
-import { type Cluster, core, type Handler } from '../runtime/client.ts';
+import { type ControllerClient, core, type Handler } from '../runtime/client.ts';
 import { backOff } from '../runtime/events.ts';
 import { againIn } from '../runtime/outcome.ts';
 import { readView } from '../runtime/views.ts';
@@ -55,7 +55,7 @@ function replicaOf(set: KubeObject, pod: KubeObject): Replica {
 
 /** The active pods of all sets with the same controller, so that a rollout keeps its pods spread. None without one. */
 async function relatedPods(
-  cluster: Cluster,
+  cluster: ControllerClient,
   resource: Resource,
   set: KubeObject,
   own: readonly KubeObject[],
@@ -85,7 +85,7 @@ async function relatedPods(
 }
 
 async function scale(
-  cluster: Cluster,
+  cluster: ControllerClient,
   resource: Resource,
   set: KubeObject,
   component: string,

@@ -9,7 +9,7 @@ import { durationOf, type LeaderLease, RENEWAL_MS } from '../../apiserver/resour
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { controllerWork, parseControllerWork } from '../../protocol/controller-work.ts';
-import type { Cluster } from '../runtime/client.ts';
+import type { ControllerClient } from '../runtime/client.ts';
 import { Resources } from '../runtime/locate.ts';
 import type { Outcome } from '../runtime/outcome.ts';
 import { checking, closeInterval, fingerprint, type Uptime, upSince } from './uptime.ts';
@@ -32,7 +32,7 @@ const noteKey = (name: string): string => `leader-lease ${name}`;
 const renewalOf = (lease: KubeObject): string => fingerprint(lease.metadata.uid, lease.spec);
 
 /** How long ago the holder was seen to renew the lease. Undefined if it is free or has expired. */
-async function renewalAge(cluster: Cluster, name: LeaderLease): Promise<number | undefined> {
+async function renewalAge(cluster: ControllerClient, name: LeaderLease): Promise<number | undefined> {
   const lease = await cluster.get(leases, 'kube-system', name);
   if (lease === undefined || durationOf(lease) === 0) return undefined;
   const note = await cluster.notes.get<LeaseNote>(noteKey(name));
@@ -42,7 +42,7 @@ async function renewalAge(cluster: Cluster, name: LeaderLease): Promise<number |
   return 0;
 }
 
-export async function isHeld(cluster: Cluster, lease: LeaderLease): Promise<boolean> {
+export async function isHeld(cluster: ControllerClient, lease: LeaderLease): Promise<boolean> {
   const known = freeUntil.get(cluster.connection.config) ?? new Map<string, number>();
   freeUntil.set(cluster.connection.config, known);
   if (cluster.now < (known.get(lease) ?? 0)) return false;
@@ -55,11 +55,11 @@ export async function isHeld(cluster: Cluster, lease: LeaderLease): Promise<bool
 }
 
 /** Whether a process is running. A lease with a long duration is held for longer than that. */
-export const isRenewed = async (cluster: Cluster, lease: LeaderLease): Promise<boolean> =>
+export const isRenewed = async (cluster: ControllerClient, lease: LeaderLease): Promise<boolean> =>
   ((await renewalAge(cluster, lease)) ?? Infinity) < RENEWAL_MS;
 
 /** Returns the time until the next check, or 0 if the lease is free or has expired. */
-async function checkLease(cluster: Cluster, name: string): Promise<number> {
+async function checkLease(cluster: ControllerClient, name: string): Promise<number> {
   const lease = await cluster.get(leases, 'kube-system', name);
   const duration = durationOf(lease);
   if (lease === undefined || duration === 0) {
@@ -88,7 +88,7 @@ async function checkLease(cluster: Cluster, name: string): Promise<number> {
 }
 
 /** Work is dropped while a lease is held, so its end is followed by a look at every object. */
-export async function awaitLease(cluster: Cluster, lease: string): Promise<Outcome> {
+export async function awaitLease(cluster: ControllerClient, lease: string): Promise<Outcome> {
   freeUntil.delete(cluster.connection.config);
   const again = await checking(cluster, noteKey(lease), () => checkLease(cluster, lease));
   if (again > 0) return { again };
@@ -97,7 +97,7 @@ export async function awaitLease(cluster: Cluster, lease: string): Promise<Outco
 }
 
 /** Gives the workload controllers the work of every existing object, as if it were new. */
-export async function catchUpWorkloads(cluster: Cluster, withLeases = true): Promise<void> {
+export async function catchUpWorkloads(cluster: ControllerClient, withLeases = true): Promise<void> {
   const { config } = cluster.connection;
   const served = new Resources([...servedApis(config).values()].flatMap((rows) => [...rows.values()]));
   for (const resource of served.all()) {

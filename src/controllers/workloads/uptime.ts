@@ -3,7 +3,7 @@
  * controller counts only the time covered by its own checks: each one succeeded, and came when the previous one expected it.
  */
 import { createHash } from 'node:crypto';
-import type { Cluster } from '../runtime/client.ts';
+import type { ControllerClient } from '../runtime/client.ts';
 
 /** More than a lost alarm delays a check (`alarm.ts`). */
 const MIN_LATENESS_MS = 2_000;
@@ -26,7 +26,7 @@ export const upSince = (uptime: Uptime | undefined, now: number, period: number)
   isUnbroken(uptime, now, period) ? uptime!.since : now;
 
 /** Runs a check. If it fails, the series in this note ends. */
-export async function checking<T>(cluster: Cluster, key: string, check: () => Promise<T>): Promise<T> {
+export async function checking<T>(cluster: ControllerClient, key: string, check: () => Promise<T>): Promise<T> {
   try {
     return await check();
   } catch (error) {

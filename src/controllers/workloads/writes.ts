@@ -3,7 +3,7 @@ import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { conflictError } from '../runtime/api-error.ts';
-import type { Cluster } from '../runtime/client.ts';
+import type { ControllerClient } from '../runtime/client.ts';
 import { STALL_MS } from '../runtime/step-pool.ts';
 import { attemptAll, PARALLEL_WRITES, type Rejected } from '../runtime/write.ts';
 
@@ -31,7 +31,7 @@ export async function slowStart<T>(
 }
 
 /** Throws a conflict unless the stored workload still has this spec. A change has queued the next run. */
-export async function confirmSpec(cluster: Cluster, owner: KubeObject): Promise<void> {
+export async function confirmSpec(cluster: ControllerClient, owner: KubeObject): Promise<void> {
   const { namespace = '', name = '', uid, generation } = owner.metadata;
   const current = await cluster.get(builtinRow(owner.apiVersion!, `${owner.kind!.toLowerCase()}s`), namespace, name);
   const isSame = current !== undefined && current.metadata.uid === uid && current.metadata.generation === generation;
@@ -39,7 +39,7 @@ export async function confirmSpec(cluster: Cluster, owner: KubeObject): Promise<
 }
 
 /** A check to await before each write. It calls {@link confirmSpec} only in a run that has taken long. */
-export function specGuard(cluster: Cluster, owner: KubeObject): () => Promise<void> {
+export function specGuard(cluster: ControllerClient, owner: KubeObject): () => Promise<void> {
   let checkedAt = cluster.startedAt;
   let check = Promise.resolve();
   return () => {

@@ -4,22 +4,22 @@
  */
 
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { JoinAnswer } from '../../protocol/join.ts';
+import type { JoinResponse } from '../../protocol/join.ts';
 import { firstMembers } from '../../protocol/placement.ts';
-import { peekIdentity } from '../routing/join.ts';
+import { readIdentity } from '../routing/join.ts';
 import { unlessSilent } from '../routing/silence.ts';
 import { type ShardRef, shardRoute } from '../routing/tenant-routes.ts';
 
 /** Undefined for those that are unreachable. */
-export function peekIdentities(env: Bindings, ref: ShardRef): Promise<(JoinAnswer | undefined)[]> {
+export function readIdentities(env: Bindings, ref: ShardRef): Promise<(JoinResponse | undefined)[]> {
   const route = shardRoute(env, ref);
   return Promise.all(
-    ref.members.map((id) => unlessSilent(route, id, () => peekIdentity(route, id)).catch(() => undefined)),
+    ref.members.map((id) => unlessSilent(route, id, () => readIdentity(route, id)).catch(() => undefined)),
   );
 }
 
-const firstIdentities = (env: Bindings, ref: ShardRef): Promise<(JoinAnswer | undefined)[]> =>
-  peekIdentities(env, { ...ref, members: firstMembers(ref.placement) });
+const firstIdentities = (env: Bindings, ref: ShardRef): Promise<(JoinResponse | undefined)[]> =>
+  readIdentities(env, { ...ref, members: firstMembers(ref.placement) });
 
 /**
  * For a cluster that has never served. An earlier attempt's choice stands. Any two choices are majorities, and the replica

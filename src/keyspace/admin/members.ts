@@ -1,5 +1,5 @@
 import { type Group, isForeign, tagOf } from '../../protocol/group.ts';
-import type { JoinAnswer } from '../../protocol/join.ts';
+import type { JoinResponse } from '../../protocol/join.ts';
 import { UnavailableError } from '../../protocol/keyspace.ts';
 import type { Members, MembersRequest } from '../../protocol/members.ts';
 import type { Location } from '../../protocol/placement.ts';
@@ -11,7 +11,7 @@ import type { Route } from '../routing/route.ts';
 import { askMembers, locationIn } from '../routing/route.ts';
 import { findGroup } from '../routing/search.ts';
 import { followTombstone } from '../routing/tombstone.ts';
-import type { Surroundings } from '../shared/dependencies.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
 import type { LayoutStore } from './layout-store.ts';
 import { keyCounts, type ReplicaReport, replicaReports, reportOf } from './replica-stats.ts';
 
@@ -52,7 +52,7 @@ export interface ReplicaLocations {
 /** Changes of the members of one shard, while it serves. Every step may be repeated, by anyone. */
 export class ShardMembers {
   readonly #route: Route;
-  readonly #surroundings: Surroundings;
+  readonly #deps: Dependencies;
   readonly #layouts: LayoutStore | undefined;
   readonly #fence: RunFence | undefined;
   /** A replica that did not serve. Its followers replace it, or forward calls to it. */
@@ -60,11 +60,11 @@ export class ShardMembers {
   /** The follower that forwarded the last call, or 0. */
   #relay = 0;
 
-  constructor(route: Route, surroundings: Surroundings, layouts?: LayoutStore, fence?: RunFence) {
+  constructor(route: Route, deps: Dependencies, layouts?: LayoutStore, fence?: RunFence) {
     this.#fence = fence;
     this.#layouts = layouts;
     this.#route = route;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
   }
 
   /** The members by the leader's word. Throws UnavailableError when there is none. */
@@ -89,7 +89,7 @@ export class ShardMembers {
     const { placement } = this.#route;
     const replicas = await Promise.all(
       [...new Set([...voters, ...votersOutgoing, ...learners])].map(async (id) => {
-        const measuring = measureRoundTrip(this.#route, id, this.#surroundings.now);
+        const measuring = measureRoundTrip(this.#route, id, this.#deps.now);
         const [roundTripMs = null, { stats, fault }] = await Promise.all([measuring, reportOf(this.#route, id)]);
         const { codeVersion, uptimeMs } = stats ?? {};
         return { id, location: locationIn(this.#route, id), roundTripMs, codeVersion, uptimeMs, fault };
@@ -121,8 +121,8 @@ export class ShardMembers {
     for (;;) {
       const members = await this.show(deadline);
       const step = await this.#step(old, members, deadline);
-      if (step.done || this.#surroundings.now() + POLL_MS >= deadline) return step;
-      await this.#surroundings.sleep(POLL_MS);
+      if (step.done || this.#deps.now() + POLL_MS >= deadline) return step;
+      await this.#deps.sleep(POLL_MS);
     }
   }
 
@@ -213,7 +213,12 @@ export class ShardMembers {
     }
   }
 
-  #joinStep(id: number, step: 'peek' | 'prepare' | 'start' | 'retire', token = '', group?: Group): Promise<JoinAnswer> {
+  #joinStep(
+    id: number,
+    step: 'peek' | 'prepare' | 'start' | 'retire',
+    token = '',
+    group?: Group,
+  ): Promise<JoinResponse> {
     const { tenant, shard } = this.#route;
     const named = { tenant, shard, id };
     const request = step === 'start' || step === 'retire' ? { ...named, step, token, group } : { ...named, step };
@@ -222,9 +227,9 @@ export class ShardMembers {
 
   /** Whether the leader has done what was asked. */
   async ask(request: MembersRequest): Promise<boolean> {
-    const answer = await this.#send(this.#relay || this.#route.memory.leader, request);
-    if (answer?.status === 'malformed') throw new MembershipError('the group does not fit this change');
-    return answer?.status === 'ok';
+    const response = await this.#send(this.#relay || this.#route.memory.leader, request);
+    if (response?.status === 'malformed') throw new MembershipError('the group does not fit this change');
+    return response?.status === 'ok';
   }
 
   async #send(id: number, request: MembersRequest): ReturnType<typeof askMembers> {
@@ -241,27 +246,27 @@ export class ShardMembers {
     for (let tries = 0; ; tries++) {
       const members = [...new Set([...this.#route.members, ...named])];
       const id = this.#relay || memory.leader || members[tries % members.length]!;
-      const answer = await this.#send(id, request);
-      this.#relay = isForwarded(id, answer?.members) ? id : 0;
-      if (answer?.members !== undefined && (answer.members.leader === id || this.#relay !== 0)) {
-        this.#route.know(answer.members);
-        memory.leader = answer.members.leader;
-        return answer.members;
+      const response = await this.#send(id, request);
+      this.#relay = isForwarded(id, response?.members) ? id : 0;
+      if (response?.members !== undefined && (response.members.leader === id || this.#relay !== 0)) {
+        this.#route.know(response.members);
+        memory.leader = response.members.leader;
+        return response.members;
       }
-      if (!answer?.leader) this.#suspect = id;
-      if (answer?.status === 'malformed') throw new MembershipError('the group does not fit this change');
-      memory.leader = answer?.leader === id ? 0 : (answer?.leader ?? 0);
-      for (const voter of answer?.members?.voters ?? []) named.add(voter);
+      if (!response?.leader) this.#suspect = id;
+      if (response?.status === 'malformed') throw new MembershipError('the group does not fit this change');
+      memory.leader = response?.leader === id ? 0 : (response?.leader ?? 0);
+      for (const voter of response?.members?.voters ?? []) named.add(voter);
       // A sole voter that replaced itself never hears of the new leader.
-      if (answer?.members?.voters.includes(id) === false) this.#route.know(answer.members);
-      const forwarded = answer !== undefined && followTombstone(this.#route, answer);
-      if (answer?.status === 'notReplica' && !forwarded) await findGroup(this.#route, this.#surroundings.now());
+      if (response?.members?.voters.includes(id) === false) this.#route.know(response.members);
+      const forwarded = response !== undefined && followTombstone(this.#route, response);
+      if (response?.status === 'notReplica' && !forwarded) await findGroup(this.#route, this.#deps.now());
       await this.#pause(deadline);
     }
   }
 
   async #pause(deadline: number): Promise<void> {
-    const { now, sleep } = this.#surroundings;
+    const { now, sleep } = this.#deps;
     if (now() >= deadline) throw new UnavailableError('the shard has no leader');
     await sleep(POLL_MS / 2);
   }

@@ -7,7 +7,7 @@ import { Client } from '../client/client.ts';
 import { fenced, fencedShard, type RunFence } from '../layers/fence.ts';
 import { purgeFormerMembers } from '../routing/purge.ts';
 import type { Route } from '../routing/route.ts';
-import type { Surroundings } from '../shared/dependencies.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
 import { MAIN } from '../shared/shards.ts';
 import { partsOf } from '../shared/view.ts';
 import { LayoutStore } from './layout-store.ts';
@@ -43,24 +43,24 @@ export const isSamePlacement = (a: Placement, b: Placement): boolean =>
  */
 export class ShardMove {
   readonly #route: Route;
-  readonly #surroundings: Surroundings;
+  readonly #deps: Dependencies;
   readonly #shard: Keyspace;
   readonly #layouts: LayoutStore;
   readonly #members: ShardMembers;
   readonly #onAdded: (() => void) | undefined;
 
-  constructor(route: Route, surroundings: Surroundings, { run, onAdded }: MoveOptions = {}) {
-    const client = partsOf(new Client(route, surroundings));
+  constructor(route: Route, deps: Dependencies, { run, onAdded }: MoveOptions = {}) {
+    const client = partsOf(new Client(route, deps));
     this.#onAdded = onAdded;
     this.#route = route;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
     if (run === undefined) this.#shard = client.records;
     else
       this.#shard = (
         route.shard === MAIN ? fenced(client, run.fence) : fencedShard(client, run.main, run.fence)
       ).records;
     this.#layouts = new LayoutStore(this.#shard);
-    this.#members = new ShardMembers(route, surroundings, this.#layouts, run?.fence);
+    this.#members = new ShardMembers(route, deps, this.#layouts, run?.fence);
   }
 
   get name(): string {
@@ -95,7 +95,7 @@ export class ShardMove {
 
   /** Works towards the recorded target until the deadline. Throws UnavailableError without a leader. */
   async advance(deadline: number): Promise<MoveProgress> {
-    const { now, sleep } = this.#surroundings;
+    const { now, sleep } = this.#deps;
     for (;;) {
       const members = await this.show();
       const pending = members.layout && (await this.#step(members.layout, members));
@@ -154,6 +154,6 @@ export class ShardMove {
   }
 
   #leaderDeadline(): number {
-    return this.#surroundings.now() + LEADER_MS;
+    return this.#deps.now() + LEADER_MS;
   }
 }

@@ -1,18 +1,18 @@
 /** Rebuilds a group that has lost its quorum from its most advanced replica. Every step may be repeated. */
 
 import { epochOf } from '../../protocol/group.ts';
-import type { JoinAnswer } from '../../protocol/join.ts';
+import type { JoinResponse } from '../../protocol/join.ts';
 import { UnavailableError } from '../../protocol/keyspace.ts';
 import type { Members } from '../../protocol/members.ts';
 import { call, OPERATIONS } from '../../protocol/operations.ts';
 import type { RecoverRequest, Standing } from '../../protocol/recovery.ts';
 import { Client } from '../client/client.ts';
-import { peekIdentity } from '../routing/join.ts';
+import { readIdentity } from '../routing/join.ts';
 import { peek } from '../routing/passive.ts';
 import { purgeFormerMembers } from '../routing/purge.ts';
 import type { Route } from '../routing/route.ts';
 import { mayHaveMovedOn, scanIds } from '../routing/search.ts';
-import type { Surroundings } from '../shared/dependencies.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
 import { LayoutStore } from './layout-store.ts';
 import { MembershipError, ShardMembers } from './members.ts';
 import { ShardMove } from './move.ts';
@@ -53,13 +53,13 @@ const byProgress = ({ standing: a }: Survivor, { standing: b }: Survivor): numbe
 
 export class ShardRecovery {
   readonly #route: Route;
-  readonly #surroundings: Surroundings;
+  readonly #deps: Dependencies;
   readonly #members: ShardMembers;
 
-  constructor(route: Route, surroundings: Surroundings) {
+  constructor(route: Route, deps: Dependencies) {
     this.#route = route;
-    this.#surroundings = surroundings;
-    this.#members = new ShardMembers(route, surroundings, new LayoutStore(new Client(route, surroundings)));
+    this.#deps = deps;
+    this.#members = new ShardMembers(route, deps, new LayoutStore(new Client(route, deps)));
   }
 
   /** Changes nothing. */
@@ -97,7 +97,7 @@ export class ShardRecovery {
     const request: RecoverRequest = {
       from,
       recovery: {
-        epoch: Math.max(Math.floor(this.#surroundings.now()), from + 1),
+        epoch: Math.max(Math.floor(this.#deps.now()), from + 1),
         survivor,
         fencedThrough: Math.max(...replicas.map(({ id, standing }) => Math.max(id, standing?.highestId ?? 0))),
         voters: earlier && earlier.voters.length > standing.voters.length ? earlier.voters : standing.voters,
@@ -111,7 +111,7 @@ export class ShardRecovery {
 
   /** Fences the old members and adds new ones until the deadline. Throws UnavailableError without a leader. */
   async advance(deadline: number): Promise<RecoveryProgress> {
-    const { now, sleep } = this.#surroundings;
+    const { now, sleep } = this.#deps;
     const first = await this.#show();
     if (first.group?.recovery === undefined) throw new MembershipError('the group has not been recovered');
     await purgeFormerMembers(this.#route, first, first.group.recovery.fencedThrough);
@@ -126,7 +126,7 @@ export class ShardRecovery {
   }
 
   async #move(placement: NonNullable<Members['layout']>['placement'], deadline: number): Promise<RecoveryProgress> {
-    const move = new ShardMove(this.#route, this.#surroundings);
+    const move = new ShardMove(this.#route, this.#deps);
     await move.begin(placement, placement);
     const progress = await move.advance(deadline);
     if (progress.pending === undefined) await move.finish(progress.members);
@@ -157,9 +157,9 @@ export class ShardRecovery {
   /** Every id that any replica knows of. Further ones too, if the group may be there: a recovery would erase it. */
   async #survey(): Promise<ReplicaState[]> {
     const states = new Map<number, ReplicaState>();
-    const identities: (JoinAnswer | undefined)[] = [];
+    const identities: (JoinResponse | undefined)[] = [];
     let highest = Math.max(...this.#route.members);
-    const note = async (id: number, identity: JoinAnswer | undefined): Promise<false> => {
+    const note = async (id: number, identity: JoinResponse | undefined): Promise<false> => {
       const replica = await this.#stateOf(id, identity);
       states.set(id, replica);
       identities.push(identity);
@@ -170,7 +170,7 @@ export class ShardRecovery {
       for (;;) {
         const ids = Array.from({ length: highest }, (_, index) => index + 1).filter((id) => !states.has(id));
         if (ids.length === 0) return;
-        await Promise.all(ids.map(async (id) => note(id, await peekIdentity(this.#route, id))));
+        await Promise.all(ids.map(async (id) => note(id, await readIdentity(this.#route, id))));
       }
     };
     await readKnown();
@@ -179,7 +179,7 @@ export class ShardRecovery {
     return [...states.values()].sort((a, b) => a.id - b.id);
   }
 
-  async #stateOf(id: number, identity: JoinAnswer | undefined): Promise<ReplicaState> {
+  async #stateOf(id: number, identity: JoinResponse | undefined): Promise<ReplicaState> {
     if (identity === undefined) return { id, state: 'unreachable' };
     if (identity?.state !== 'started') return { id, state: identity?.state === 'retired' ? 'removed' : 'missing' };
     const response = await peek(this.#route, id, OPERATIONS.standing, undefined);
@@ -194,7 +194,7 @@ export class ShardRecovery {
   }
 
   #leaderDeadline(): number {
-    return this.#surroundings.now() + LEADER_MS;
+    return this.#deps.now() + LEADER_MS;
   }
 }
 

@@ -12,7 +12,7 @@ import {
 import { OPERATIONS, type ReplicaOperation } from '../../protocol/operations.ts';
 import type { ReplicaView } from '../../protocol/replica-view.ts';
 import { type Route, tryCall } from '../routing/route.ts';
-import { WORKER } from '../shared/dependencies.ts';
+import { RUNTIME } from '../shared/dependencies.ts';
 import { resumedPage } from '../shared/resumed-page.ts';
 
 const CALL_MS = 15_000;
@@ -39,7 +39,7 @@ async function read<Request, Result>(
     const status = response?.status ?? 'unreachable';
     if (status in CAUSES || retries === RETRIES)
       throw new UnavailableError(`replica ${id} cannot be read: ${CAUSES[status] ?? `it is ${status}`}`);
-    await WORKER.sleep(RETRY_MS);
+    await RUNTIME.sleep(RETRY_MS);
   }
 }
 

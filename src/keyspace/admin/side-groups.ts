@@ -6,8 +6,8 @@ import { Client } from '../client/client.ts';
 import { purgeShard } from '../routing/purge.ts';
 import { routeTo } from '../routing/route.ts';
 import type { ShardRef } from '../routing/tenant-routes.ts';
-import { WORKER } from '../shared/dependencies.ts';
-import { peekIdentities, withFounders } from './founders.ts';
+import { RUNTIME } from '../shared/dependencies.ts';
+import { readIdentities, withFounders } from './founders.ts';
 import { LayoutStore } from './layout-store.ts';
 
 export type SideRef = ShardRef & { shard: string };
@@ -27,7 +27,7 @@ export interface SideGroups {
 
 export const sideGroups = (env: Bindings): SideGroups => ({
   async look(ref) {
-    const seen = await peekIdentities(env, ref);
+    const seen = await readIdentities(env, ref);
     const isPurged = seen.some((one) => one?.tombstone && !one.tombstone.forwarding);
     const unreachable = ref.members.filter((_, i) => seen[i] === undefined);
     return { state: isPurged ? 'purged' : seen.some(Boolean) ? 'used' : 'unused', unreachable };
@@ -35,7 +35,7 @@ export const sideGroups = (env: Bindings): SideGroups => ({
   async found(ref) {
     const { uid, shard, members, placement } = await withFounders(env, ref);
     const route = routeTo(env, uid, shard, members, { placement, cluster: ref.name });
-    await new LayoutStore(new Client(route, WORKER)).update((layout) => layout ?? firstLayout(placement));
+    await new LayoutStore(new Client(route, RUNTIME)).update((layout) => layout ?? firstLayout(placement));
     return members;
   },
   purge: (ref, lost) => purgeShard(env, ref, lost),

@@ -9,7 +9,7 @@ import {
   TooLargeError,
   UnavailableError,
 } from '../../protocol/keyspace.ts';
-import type { Answer, Status } from '../../protocol/messages.ts';
+import type { ReplicaResponse, Status } from '../../protocol/messages.ts';
 import {
   OPERATIONS,
   type ReplicaOperation,
@@ -29,7 +29,7 @@ import { findGroup, lossOf } from '../routing/search.ts';
 import { impatientLink } from '../routing/silence.ts';
 import { followTombstone } from '../routing/tombstone.ts';
 import { ResponseTooLargeError } from '../shared/bounded-get.ts';
-import type { Surroundings } from '../shared/dependencies.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
 import { PreconditionError } from '../shared/preconditions.ts';
 
 const DEADLINE_MS = 6_000;
@@ -77,28 +77,28 @@ interface Progress {
   fault?: StorageFaultError | undefined;
   /** The last replica that knew no leader. */
   leaderless?: number;
-  leaderRefuses?: boolean;
+  leaderRejects?: boolean;
 }
 
 export class Calls {
   readonly #route: Route;
-  readonly #surroundings: Surroundings;
+  readonly #deps: Dependencies;
 
-  constructor(route: Route, surroundings: Surroundings) {
+  constructor(route: Route, deps: Dependencies) {
     this.#route = route;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
   }
 
   leader(): number {
     const { memory, members } = this.#route;
     if (memory.leader !== 0) return memory.leader;
-    const reachable = members.filter((id) => (memory.avoid.get(id) ?? 0) <= this.#surroundings.now());
+    const reachable = members.filter((id) => (memory.avoid.get(id) ?? 0) <= this.#deps.now());
     return Math.min(...(reachable.length > 0 ? reachable : members));
   }
 
   /** The result, and whether an earlier attempt may have had an effect. */
   async call<Request, Result>(call: Call<Request, Result>): Promise<{ result: Result; mayBeDone: boolean }> {
-    const { now } = this.#surroundings;
+    const { now } = this.#deps;
     const body = call.operation.request.encode(call.request);
     const passive = call.passive && (await readPassively(this.#route, call.passive, call.request, now()));
     if (passive) return { result: passive.result(), mayBeDone: false };
@@ -120,7 +120,7 @@ export class Calls {
   }
 
   async #attempts<Result>(call: Sent<Result>, progress: Progress): Promise<TypedResponse<Result>> {
-    const { now } = this.#surroundings;
+    const { now } = this.#deps;
     const { timeoutScale } = this.#route;
     let deadline = now() + DEADLINE_MS * timeoutScale;
     for (;;) {
@@ -146,7 +146,7 @@ export class Calls {
       progress.failures++;
     }
     // Some writes need every member, and an interrupted founding may have left one that nobody has started.
-    if (call.writes && progress.leaderRefuses) await this.#route.join();
+    if (call.writes && progress.leaderRejects) await this.#route.join();
     throw (
       lossOf(this.#route, now()) ??
       progress.fault ??
@@ -170,7 +170,7 @@ export class Calls {
       if (answer.leader !== 0 && answer.leader !== progress.suspect) this.#route.memory.leader = answer.leader;
       if (progress.suspect !== 0 && this.#route.multiRegion) this.#noteRelay(progress, answer);
       progress.fault = faultIn(answer, progress.target) ?? progress.fault;
-      progress.leaderRefuses ||= answer.status === 'unavailable' && answer.leader === progress.target;
+      progress.leaderRejects ||= answer.status === 'unavailable' && answer.leader === progress.target;
       if (answer.status === 'unknown') progress.mayBeDone ||= call.writes;
       if (answer.status === 'unsupportedVersion')
         this.#log(progress, new Error(`the replica reads protocol versions up to ${answer.revision}`));
@@ -181,11 +181,11 @@ export class Calls {
     }
   }
 
-  #noteRelay({ suspect, target, failures }: Progress, { status, leader }: Answer): void {
+  #noteRelay({ suspect, target, failures }: Progress, { status, leader }: ReplicaResponse): void {
     const { memory } = this.#route;
     if (leader !== suspect || target === suspect) memory.relay = undefined;
     else if (status === 'ok' && failures > 0)
-      [memory.leader, memory.relay] = [leader, { leader, follower: target, at: this.#surroundings.now() }];
+      [memory.leader, memory.relay] = [leader, { leader, follower: target, at: this.#deps.now() }];
   }
 
   /** Any error leaves the outcome open, an overload too: the platform also reports one when it resets a running object. */
@@ -200,10 +200,10 @@ export class Calls {
     else if (call.relaxed) progress.overloaded.push(progress.target);
     else {
       // The next request asks another replica who leads, in case this one has lost the leadership.
-      this.#route.failed(progress.target, this.#surroundings.now());
+      this.#route.failed(progress.target, this.#deps.now());
       throw overloadError();
     }
-    this.#route.failed(progress.target, this.#surroundings.now());
+    this.#route.failed(progress.target, this.#deps.now());
   }
 
   #log({ target }: Progress, error: unknown): void {
@@ -211,8 +211,8 @@ export class Calls {
   }
 
   /** Chooses the next replica to ask: the leader that the answer names, else the one after the last. */
-  async #next(progress: Progress, answer: Answer | undefined): Promise<void> {
-    const now = this.#surroundings.now();
+  async #next(progress: Progress, answer: ReplicaResponse | undefined): Promise<void> {
+    const now = this.#deps.now();
     if (answer !== undefined && followTombstone(this.#route, answer)) {
       progress.target = this.leader();
       return;
@@ -239,19 +239,19 @@ export class Calls {
   }
 
   #backOff(failures: number): Promise<void> {
-    const { random, sleep } = this.#surroundings;
+    const { random, sleep } = this.#deps;
     const ceiling = backoff(BACKOFF_MS, failures, MAX_BACKOFF_MS);
     return sleep(ceiling / 2 + (random() * ceiling) / 2);
   }
 }
 
 /** Throws for answers that no other replica would better. */
-function throwFinal(answer: Answer): void {
+function throwFinal(answer: ReplicaResponse): void {
   const final = FINAL[answer.status];
   if (final !== undefined) throw final(answer);
 }
 
-const FINAL: Partial<Record<Status, (answer: Answer) => Error>> = {
+const FINAL: Partial<Record<Status, (answer: ReplicaResponse) => Error>> = {
   compacted: ({ revision }) => new CompactedError(revision),
   future: ({ revision }) => new FutureRevisionError(revision, revision),
   tooLarge: ({ revision: bytes }) =>

@@ -26,7 +26,7 @@ import { locateReplicas } from '../routing/nearest.ts';
 import { majorityPolicyRevision } from '../routing/passive.ts';
 import type { Route } from '../routing/route.ts';
 import { boundedGet } from '../shared/bounded-get.ts';
-import type { Surroundings } from '../shared/dependencies.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
 import { withPreconditions } from '../shared/preconditions.ts';
 import { readFrom } from '../shared/read-from.ts';
 import { resumedPage } from '../shared/resumed-page.ts';
@@ -41,24 +41,24 @@ const NO_PROPOSAL = new Uint8Array();
 /** The keyspace behind a route. */
 export class Client implements Store {
   readonly #route: Route;
-  readonly #surroundings: Surroundings;
+  readonly #deps: Dependencies;
   readonly #passive: boolean;
   readonly #nearby: NearbyReader;
   readonly #calls: Calls;
 
-  constructor(route: Route, surroundings: Surroundings, reads?: 'passive') {
+  constructor(route: Route, deps: Dependencies, reads?: 'passive') {
     this.#passive = reads === 'passive';
     this.#route = route;
-    this.#nearby = new NearbyReader(route, surroundings.now, this.#passive);
-    this.#calls = new Calls(route, surroundings);
-    this.#surroundings = surroundings;
+    this.#nearby = new NearbyReader(route, deps.now, this.#passive);
+    this.#calls = new Calls(route, deps);
+    this.#deps = deps;
   }
 
   get(keys: string[], consistency: Consistency): Promise<GetResult> {
     return boundedGet(consistency, async (wanted, maxBytes) => {
       const request = { keys, consistency: wanted, maxBytes };
       const nearby = await this.#nearby.get(request);
-      if (nearby === undefined && wanted.type === 'turn') this.#nearby.noteTurn(keys[0]!);
+      if (nearby === undefined && wanted.type === 'lock') this.#nearby.noteLock(keys[0]!);
       const result = this.#seen(nearby ?? (await this.#read(OPERATIONS.get, OPERATIONS.passiveGet, request)));
       return nearby === undefined || wanted.type === 'linearizable' ? result : { ...result, nearby: true };
     });
@@ -76,7 +76,7 @@ export class Client implements Store {
   }
 
   propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
-    this.#nearby.endTurns(batch.conditions.map(({ key }) => key));
+    this.#nearby.releaseLocks(batch.conditions.map(({ key }) => key));
     return withPreconditions(batch, (logged, preconditions) => this.#propose(logged, preconditions, policyRevision));
   }
 
@@ -86,7 +86,7 @@ export class Client implements Store {
     }
     const { memory } = this.#route;
     for (let tries = 1; ; tries++) {
-      const { now } = this.#surroundings;
+      const { now } = this.#deps;
       const id = proposalId(now() + memory.ahead, crypto.getRandomValues(new Uint8Array(8)));
       const isConditional = preconditions.length > 0;
       const writes = !isConditional || batch.conditions.length + batch.operations.length > 0;
@@ -109,12 +109,12 @@ export class Client implements Store {
   }
 
   watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
-    return openWatch(this.#route, this.#surroundings, request, signal);
+    return openWatch(this.#route, this.#deps, request, signal);
   }
 
   async policyRevision(): Promise<Revision> {
     if (!this.#passive) return (await this.get([], { type: 'linearizable' })).policyRevision;
-    return (await majorityPolicyRevision(this.#route)) ?? new Client(this.#route, this.#surroundings).policyRevision();
+    return (await majorityPolicyRevision(this.#route)) ?? new Client(this.#route, this.#deps).policyRevision();
   }
 
   async policyChanges(after: Revision): Promise<PolicyChanges> {
@@ -149,7 +149,7 @@ export class Client implements Store {
     const { consistency } = wanted;
     const relaxed = consistency.type === 'any';
     const nextPage = this.#route.multiRegion && consistency.type === 'exact' && consistency.nearby === true;
-    if (relaxed || nextPage) await locateReplicas(this.#route, this.#surroundings.now);
+    if (relaxed || nextPage) await locateReplicas(this.#route, this.#deps.now);
     const { seen } = this.#route.memory;
     const request: Request =
       relaxed && seen > 0 ? { ...wanted, consistency: { type: 'notOlderThan', revision: seen } } : wanted;
@@ -164,7 +164,7 @@ export class Client implements Store {
       if (!(error instanceof FutureRevisionError) || !('revision' in consistency)) throw error;
       if (!nextPage) throw new FutureRevisionError(consistency.revision, error.current);
       // The nearest replica lags.
-      this.#route.failed(first, this.#surroundings.now());
+      this.#route.failed(first, this.#deps.now());
       return this.#read(operation, passive, {
         ...wanted,
         consistency: { type: 'exact', revision: consistency.revision },
@@ -173,7 +173,7 @@ export class Client implements Store {
   }
 
   #nearest(): number {
-    const { now, random } = this.#surroundings;
+    const { now, random } = this.#deps;
     return this.#route.spread(now(), random)[0]!;
   }
 

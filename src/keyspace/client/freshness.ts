@@ -7,7 +7,7 @@ import type { Revision } from '../../protocol/keyspace.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
 import { appliedRevisions } from '../routing/passive.ts';
 import type { Route } from '../routing/route.ts';
-import type { Surroundings } from '../shared/dependencies.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
 
 /** Every second check of a socket. The replicas hibernate in between. */
 const INTERVAL_MS = 19_000;
@@ -19,7 +19,7 @@ const revisionOf = async (route: Route, id: number): Promise<Revision> =>
   (await appliedRevisions(route, id))?.revision ?? -1;
 
 /** The replicas that have every write that was acknowledged before the call. None without a majority. */
-async function currentReplicas(route: Route, sleep: Surroundings['sleep']): Promise<number[]> {
+async function currentReplicas(route: Route, sleep: Dependencies['sleep']): Promise<number[]> {
   const { members } = route;
   const first = await Promise.all(members.map((id) => revisionOf(route, id)));
   const seen = Math.max(0, ...first);
@@ -44,7 +44,7 @@ export class Freshness {
   }
 
   /** Whether a watch that a replica has served since `openedAt` may have missed a write. Compares if that is due. */
-  async isStale(route: Route, { now, sleep }: Surroundings, id: number, openedAt: number): Promise<boolean> {
+  async isStale(route: Route, { now, sleep }: Dependencies, id: number, openedAt: number): Promise<boolean> {
     if (route.together || route.members.length === 1) return false;
     const startedAt = now();
     if (elapsedSince(this.#startedAt, startedAt) >= INTERVAL_MS) {

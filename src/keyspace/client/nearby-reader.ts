@@ -4,7 +4,7 @@ import { OPERATIONS, type ReplicaOperation } from '../../protocol/operations.ts'
 import { nearbyFollower, readNearby } from '../routing/nearby.ts';
 import type { Route } from '../routing/route.ts';
 
-const MAX_TURNS = 256;
+const MAX_LOCKS = 256;
 
 /** Undefined, at once or later, if the read goes the usual way. */
 type Served<Result> = Promise<Result | undefined> | undefined;
@@ -15,7 +15,7 @@ export class NearbyReader {
   readonly #now: () => number;
   readonly #passive: boolean;
   /** Keys whose turn this isolate holds. A confirmed read gives it back, so that has to reach the leader. */
-  readonly #turns = new Set<string>();
+  readonly #locks = new Set<string>();
 
   constructor(route: Route, now: () => number, passive: boolean) {
     this.#route = route;
@@ -25,7 +25,7 @@ export class NearbyReader {
 
   get(request: GetRequest): Served<GetResult> {
     const { keys, consistency } = request;
-    if (consistency.type === 'linearizable' && this.endTurns(keys)) return undefined;
+    if (consistency.type === 'linearizable' && this.releaseLocks(keys)) return undefined;
     if (this.#passive && 'nearby' in consistency) return this.#ask(OPERATIONS.passiveGet, request);
     return this.#read(OPERATIONS.nearbyGet, request);
   }
@@ -44,14 +44,14 @@ export class NearbyReader {
   }
 
   /** The leader is asked for a turn. */
-  noteTurn(key: string): void {
-    if (this.#turns.size >= MAX_TURNS) this.#turns.clear();
-    if (this.#route.multiRegion) this.#turns.add(key);
+  noteLock(key: string): void {
+    if (this.#locks.size >= MAX_LOCKS) this.#locks.clear();
+    if (this.#route.multiRegion) this.#locks.add(key);
   }
 
   /** Returns whether this isolate held a turn on one of the keys. */
-  endTurns(keys: readonly string[]): boolean {
-    return this.#turns.size > 0 && keys.filter((key) => this.#turns.delete(key)).length > 0;
+  releaseLocks(keys: readonly string[]): boolean {
+    return this.#locks.size > 0 && keys.filter((key) => this.#locks.delete(key)).length > 0;
   }
 
   #read<Request extends { consistency: Consistency }, Result>(
@@ -62,8 +62,8 @@ export class NearbyReader {
     if (this.#passive) return undefined;
     if (consistency.type === 'linearizable' || (consistency.type === 'notOlderThan' && consistency.nearby))
       return this.#ask(operation, request);
-    if (consistency.type !== 'leader' && consistency.type !== 'turn') return undefined;
-    if (!consistency.nearby && !consistency.remembered) return undefined;
+    if (consistency.type !== 'leader' && consistency.type !== 'lock') return undefined;
+    if (!consistency.nearby && !consistency.cached) return undefined;
     return this.#ask(operation, {
       ...request,
       consistency: { type: 'notOlderThan', revision: this.#route.memory.seen },

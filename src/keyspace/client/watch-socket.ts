@@ -1,7 +1,7 @@
 /** The Worker's end of one watch socket. */
 
 import type { Revision } from '../../protocol/keyspace.ts';
-import { type Answer, decodeAnswer, STATUSES, type Status } from '../../protocol/messages.ts';
+import { decodeResponse, type ReplicaResponse, STATUSES, type Status } from '../../protocol/messages.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { decodeFrame, encodeSpec, PING, WATCH_CLOSE, type WatchSpec } from '../../protocol/watch.ts';
 import type { Route } from '../routing/route.ts';
@@ -16,9 +16,9 @@ export class DialError extends Error {
   readonly status: Status;
   readonly revision: Revision;
   /** Set if the replica rejected the upgrade. */
-  readonly response: Answer | undefined;
+  readonly response: ReplicaResponse | undefined;
 
-  constructor(status: Status, revision = 0, response?: Answer) {
+  constructor(status: Status, revision = 0, response?: ReplicaResponse) {
     super(status);
     this.response = response;
     this.status = status;
@@ -50,7 +50,7 @@ export async function dialWatch(
     clearTimeout(timer);
     if (response.webSocket === null) {
       const bytes = new Uint8Array(await response.arrayBuffer());
-      const rejection = response.status === 200 ? decodeAnswer(bytes) : undefined;
+      const rejection = response.status === 200 ? decodeResponse(bytes) : undefined;
       throw new DialError(rejection?.status ?? 'unavailable', 0, rejection);
     }
     const socket = new WatchSocket(response.webSocket, listener, new Liveness(route.memory, id), now);

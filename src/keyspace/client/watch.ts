@@ -14,7 +14,7 @@ import { locateReplicas } from '../routing/nearest.ts';
 import type { Route } from '../routing/route.ts';
 import { findGroup, lossOf } from '../routing/search.ts';
 import { followTombstone } from '../routing/tombstone.ts';
-import type { Surroundings } from '../shared/dependencies.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
 import { Freshness } from './freshness.ts';
 import { WatchInbox } from './watch-inbox.ts';
 import { DialError, dialWatch, type SocketListener, type WatchSocket } from './watch-socket.ts';
@@ -32,13 +32,13 @@ const CREDIT_PORTION = WATCH_WINDOW / 5;
  */
 export async function openWatch(
   route: Route,
-  surroundings: Surroundings,
+  deps: Dependencies,
   request: WatchRequest,
   signal: AbortSignal,
 ): Promise<WatchStream> {
-  const watch = new ReplicaWatch(route, surroundings, request, signal);
+  const watch = new ReplicaWatch(route, deps, request, signal);
   try {
-    await watch.connect(surroundings.now() + OPEN_MS * route.timeoutScale);
+    await watch.connect(deps.now() + OPEN_MS * route.timeoutScale);
   } catch (error) {
     watch.close();
     throw error;
@@ -48,7 +48,7 @@ export async function openWatch(
 
 class ReplicaWatch implements WatchStream, SocketListener {
   readonly #route: Route;
-  readonly #surroundings: Surroundings;
+  readonly #deps: Dependencies;
   readonly #request: WatchRequest;
   readonly #signal: AbortSignal;
   readonly #inbox: WatchInbox;
@@ -64,9 +64,9 @@ class ReplicaWatch implements WatchStream, SocketListener {
   #wantsProgress = false;
   #wakeReader: (() => void) | undefined;
 
-  constructor(route: Route, surroundings: Surroundings, request: WatchRequest, signal: AbortSignal) {
+  constructor(route: Route, deps: Dependencies, request: WatchRequest, signal: AbortSignal) {
     this.#route = route;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
     this.#request = request;
     this.#start = request.start;
     this.#signal = signal;
@@ -122,17 +122,17 @@ class ReplicaWatch implements WatchStream, SocketListener {
     const route = this.#route;
     const leave = (isStale: boolean): void => {
       if (!isStale || this.#socket !== socket) return;
-      route.failed(this.#replica, this.#surroundings.now());
+      route.failed(this.#replica, this.#deps.now());
       this.lost();
     };
     Freshness.of(route)
-      .isStale(route, this.#surroundings, this.#replica, this.#dialledAt)
+      .isStale(route, this.#deps, this.#replica, this.#dialledAt)
       .then(leave, () => leave(true));
   }
 
   /** Dials replicas until one serves the watch. */
   async connect(deadline: number): Promise<void> {
-    const { now, random, sleep } = this.#surroundings;
+    const { now, random, sleep } = this.#deps;
     if (this.#route.multiRegion) await locateReplicas(this.#route, now);
     let order = this.#route.spread(now(), random);
     for (let failures = 0; !this.#ended; failures++) {
@@ -185,7 +185,7 @@ class ReplicaWatch implements WatchStream, SocketListener {
     this.lost();
     if (this.#inbox.hasGap) await this.#inbox.expect();
     this.#inbox.hasGap = false;
-    const now = this.#surroundings.now();
+    const now = this.#deps.now();
     await this.connect(Math.min(now + RESUME_MS, Freshness.of(this.#route).searchDeadline(now)));
   }
 

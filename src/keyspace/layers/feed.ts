@@ -1,7 +1,7 @@
 import type { Revision, Selector, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
 import type { MemoryBudget } from '../../util/memory-budget.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
-import type { Surroundings } from '../shared/dependencies.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
 import { type ChangeEvent, FeedLog } from './feed-log.ts';
 
 /** Size of the log while every follower keeps up, and while one does not. */
@@ -52,7 +52,7 @@ export interface Interest {
 }
 
 /** What a feed takes from its surroundings. */
-export type FeedSurroundings = Pick<Surroundings, 'now' | 'sleep'>;
+export type FeedDependencies = Pick<Dependencies, 'now' | 'sleep'>;
 
 /**
  * One stream of events from the replicas for all watches of an isolate that want them: whatever the number of those who
@@ -62,7 +62,7 @@ export type FeedSurroundings = Pick<Surroundings, 'now' | 'sleep'>;
  */
 export class Feed {
   readonly interest: Interest;
-  readonly #surroundings: FeedSurroundings;
+  readonly #deps: FeedDependencies;
   readonly #budget: MemoryBudget;
   readonly #ended: (feed: Feed) => void;
   /** Followers that have everything and wait for more, by key. */
@@ -88,14 +88,14 @@ export class Feed {
   constructor(
     interest: Interest,
     position: Revision,
-    surroundings: FeedSurroundings,
+    deps: FeedDependencies,
     budget: MemoryBudget,
     ended: (feed: Feed) => void,
   ) {
     this.interest = interest;
     this.#position = position;
     this.#lastChange = position;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
     this.#budget = budget;
     this.#ended = ended;
   }
@@ -154,14 +154,14 @@ export class Feed {
   /** Makes a follower the carrier, which calls this in its own request. */
   carry(carrier: Follower, source: Open | WatchStream): void {
     this.#carrier = carrier;
-    this.#heardAt = this.#surroundings.now();
+    this.#heardAt = this.#deps.now();
     this.#progress &&= 'wanted';
     void this.#run(carrier, source);
   }
 
   /** A sign of life of the carrier; from any other follower, a look whether there was one lately. */
   beat(follower: Follower): void {
-    const now = this.#surroundings.now();
+    const now = this.#deps.now();
     if (follower === this.#carrier) {
       this.#heardAt = now;
       this.#requestProgress();
@@ -228,7 +228,7 @@ export class Feed {
 
   /** Opens the stream; tries for a while where no replica can give it. */
   async #opened(carrier: Follower, open: Open): Promise<WatchStream> {
-    const { now, sleep } = this.#surroundings;
+    const { now, sleep } = this.#deps;
     const deadline = now() + RESUME_MS;
     for (;;) {
       try {
@@ -244,7 +244,7 @@ export class Feed {
   #step(stream: WatchStream): Promise<void> {
     this.#requestProgress();
     if (this.#idleCount > 0) {
-      this.#askedAt = this.#surroundings.now();
+      this.#askedAt = this.#deps.now();
       return stream.next().then((events) => (this.#stream === stream ? this.#received(events) : undefined));
     }
     const { promise, resolve } = settledElsewhere();
@@ -253,7 +253,7 @@ export class Feed {
   }
 
   #received(events: WatchEvent[] = []): Promise<void> | undefined {
-    this.#heardAt = this.#surroundings.now();
+    this.#heardAt = this.#deps.now();
     const changes = events.filter(
       (event): event is ChangeEvent => 'record' in event && event.record.modRevision > this.#position,
     );
@@ -298,7 +298,7 @@ export class Feed {
     this.#pauseMs = busy ? Math.min(2 * this.#pauseMs || 1, longest) : 0;
     if (this.#pauseMs < 1) return undefined;
     const bytes = changes.reduce((sum, { record }) => sum + record.value.length, 0);
-    return bytes < FULL_BATCH_BYTES ? this.#surroundings.sleep(this.#pauseMs) : undefined;
+    return bytes < FULL_BATCH_BYTES ? this.#deps.sleep(this.#pauseMs) : undefined;
   }
 
   #finish(end: FeedEnd): void {

@@ -1,6 +1,6 @@
 import type { Revision, Selector } from '../../protocol/keyspace.ts';
 import { isolateMemory, type MemoryBudget } from '../../util/memory-budget.ts';
-import { Feed, type FeedSurroundings, type Interest } from './feed.ts';
+import { Feed, type FeedDependencies, type Interest } from './feed.ts';
 
 /** How many watches of single keys of one collection are worth a feed of the whole collection. */
 const SINGLE_KEYS = 8;
@@ -30,11 +30,11 @@ export class Feeds {
    * Begins a feed for those who have everything up to a revision; {@link find} found none. It is of a whole collection
    * where many watches of single keys would have one each.
    */
-  begin(wanted: Interest, position: Revision, surroundings: FeedSurroundings): Feed {
+  begin(wanted: Interest, position: Revision, deps: FeedDependencies): Feed {
     const collection = collectionOf(wanted.prefix);
     const many = isSingleKey(wanted) && (this.#singleKeys.get(collection) ?? 0) >= SINGLE_KEYS;
     const interest = many ? { prefix: collection } : wanted;
-    const feed = new Feed(interest, position, surroundings, this.budget, this.#ended);
+    const feed = new Feed(interest, position, deps, this.budget, this.#ended);
     this.#feeds.set(nameOf(interest.prefix, interest.selector), feed);
     this.#count(interest, 1);
     return feed;

@@ -10,7 +10,15 @@ import {
   type Revision,
   type StoredRecord,
 } from '../../protocol/keyspace.ts';
-import { type Basis, type Clock, type Group, Line, notCommitted, revisionOf, type Send } from './write-queue.ts';
+import {
+  type Basis,
+  type Clock,
+  notCommitted,
+  revisionOf,
+  type Send,
+  type WriteBatch,
+  WriteQueue,
+} from './write-queue.ts';
 
 const DEADLINE_MS = 8_000;
 
@@ -21,29 +29,29 @@ export interface Platform extends Clock {
 }
 
 /** Lines of one shard's records in this isolate, by key. */
-export type Lines = Map<string, Line>;
+export type WriteQueues = Map<string, WriteQueue>;
 
 /**
  * A request's view of the keyspace in which changes that name no version take turns within the isolate: each is decided
  * on the record that the one before made, committed or not, and all that come together commit as one batch. Every change
  * is conditioned on the one before it, so what is answered was committed, and nothing is decided on what was not.
  */
-export class InTurn implements Partial<Keyspace> {
+export class KeyLocking implements Partial<Keyspace> {
   readonly #inner: Keyspace;
-  readonly #lines: Lines;
+  readonly #queues: WriteQueues;
   readonly #platform: Platform;
-  #held: { key: string; line: Line } | undefined;
+  #held: { key: string; queue: WriteQueue } | undefined;
   #read: { record: StoredRecord; basis: Basis | undefined } | undefined;
 
-  constructor(inner: Keyspace, lines: Lines, platform: Platform) {
+  constructor(inner: Keyspace, queues: WriteQueues, platform: Platform) {
     this.#inner = inner;
-    this.#lines = lines;
+    this.#queues = queues;
     this.#platform = platform;
   }
 
   async get(keys: string[], consistency: Consistency): Promise<GetResult> {
-    if (consistency.type === 'turn') return this.#turn(keys[0] ?? '', consistency);
-    if (this.#held !== undefined && keys.includes(this.#held.key)) this.endTurn();
+    if (consistency.type === 'lock') return this.#lock(keys[0] ?? '', consistency);
+    if (this.#held !== undefined && keys.includes(this.#held.key)) this.unlock();
     return this.#inner.get(keys, consistency);
   }
 
@@ -52,24 +60,24 @@ export class InTurn implements Partial<Keyspace> {
     const put = held && this.#read && soleChange(batch, this.#read.record);
     if (held !== undefined && put !== undefined) {
       const record = await this.#current();
-      const joined = record && held.line.join(this, record, put, policyRevision, batch.conditions);
+      const joined = record && held.queue.join(this, record, put, policyRevision, batch.conditions);
       if (joined !== undefined) {
         this.#held = undefined;
-        return this.#deliver(held.line, joined.group, joined.outcome);
+        return this.#deliver(held.queue, joined.group, joined.outcome);
       }
     }
     try {
       return await this.#proposeAlone(batch, policyRevision);
     } finally {
-      this.endTurn();
+      this.unlock();
     }
   }
 
-  async #turn(key: string, consistency: Consistency): Promise<GetResult> {
-    this.endTurn();
-    const line = this.#lineOf(key);
-    const { record, basis } = await line.enter(this);
-    this.#held = { key, line };
+  async #lock(key: string, consistency: Consistency): Promise<GetResult> {
+    this.unlock();
+    const queue = this.#queueOf(key);
+    const { record, basis } = await queue.enter(this);
+    this.#held = { key, queue };
     if (record !== undefined) {
       this.#read = { record, basis };
       return { records: [record], revision: 0, policyRevision: 0 };
@@ -80,19 +88,19 @@ export class InTurn implements Partial<Keyspace> {
       this.#read = found && { record: found, basis: undefined };
       return result;
     } catch (error) {
-      this.endTurn();
+      this.unlock();
       throw error;
     }
   }
 
-  #lineOf(key: string): Line {
-    const known = this.#lines.get(key);
+  #queueOf(key: string): WriteQueue {
+    const known = this.#queues.get(key);
     if (known !== undefined) return known;
-    const line = new Line(this.#platform, () => {
-      if (this.#lines.get(key) === line) this.#lines.delete(key);
+    const queue = new WriteQueue(this.#platform, () => {
+      if (this.#queues.get(key) === queue) this.#queues.delete(key);
     });
-    this.#lines.set(key, line);
-    return line;
+    this.#queues.set(key, queue);
+    return queue;
   }
 
   /** The record that was read, under its own revision where that is known by now; undefined when it was never committed. */
@@ -118,13 +126,13 @@ export class InTurn implements Partial<Keyspace> {
   }
 
   /** Sees a change through: waits for its group's turn, sends the group if nobody else does, and waits for the outcome. */
-  async #deliver(line: Line, group: Group, outcome: Promise<ProposeResult>): Promise<ProposeResult> {
+  async #deliver(queue: WriteQueue, group: WriteBatch, outcome: Promise<ProposeResult>): Promise<ProposeResult> {
     const stop = this.#platform.timeout(DEADLINE_MS, () =>
       group.fail(new OutcomeUnknownError('the shard did not answer in time; the write may have happened')),
     );
     try {
-      await Promise.race([Promise.all([group.base, group.ripe]), outcome]);
-      if (line.take(group)) {
+      await Promise.race([Promise.all([group.base, group.flushed]), outcome]);
+      if (queue.take(group)) {
         const { key } = group.changes[0]!.put;
         const send: Send = (base, operations, policyRevision, others) =>
           this.#inner.propose(
@@ -139,8 +147,8 @@ export class InTurn implements Partial<Keyspace> {
     }
   }
 
-  endTurn(): void {
-    this.#held?.line.leave(this);
+  unlock(): void {
+    this.#held?.queue.leave(this);
     this.#held = undefined;
   }
 }

@@ -1,4 +1,4 @@
-import type { EncodedAnswer, ListPage } from '../../protocol/keyspace.ts';
+import type { EncodedResponse, ListPage } from '../../protocol/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { pageMemory } from '../shared/pages.ts';
 
@@ -18,7 +18,7 @@ export class KnownPages extends BudgetedCache<string, ListPage> {
   }
 
   /** An empty `ListPage.answers` whose entries count toward the size of the page under `key`. */
-  answersFor(key: string): Map<string, EncodedAnswer> {
+  responsesFor(key: string): Map<string, EncodedResponse> {
     return new ObservedMap(() => {
       const page = this.get(key);
       if (page !== undefined) this.set(key, page);

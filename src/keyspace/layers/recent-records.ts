@@ -76,8 +76,8 @@ export function detached({ key, meta, value, createRevision, modRevision }: Stor
   return { record, bytes: head.length + value.length };
 }
 
-/** A shard's keyspace that answers reads of a `remembered` record from memory where it can, and takes note of the rest. */
-export class Remembering implements Partial<Keyspace> {
+/** A shard's keyspace that answers reads of a `cached` record from memory where it can, and takes note of the rest. */
+export class CachingKeyspace implements Partial<Keyspace> {
   readonly #inner: Keyspace;
   readonly #recent: RecentRecords;
   readonly #now: () => number;
@@ -93,14 +93,14 @@ export class Remembering implements Partial<Keyspace> {
   async get(keys: string[], consistency: Consistency): Promise<GetResult> {
     const [key] = keys;
     if (key === undefined || keys.length > 1 || consistency.type === 'any') return this.#inner.get(keys, consistency);
-    const remembered = 'remembered' in consistency && consistency.remembered;
-    if (remembered === true || (remembered && !this.#hasNearbyReplica())) {
+    const cached = 'cached' in consistency && consistency.cached;
+    if (cached === true || (cached && !this.#hasNearbyReplica())) {
       const record = this.#recent.get(key);
       if (record !== undefined) return { records: [record], revision: 0, policyRevision: 0 };
     }
     // Only the leader hands out turns.
-    const needsTurn = consistency.type === 'turn' && this.#recent.isContested(key, this.#now());
-    const result = await this.#inner.get(keys, needsTurn ? { type: 'turn' } : consistency);
+    const needsLock = consistency.type === 'lock' && this.#recent.isContested(key, this.#now());
+    const result = await this.#inner.get(keys, needsLock ? { type: 'lock' } : consistency);
     const [record] = result.records;
     if (record === undefined) this.#recent.forget(key);
     else this.#recent.note(record, this.#now());

@@ -100,7 +100,7 @@ export class ShardedKeyspace implements Store {
     );
     const rest = answers.map(({ records }) => [...records]);
     const records = homes.map((home) => rest[shards.indexOf(home)]!.shift());
-    const policyRevision = Math.max(...answers.map((answer) => answer.policyRevision));
+    const policyRevision = Math.max(...answers.map((response) => response.policyRevision));
     return { records, revision: answers[0]!.revision, policyRevision };
   }
 

@@ -88,7 +88,7 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
     try {
       const page = await this.#page(request, key);
       const large = page.records.reduce((sum, { value }) => sum + value.length, 0) > LARGE_BYTES;
-      await reading.page.resolveByTurns(page, large ? LARGE_AT_ONCE : Number.POSITIVE_INFINITY, () => this.#pause());
+      await reading.page.resolveInBatches(page, large ? LARGE_AT_ONCE : Number.POSITIVE_INFINITY, () => this.#pause());
     } catch (error) {
       reading.page.reject(error);
     }
@@ -117,9 +117,9 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
             revision,
             policyRevision,
             nearby,
-            answers: revision === last.revision ? last.answers! : known.answersFor(key),
+            answers: revision === last.revision ? last.answers! : known.responsesFor(key),
           }
-        : { ...read, answers: known.answersFor(key) };
+        : { ...read, answers: known.responsesFor(key) };
     if (request.consistency.type !== 'exact') known.set(key, page);
     return page;
   }

@@ -10,7 +10,7 @@ import {
 } from '../../protocol/keyspace.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { type Pages, pagesOf } from '../shared/pages.ts';
-import { type Feed, type FeedEnd, type FeedSurroundings, type Follower, revisionOf } from './feed.ts';
+import { type Feed, type FeedDependencies, type FeedEnd, type Follower, revisionOf } from './feed.ts';
 import { above, type ChangeEvent } from './feed-log.ts';
 import type { Feeds } from './feeds.ts';
 
@@ -33,17 +33,17 @@ interface Source {
 export class SharedWatches implements Pick<Keyspace, 'watch'> {
   readonly #source: Source;
   readonly #feeds: Feeds;
-  readonly #surroundings: FeedSurroundings;
+  readonly #deps: FeedDependencies;
 
-  constructor(keyspace: Source['keyspace'], lists: Source['lists'], feeds: Feeds, surroundings: FeedSurroundings) {
+  constructor(keyspace: Source['keyspace'], lists: Source['lists'], feeds: Feeds, deps: FeedDependencies) {
     this.#source = { keyspace, lists };
     this.#feeds = feeds;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
   }
 
   /** As {@link Keyspace.watch}. */
   async watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
-    const watch = new SharedWatch(this.#source, this.#feeds, this.#surroundings, request, signal);
+    const watch = new SharedWatch(this.#source, this.#feeds, this.#deps, request, signal);
     try {
       await watch.begin();
     } catch (error) {
@@ -57,7 +57,7 @@ export class SharedWatches implements Pick<Keyspace, 'watch'> {
 class SharedWatch implements WatchStream, Follower {
   readonly #source: Source;
   readonly #feeds: Feeds;
-  readonly #surroundings: FeedSurroundings;
+  readonly #deps: FeedDependencies;
   readonly #request: WatchRequest;
   readonly #signal: AbortSignal;
   key: string | undefined;
@@ -80,16 +80,10 @@ class SharedWatch implements WatchStream, Follower {
   #passBy: ((events: WatchEvent[]) => boolean) | undefined;
   #beat: ReturnType<typeof setInterval> | undefined;
 
-  constructor(
-    source: Source,
-    feeds: Feeds,
-    surroundings: FeedSurroundings,
-    request: WatchRequest,
-    signal: AbortSignal,
-  ) {
+  constructor(source: Source, feeds: Feeds, deps: FeedDependencies, request: WatchRequest, signal: AbortSignal) {
     this.#source = source;
     this.#feeds = feeds;
-    this.#surroundings = surroundings;
+    this.#deps = deps;
     this.#request = request;
     this.#signal = signal;
     signal.addEventListener('abort', () => this.close(), { once: true });
@@ -222,7 +216,7 @@ class SharedWatch implements WatchStream, Follower {
   #join(): Feed {
     const { prefix } = this.#request;
     const known = this.#feeds.find(this.#request);
-    const feed = known ?? this.#feeds.begin(this.#request, this.#position, this.#surroundings);
+    const feed = known ?? this.#feeds.begin(this.#request, this.#position, this.#deps);
     const own = this.#own;
     this.#own = undefined;
     this.#feed = feed;

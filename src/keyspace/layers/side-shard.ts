@@ -110,8 +110,8 @@ export class SideShard {
   }
 
   /** An answer of the shard with the policy revision of `main` in place of its own. */
-  async #translated<T extends { policyRevision: Revision }>(answer: Promise<T>): Promise<T> {
-    const result = await answer;
+  async #translated<T extends { policyRevision: Revision }>(response: Promise<T>): Promise<T> {
+    const result = await response;
     if (result.policyRevision > this.#floor.revision) await this.#look();
     return { ...result, policyRevision: this.#floor.policy };
   }

@@ -4,7 +4,7 @@ import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 type Put = Extract<Operation, { type: 'put' }>;
 
 /** How long a turn lasts, at most. */
-const TURN_MS = 1_000;
+const LOCK_MS = 1_000;
 /** How long a group waits for the changes of those who are in line. */
 const GATHER_MS = 20;
 /** What one group may hold; the next turn waits until a full one is on its way. */
@@ -57,7 +57,7 @@ export type Send = (
 ) => Promise<ProposeResult>;
 
 /** Successive changes of one record that commit as one batch, each on what the one before made. */
-export class Group {
+export class WriteBatch {
   /** The revision that the first change replaces; undefined when that record was never committed. */
   readonly base: Promise<Revision | undefined>;
   readonly changes: Change[] = [];
@@ -66,7 +66,7 @@ export class Group {
   /** Revisions of the puts once committed; `'failed'` once they certainly or possibly are not. */
   result: Revision[] | 'failed' | undefined;
   readonly #settled = settledElsewhere();
-  readonly #ripe = settledElsewhere();
+  readonly #flushed = settledElsewhere();
 
   constructor(base: Promise<Revision | undefined>) {
     this.base = base;
@@ -78,13 +78,13 @@ export class Group {
   }
 
   /** Resolves when nobody is about to add a change. */
-  get ripe(): Promise<void> {
-    return this.#ripe.promise;
+  get flushed(): Promise<void> {
+    return this.#flushed.promise;
   }
 
   /** Nobody is about to add a change, or it has waited for that long enough. */
-  ripen(): void {
-    this.#ripe.resolve();
+  flush(): void {
+    this.#flushed.resolve();
   }
 
   get full(): boolean {
@@ -149,24 +149,24 @@ export const notCommitted = (failed: Condition): ProposeResult => ({
 
 /** Where a record that is not committed yet will come from: change `index` of a group. */
 export interface Basis {
-  group: Group;
+  group: WriteBatch;
   index: number;
 }
 
 /** A record for whose change it is somebody's turn; without `basis` the leader is to be asked for it. */
-export interface Turn {
+export interface Lock {
   basis: Basis | undefined;
   record: StoredRecord | undefined;
 }
 
 /** Those who want to change one record, one deciding at a time. */
-export class Line {
+export class WriteQueue {
   readonly #clock: Clock;
   readonly #empty: () => void;
-  readonly #waiting: ((turn: Turn) => void)[] = [];
+  readonly #waiting: ((lock: Lock) => void)[] = [];
   #holder: object | undefined;
   #tip: { basis: Basis; record: StoredRecord } | undefined;
-  #open: Group | undefined;
+  #open: WriteBatch | undefined;
   #placeholder = FIRST_PLACEHOLDER;
 
   /** `empty` is called when nobody is left. */
@@ -176,22 +176,22 @@ export class Line {
   }
 
   /** Resolves when it is the holder's turn, or has waited for a second. */
-  enter(holder: object): Promise<Turn> {
+  enter(holder: object): Promise<Lock> {
     if (this.#holder === undefined) {
       this.#holder = holder;
-      return Promise.resolve(this.#turn());
+      return Promise.resolve(this.#lock());
     }
-    const { promise, resolve } = settledElsewhere<Turn>();
-    const go = (turn: Turn) => {
+    const { promise, resolve } = settledElsewhere<Lock>();
+    const go = (lock: Lock) => {
       stop();
       this.#holder = holder;
-      resolve(turn);
+      resolve(lock);
     };
-    const stop = this.#clock.timeout(TURN_MS, () => {
+    const stop = this.#clock.timeout(LOCK_MS, () => {
       const at = this.#waiting.indexOf(go);
       if (at < 0) return;
       this.#waiting.splice(at, 1);
-      go(this.#turn());
+      go(this.#lock());
     });
     this.#waiting.push(go);
     return promise;
@@ -202,13 +202,13 @@ export class Line {
     if (this.#holder !== holder) return;
     this.#holder = undefined;
     const next = this.#waiting.shift();
-    if (next !== undefined) next(this.#turn());
+    if (next !== undefined) next(this.#lock());
     else if (this.#tip === undefined) this.#empty();
-    else this.#open?.ripen();
+    else this.#open?.flush();
   }
 
   /**
-   * Puts the holder's change of `record` (see {@link Turn}) into a group and ends the turn. `undefined` where the turn was
+   * Puts the holder's change of `record` (see {@link Lock}) into a group and ends the turn. `undefined` where the turn was
    * lost meanwhile.
    */
   join(
@@ -217,7 +217,7 @@ export class Line {
     put: Put,
     policyRevision: Revision | undefined,
     conditions: Condition[],
-  ): { group: Group; outcome: Promise<ProposeResult> } | undefined {
+  ): { group: WriteBatch; outcome: Promise<ProposeResult> } | undefined {
     const tip = this.#tip;
     const current = tip === undefined ? record.modRevision < FIRST_PLACEHOLDER : record === tip.record;
     if (this.#holder !== holder || !current) return undefined;
@@ -228,13 +228,13 @@ export class Line {
     const { key, value, meta } = put;
     const { createRevision } = record;
     this.#tip = { basis, record: { key, value, meta, createRevision, modRevision: ++this.#placeholder } };
-    if (group.full) group.ripen();
+    if (group.full) group.flush();
     else this.leave(holder);
     return { group, outcome };
   }
 
   /** Whether the caller is to send a group: the first that asks is. */
-  take(group: Group): boolean {
+  take(group: WriteBatch): boolean {
     if (group.taken) return false;
     group.taken = true;
     if (this.#open === group) this.#open = undefined;
@@ -242,25 +242,25 @@ export class Line {
     return true;
   }
 
-  #begin(base: Promise<Revision | undefined>): Group {
+  #begin(base: Promise<Revision | undefined>): WriteBatch {
     const committed = settledElsewhere<Revision | undefined>();
     committed.resolve(base);
-    const group = new Group(committed.promise);
+    const group = new WriteBatch(committed.promise);
     // With nobody waiting, the end of this turn ripens the group at once.
-    if (this.#waiting.length > 0) void group.ripe.then(this.#clock.timeout(GATHER_MS, () => group.ripen()));
+    if (this.#waiting.length > 0) void group.flushed.then(this.#clock.timeout(GATHER_MS, () => group.flush()));
     this.#open = group;
     void group.settled.then(() => this.#settled(group));
     return group;
   }
 
-  #settled(group: Group): void {
+  #settled(group: WriteBatch): void {
     if (this.#open === group) this.#open = undefined;
     if (this.#tip?.basis.group !== group) return;
     this.#tip = undefined;
     if (this.#holder === undefined && this.#waiting.length === 0) this.#empty();
   }
 
-  #turn(): Turn {
+  #lock(): Lock {
     return { basis: this.#tip?.basis, record: this.#tip?.record };
   }
 }

@@ -1,21 +1,21 @@
-import type { JoinAnswer } from '../../protocol/join.ts';
+import type { JoinResponse } from '../../protocol/join.ts';
 
 /** Tokens of first members by id; integer keys, so that equal lists have equal JSON. */
 type Founders = Record<number, string>;
 
-/** A step of a join as {@link found} takes it; tenant and shard are the caller's matter. */
-export type FoundingStep =
+/** A step of a join as {@link bootstrapGroup} takes it; tenant and shard are the caller's matter. */
+export type BootstrapStep =
   | { step: 'peek' | 'prepare' }
   | { step: 'adopt' | 'start'; token: string; founders: Founders; supersede?: boolean };
 
 /** Sends one step to a member; rejects when it cannot be reached. */
-export type AskMember = (id: number, step: FoundingStep) => Promise<JoinAnswer>;
+export type AskMember = (id: number, step: BootstrapStep) => Promise<JoinResponse>;
 
 /**
  * What became of an attempt: `lost` names members whose disk is not the one that the group began with; `outdated`: the
  * group has gone on without some of them; `empty`: none of them has agreed to a group.
  */
-export type Founding =
+export type BootstrapResult =
   | { type: 'founded' }
   | { type: 'unreachable' }
   | { type: 'outdated' }
@@ -29,11 +29,11 @@ export type Founding =
  * start without it as long as they are a majority; it is to be replaced like any other. Empty objects are left
  * untouched unless `mayCreate` says otherwise; with `new` they are prepared at once.
  */
-export async function found(
+export async function bootstrapGroup(
   members: readonly number[],
   ask: AskMember,
   mayCreate: 'new' | (() => Promise<boolean>) = async () => true,
-): Promise<Founding> {
+): Promise<BootstrapResult> {
   const seen = await askAll(members, (id) => ask(id, { step: mayCreate === 'new' ? 'prepare' : 'peek' }));
   if (seen === undefined) return { type: 'unreachable' };
   const identities = [...seen.values()];
@@ -56,8 +56,8 @@ export async function found(
  * A disk that is lost during the founding can leave the others with two lists. One is decided once a member has started
  * with it or a majority holds it, and then replaces the other on members that have not started.
  */
-function leadingList(identities: readonly JoinAnswer[]): { agreed: Founders | undefined; isDecided: boolean } {
-  const holders = (founders: Founders): JoinAnswer[] => identities.filter((identity) => agrees(identity, founders));
+function leadingList(identities: readonly JoinResponse[]): { agreed: Founders | undefined; isDecided: boolean } {
+  const holders = (founders: Founders): JoinResponse[] => identities.filter((identity) => agrees(identity, founders));
   const weight = (founders: Founders): number =>
     holders(founders).some((identity) => identity!.state === 'started') ? identities.length : holders(founders).length;
   const [agreed] = identities
@@ -72,7 +72,7 @@ async function agree(
   founders: Founders,
   ask: AskMember,
   supersede = false,
-): Promise<Founding> {
+): Promise<BootstrapResult> {
   const rounds = [
     { step: 'adopt', ids: members.slice(0, 1) },
     { step: 'adopt', ids: members },
@@ -89,29 +89,29 @@ async function agree(
   return outcome(lost);
 }
 
-function outcome(lost: number[]): Founding {
+function outcome(lost: number[]): BootstrapResult {
   return lost.length > 0 ? { type: 'lost', ids: lost } : { type: 'founded' };
 }
 
 /** Whether a disk has agreed to this list and to no other. */
-function agrees(identity: JoinAnswer, founders: Founders): boolean {
+function agrees(identity: JoinResponse, founders: Founders): boolean {
   return JSON.stringify(identity?.founders) === JSON.stringify(founders);
 }
 
 /** Whether a disk is the one that the list means. */
-function isFounder(identity: JoinAnswer, founders: Founders): boolean {
+function isFounder(identity: JoinResponse, founders: Founders): boolean {
   return identity !== null && identity.token === founders[identity.id];
 }
 
 async function askAll(
   members: readonly number[],
-  ask: (id: number) => Promise<JoinAnswer>,
-): Promise<Map<number, JoinAnswer> | undefined> {
+  ask: (id: number) => Promise<JoinResponse>,
+): Promise<Map<number, JoinResponse> | undefined> {
   const answers = await Promise.allSettled(members.map(async (id) => [id, await ask(id)] as const));
-  const map = new Map<number, JoinAnswer>();
-  for (const answer of answers) {
-    if (answer.status === 'rejected') return undefined;
-    map.set(...answer.value);
+  const map = new Map<number, JoinResponse>();
+  for (const response of answers) {
+    if (response.status === 'rejected') return undefined;
+    map.set(...response.value);
   }
   return map;
 }

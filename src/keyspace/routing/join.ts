@@ -1,5 +1,5 @@
 import type { ReplicaLink } from '../../protocol/address.ts';
-import type { JoinAnswer, JoinRequest } from '../../protocol/join.ts';
+import type { JoinRequest, JoinResponse } from '../../protocol/join.ts';
 import { call, OPERATIONS } from '../../protocol/operations.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 
@@ -13,7 +13,7 @@ interface Addresses {
 }
 
 /** Asks an object for one step of a join. Rejects when it cannot be reached in time or finds the request wrong. */
-export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise<JoinAnswer> {
+export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise<JoinResponse> {
   const { status, result } = await call(link, OPERATIONS.join, request, JOIN_MS).catch((error: unknown) => {
     logPlatformError(`join call to replica ${request.shard}/${request.id}`, error);
     throw error;
@@ -23,7 +23,7 @@ export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise
 }
 
 /** Undefined if the object is unreachable. */
-export function peekIdentity(route: Addresses, id: number): Promise<JoinAnswer | undefined> {
+export function readIdentity(route: Addresses, id: number): Promise<JoinResponse | undefined> {
   const { tenant, shard } = route;
   return joinStep(route.link(id), { tenant, shard, id, step: 'peek' }).catch(() => undefined);
 }

@@ -91,10 +91,12 @@ export async function readPassively<Request, Result>(
   const { contact } = route.memory;
   const isDue = route.multiRegion && route.keep !== undefined && !contact.isConfirmed;
   const surveys = isDue && (contact.beginSurvey() || contact.isFirst);
-  return (surveys ? await survey(route, operation, request) : undefined) ?? readInTurn(route, operation, request, now);
+  return (
+    (surveys ? await survey(route, operation, request) : undefined) ?? readOneByOne(route, operation, request, now)
+  );
 }
 
-async function readInTurn<Request, Result>(
+async function readOneByOne<Request, Result>(
   route: Route,
   operation: ReplicaOperation<Request, Result>,
   request: NoInfer<Request>,
@@ -109,7 +111,7 @@ async function readInTurn<Request, Result>(
     const response = await peek(route, id, operation, request, 'impatient');
     if (response === undefined || faultIn(response, id)) route.failed(id, now);
     else if (followTombstone(route, response) && !route.members.includes(id))
-      return readInTurn(route, operation, request, now);
+      return readOneByOne(route, operation, request, now);
     // A replica that has lost its storage must not hide those that have not.
     else if (response.status === 'notReplica') continue;
     else if (response.status !== 'ok') return undefined;

@@ -5,7 +5,7 @@ import { recordedIds } from '../../protocol/layout.ts';
 import type { Members } from '../../protocol/members.ts';
 import { call, OPERATIONS } from '../../protocol/operations.ts';
 import { MAIN } from '../shared/shards.ts';
-import { peekIdentity } from './join.ts';
+import { readIdentity } from './join.ts';
 import type { Route } from './route.ts';
 import { type ShardRef, shardRoute } from './tenant-routes.ts';
 
@@ -91,6 +91,6 @@ export async function purgeShard(env: Bindings, ref: ShardRef, lost: readonly nu
 /** A lost replica may be the only one that knew of later ids. */
 async function highestUsed(route: Route, known: number): Promise<number> {
   const ids = Array.from({ length: LOOKAHEAD }, (_, index) => known + index + 1);
-  const identities = await Promise.all(ids.map((id) => peekIdentity(route, id)));
+  const identities = await Promise.all(ids.map((id) => readIdentity(route, id)));
   return ids.findLast((_, index) => identities[index]) ?? known;
 }

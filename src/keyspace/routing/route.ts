@@ -6,13 +6,13 @@ import { forwardingIn } from '../../protocol/join.ts';
 import { type Revision, ShardAbsentError, type StorageLostError } from '../../protocol/keyspace.ts';
 import type { Layout } from '../../protocol/layout.ts';
 import type { Members, MembersRequest } from '../../protocol/members.ts';
-import type { Answer } from '../../protocol/messages.ts';
+import type { ReplicaResponse } from '../../protocol/messages.ts';
 import { call, OPERATIONS, type ReplicaOperation, type TypedResponse } from '../../protocol/operations.ts';
 import { deployedPlacement, isSpread, type Location, locationOf, type Placement } from '../../protocol/placement.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { isolateMemory, type MemoryBudget } from '../../util/memory-budget.ts';
 import type { Settlement } from '../../util/settled-elsewhere.ts';
-import { found } from './bootstrap.ts';
+import { bootstrapGroup } from './bootstrap.ts';
 import { Contact } from './contact.ts';
 import { joinStep } from './join.ts';
 import { SharedLink } from './shared-link.ts';
@@ -180,8 +180,8 @@ export function routeTo(
       const ids = [...new Set([...voters, ...votersOutgoing])];
       const known = { applied: memory.members?.asOf ?? 0, group: memory.members?.group };
       // A cluster that lost all its storage is founded again at the same ids, and its log starts over.
-      const isRefounded = !isRelated(group, known.group) && ids.some((id) => route.members.includes(id));
-      if (ids.length === 0 || (compareViews({ applied, group }, known) < 0 && !isRefounded)) return;
+      const isBootstrappedAgain = !isRelated(group, known.group) && ids.some((id) => route.members.includes(id));
+      if (ids.length === 0 || (compareViews({ applied, group }, known) < 0 && !isBootstrappedAgain)) return;
       if (ids.some((id) => !route.members.includes(id))) memory.measureAt = 0;
       if (ids.join() !== route.members.join()) delete memory.search;
       memory.members = { ids, asOf: applied, group };
@@ -202,14 +202,14 @@ export function routeTo(
     spare: (highest, slot) => spareId(env, highest, slot),
     async join() {
       const listed = [...members]; // as they are now: an operator may change the list meanwhile
-      const founding = await found(
+      const result = await bootstrapGroup(
         listed,
         (id, step) => joinStep(direct(id), { ...step, ...(rebuilt && { rebuilt }), tenant, shard, id }),
         isNew ? 'new' : mayCreate,
       );
-      if (founding.type === 'lost')
-        logPlatformError(`shard ${tenant}/${shard}`, new Error(`the disks of replicas ${founding.ids} are lost`));
-      return founding.type === 'founded' && route.members.every((id) => listed.includes(id));
+      if (result.type === 'lost')
+        logPlatformError(`shard ${tenant}/${shard}`, new Error(`the disks of replicas ${result.ids} are lost`));
+      return result.type === 'founded' && route.members.every((id) => listed.includes(id));
     },
     existed: async () => memory.members !== undefined || ((await existed?.()) ?? false),
     spread(now, random) {
@@ -277,7 +277,7 @@ export async function askMembers(
   request: MembersRequest,
   timeoutMs = CALL_MS * route.timeoutScale,
   suspect = 0,
-): Promise<(Answer & { members?: Members }) | undefined> {
+): Promise<(ReplicaResponse & { members?: Members }) | undefined> {
   try {
     const response = await call(impatientLink(route, id), OPERATIONS.members, request, timeoutMs, suspect);
     return response.status === 'ok' ? { ...response, members: response.result() } : response;

@@ -1,11 +1,11 @@
 /** Finds a group whose known replicas are gone without a forwarding address, or tells that its storage is lost. */
 
 import { compareViews } from '../../protocol/group.ts';
-import type { JoinAnswer } from '../../protocol/join.ts';
+import type { JoinResponse } from '../../protocol/join.ts';
 import { isTotalLoss, StorageLostError } from '../../protocol/keyspace.ts';
 import type { Members } from '../../protocol/members.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
-import { peekIdentity } from './join.ts';
+import { readIdentity } from './join.ts';
 import { purgeRemoved } from './purge.ts';
 import { askMembers, type Route } from './route.ts';
 import { ShardDeletedError } from './tombstone.ts';
@@ -17,15 +17,15 @@ const MAX_UNREACHABLE = 3;
 const [LOSS_MS, PAUSE_MS] = [30_000, 2_000];
 
 /** What is at each id that was asked; undefined if it is unreachable. */
-type Sighting = Map<number, JoinAnswer | undefined>;
+type Sighting = Map<number, JoinResponse | undefined>;
 
 /**
  * Whether the group may have gone on at ids that none of these replicas knows. Even a survivor may have been replaced
  * without learning of it. Elsewhere than on one machine it takes evidence, because a first call fixes an object's location.
  */
-export function mayHaveMovedOn({ together }: Route, seen: Iterable<JoinAnswer | undefined>): boolean {
+export function mayHaveMovedOn({ together }: Route, seen: Iterable<JoinResponse | undefined>): boolean {
   const all = [...seen];
-  const isUnforwarded = (identity: JoinAnswer | undefined): boolean =>
+  const isUnforwarded = (identity: JoinResponse | undefined): boolean =>
     identity?.state === 'retired' && !identity.tombstone;
   if (all.some(isUnforwarded) || !all.some((identity) => identity?.state === 'started')) return true;
   return together === true && all.includes(null);
@@ -34,20 +34,20 @@ export function mayHaveMovedOn({ together }: Route, seen: Iterable<JoinAnswer | 
 /** Tries one id at a time until one is accepted, or `gap` ids in a row beyond the known ones are empty. */
 export async function scanIds(
   route: Route,
-  accept: (id: number, identity: JoinAnswer | undefined) => Promise<boolean> | boolean,
+  accept: (id: number, identity: JoinResponse | undefined) => Promise<boolean> | boolean,
   gap: number = MAX_GAP,
   maxUnreachable: number = MAX_UNREACHABLE,
 ): Promise<void> {
   let [end, unreachable] = [Math.max(...route.members) + gap, 0];
   for (let id = 1; id <= end; id++) {
-    const identity = await peekIdentity(route, id);
+    const identity = await readIdentity(route, id);
     if (await accept(id, identity)) return;
     if (identity) end = Math.max(end, id + gap, identity.tombstone?.highestId ?? 0);
     if (identity === undefined && id > end - gap && ++unreachable >= maxUnreachable) return;
   }
 }
 
-const isGone = (identity: JoinAnswer | undefined): boolean => identity === null || identity?.state === 'retired';
+const isGone = (identity: JoinResponse | undefined): boolean => identity === null || identity?.state === 'retired';
 
 /**
  * For a member that turns out to be none: founds a new shard, or looks for the group. Returns whether to try again at once.
@@ -76,7 +76,7 @@ export function lossOf({ memory }: Route, now: number): StorageLostError | undef
 async function search(route: Route): Promise<StorageLostError | undefined> {
   const known = route.members;
   const seen: Sighting = new Map(
-    await Promise.all(known.map(async (id) => [id, await peekIdentity(route, id)] as const)),
+    await Promise.all(known.map(async (id) => [id, await readIdentity(route, id)] as const)),
   );
   if ([...seen.values()].some((identity) => identity?.tombstone && !identity.tombstone.forwarding))
     throw new ShardDeletedError();
@@ -88,7 +88,7 @@ async function search(route: Route): Promise<StorageLostError | undefined> {
   let newest: Members | undefined;
   const silent: number[] = [];
   const isAlive = (): boolean => newest !== undefined && !lacksQuorum(newest.voters);
-  const accept = async (id: number, identity: JoinAnswer | undefined): Promise<boolean> => {
+  const accept = async (id: number, identity: JoinResponse | undefined): Promise<boolean> => {
     seen.set(id, identity);
     const members =
       identity?.state === 'started' ? (await askMembers(route, id, { action: 'show' }))?.members : undefined;

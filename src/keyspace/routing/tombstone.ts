@@ -8,7 +8,7 @@ import {
   ShardAbsentError,
   StorageLostError,
 } from '../../protocol/keyspace.ts';
-import type { Answer } from '../../protocol/messages.ts';
+import type { ReplicaResponse } from '../../protocol/messages.ts';
 import { isExpendable, type ShardSpec } from '../shared/shards.ts';
 import type { Route } from './route.ts';
 
@@ -48,7 +48,7 @@ export function ifShardGone(error: unknown): undefined {
 }
 
 /** Returns true if a removed replica named its successors, which the route now uses. Throws {@link ShardDeletedError}. */
-export function followTombstone(route: Route, response: Answer): boolean {
+export function followTombstone(route: Route, response: ReplicaResponse): boolean {
   const { status } = response;
   if (status === 'deleted') throw new ShardDeletedError();
   const forwarding = forwardingIn(response);

@@ -36,7 +36,7 @@ export async function boundedGet(
     if (!(error instanceof ResponseTooLargeError)) throw error;
     const { release } = await isolateMemory.reserve(COPIES * error.bytes, { kind: 'read' });
     // The first read already holds the lock on the key.
-    return await read(consistency.type === 'turn' ? { type: 'leader' } : consistency).finally(release);
+    return await read(consistency.type === 'lock' ? { type: 'leader' } : consistency).finally(release);
   } finally {
     if (slot >= 0) slotsTakenUntil[slot] = 0;
   }

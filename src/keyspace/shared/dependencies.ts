@@ -1,13 +1,13 @@
 import { sleep } from '../../util/delay.ts';
 
 /** What the client takes from its surroundings, so that tests may replace it. */
-export interface Surroundings {
+export interface Dependencies {
   now(): number;
   random(): number;
   sleep(ms: number): Promise<void>;
 }
 
-export const WORKER: Surroundings = {
+export const RUNTIME: Dependencies = {
   now: () => Date.now(),
   random: () => Math.random(),
   sleep,

@@ -64,8 +64,8 @@ export class FanOut implements ResponseSink {
 
   #read(message: Buffer): void {
     for (const frame of decodeFanOut(message)) {
-      if (frame.type === 'join') this.#answer(frame.answer).join(frame.after);
-      else if (frame.type === 'end') this.#answers.get(frame.answer)?.shareEnded();
+      if (frame.type === 'join') this.#answer(frame.response).join(frame.after);
+      else if (frame.type === 'end') this.#answers.get(frame.response)?.shareEnded();
       else for (const answer of frame.answers) this.#answers.get(answer)?.share(frame.parts[0] as Buffer);
     }
   }

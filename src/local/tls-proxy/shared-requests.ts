@@ -1,8 +1,8 @@
 import { WebSocket } from 'ws';
 import { FrameSender } from '../../protocol/frames.ts';
 import {
-  type AnswerFrame,
-  readAnswers,
+  type ResponseFrame,
+  readResponses,
   type SharedRequestsOffer,
   sendRequest,
 } from '../../protocol/shared-requests.ts';
@@ -88,7 +88,7 @@ class Connection {
     // Requests that come in one turn of the event loop share a message.
     this.#requests = new FrameSender(socket, setImmediate);
     socket.on('message', (message: Buffer) => {
-      for (const frame of readAnswers(message)) this.#read(frame);
+      for (const frame of readResponses(message)) this.#read(frame);
       this.#closeIfDone();
     });
   }
@@ -142,7 +142,7 @@ class Connection {
     if (this.#retired && this.#sinks.size === 0) this.#socket.close();
   }
 
-  #read(frame: AnswerFrame): void {
+  #read(frame: ResponseFrame): void {
     const sink = this.#sinks.get(frame.id);
     if (sink === undefined) return;
     if (frame.type !== 'failed' && !frame.last) {
@@ -158,7 +158,7 @@ class Connection {
     sink.end();
   }
 
-  #pass(frame: Exclude<AnswerFrame, { type: 'failed' }>, sink: ResponseSink): void {
+  #pass(frame: Exclude<ResponseFrame, { type: 'failed' }>, sink: ResponseSink): void {
     if (frame.type === 'head') {
       const { status, lines } = frame;
       const fields = (lines as Buffer)

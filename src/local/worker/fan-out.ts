@@ -76,7 +76,7 @@ export class FanOut {
 
   /** From here on an answer comes over this stream, after so many bytes of its own. */
   join(answer: number, after: number): void {
-    this.#joining.push({ type: 'join', answer, after });
+    this.#joining.push({ type: 'join', response: answer, after });
   }
 
   /**
@@ -96,7 +96,7 @@ export class FanOut {
   }
 
   end(answer: number): void {
-    if (this.#writer !== undefined) this.#add({ type: 'end', answer });
+    if (this.#writer !== undefined) this.#add({ type: 'end', response: answer });
   }
 
   #add(frame: FanOutFrame): number {

@@ -2,11 +2,11 @@ import type { ClientHeaders, ClientRequest } from '../../apiserver/request/clien
 import { WholeResponse } from '../../apiserver/request/whole-response.ts';
 import { FrameSender } from '../../protocol/frames.ts';
 import {
-  type AnswerFrame,
   type RequestFrame,
+  type ResponseFrame,
   readRequests,
   type SharedRequestsOffer,
-  sendAnswer,
+  sendResponse,
 } from '../../protocol/shared-requests.ts';
 
 const NOTHING = new Uint8Array();
@@ -28,7 +28,7 @@ export function serveSharedRequests(
   const answers = new FrameSender(socket);
   const exchanges = new Map<number, Exchange>();
   const certificates = new Map<string, ClientRequest['cf']>();
-  const send = (frame: AnswerFrame) => sendAnswer(answers, frame);
+  const send = (frame: ResponseFrame) => sendResponse(answers, frame);
 
   const answer = async ({ id, head, body }: Extract<RequestFrame, { type: 'request' }>) => {
     const exchange = new Exchange();
@@ -80,7 +80,7 @@ class Exchange {
   }
 
   /** Sends an answer: at once where its body is at hand, else as it comes and the client takes it. */
-  async answer(id: number, response: Response, send: (frame: AnswerFrame) => void): Promise<void> {
+  async answer(id: number, response: Response, send: (frame: ResponseFrame) => void): Promise<void> {
     const { status, body } = response;
     const whole = response instanceof WholeResponse ? response.whole : body === null ? NOTHING : undefined;
     const lines = encoder.encode(linesOf(response, whole));

@@ -5,7 +5,7 @@
 import { ShardMembers } from '../../keyspace/admin/members.ts';
 import { sweepReplicas } from '../../keyspace/admin/sweep.ts';
 import { shardRoute } from '../../keyspace/routing/tenant-routes.ts';
-import { WORKER } from '../../keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../keyspace/shared/dependencies.ts';
 import type { Members } from '../../protocol/members.ts';
 import type { ClusterRun, StepResult } from '../operations.ts';
 import { replaceReplicas } from '../placement/step.ts';
@@ -21,7 +21,7 @@ export interface Eraser {
 
 export function eraserOf(managed: ClusterRun): Eraser {
   const route = shardRoute(managed.deployment.env, managed.tenant.ref);
-  const members = (): Promise<Members> => new ShardMembers(route, WORKER).show(WORKER.now() + LEADER_WAIT_MS);
+  const members = (): Promise<Members> => new ShardMembers(route, RUNTIME).show(RUNTIME.now() + LEADER_WAIT_MS);
   return {
     members,
     async sweep(logIndex) {

@@ -9,7 +9,7 @@ import { isSamePlacement, ShardMove } from '../../keyspace/admin/move.ts';
 import { PurgeError } from '../../keyspace/routing/purge.ts';
 import { TenantMemory } from '../../keyspace/routing/tenant-memory.ts';
 import { routeOf, type ShardRef } from '../../keyspace/routing/tenant-routes.ts';
-import { WORKER } from '../../keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../keyspace/shared/dependencies.ts';
 import { MAIN, type ShardSpec } from '../../keyspace/shared/shards.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { firstLayout, type Layout } from '../../protocol/layout.ts';
@@ -111,7 +111,7 @@ async function shardsOf({ deployment, tenant, run }: ClusterRun): Promise<Groups
     ...EXISTING,
   };
   const open = (side?: ShardSpec): ShardMove =>
-    new ShardMove(routeOf(deployment.env, sharded, side?.name ?? MAIN)!, WORKER, {
+    new ShardMove(routeOf(deployment.env, sharded, side?.name ?? MAIN)!, RUNTIME, {
       run: { fence: run, main: tenant.keyspace() },
       onAdded: () => deployment.keep(recordCopy({ deployment, tenant }, side)),
     });
@@ -122,7 +122,7 @@ async function shardsOf({ deployment, tenant, run }: ClusterRun): Promise<Groups
 async function move(managed: ClusterRun, placement: Placement, upToId: number): Promise<StepResult> {
   const blocked = await beginOperation(managed, 'move');
   if (blocked !== undefined) return blocked;
-  const deadline = WORKER.now() + WORK_MS;
+  const deadline = RUNTIME.now() + WORK_MS;
   const first = managed.tenant.ref.placement;
   const { main, others } = await shardsOf(managed);
   const obstacles: string[] = [];

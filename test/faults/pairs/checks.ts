@@ -92,8 +92,8 @@ const CHECKS = {
     const tenant = (await site.deployment.find(subject.name))!;
     const ids = (await tenant.settings())?.encryption?.keys.map(({ id }) => id);
     yield* differing('the data keys', ids, [keyVersion]);
-    const { Client, shardRoute, WORKER } = site.modules;
-    const raw = new Client(shardRoute(site.deployment.env, tenant.ref), WORKER);
+    const { Client, shardRoute, RUNTIME } = site.modules;
+    const raw = new Client(shardRoute(site.deployment.env, tenant.ref), RUNTIME);
     const { records } = await raw.list({
       prefix: '/registry/secrets/',
       limit: 0,

@@ -34,6 +34,7 @@ const read = (url: string): string => readFileSync(fileURLToPath(url), 'utf8');
 /** Where 0.3.0 has what the entry imports. */
 const BEFORE_FOLDERS: [today: string, released: string][] = [
   ['src/management/', 'src/apiserver/management/'],
+  ['{ RUNTIME }', '{ WORKER as RUNTIME }'],
   ['keyspace/shared/dependencies', 'keyspace/surroundings'],
   ['keyspace/client/', 'keyspace/'],
   ['keyspace/routing/', 'keyspace/'],
@@ -41,7 +42,7 @@ const BEFORE_FOLDERS: [today: string, released: string][] = [
 
 function entryFor(root: string): string {
   const text = read(CHECKOUT + ENTRY);
-  if (existsSync(new URL('src/management', root))) return text;
+  if (existsSync(fileURLToPath(`${root}src/management`))) return text;
   return BEFORE_FOLDERS.reduce((result, [today, released]) => result.replaceAll(today, released), text);
 }
 

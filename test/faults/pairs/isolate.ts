@@ -7,7 +7,7 @@ export { errorResponse, Router } from '../../../src/deployment/router.ts';
 export { Client } from '../../../src/keyspace/client/client.ts';
 export { keyspaceClient } from '../../../src/keyspace/connect.ts';
 export { shardRoute } from '../../../src/keyspace/routing/tenant-routes.ts';
-export { WORKER } from '../../../src/keyspace/shared/dependencies.ts';
+export { RUNTIME } from '../../../src/keyspace/shared/dependencies.ts';
 export { readCluster } from '../../../src/management/lifecycle/objects.ts';
 export { reconcileHere } from '../../../src/management/lifecycle/reconcile.ts';
 export { isStopOnly, tenantUidFor } from '../../../src/management/lifecycle/run-target.ts';

@@ -67,10 +67,10 @@ const ACTIONS: Weighted<(client: SimulatedClient) => Promise<unknown>> = [
   ['put', 12, (client) => client.put()],
   ['create', 10, (client) => client.create()],
   ['update', 12, (client) => client.update({ type: 'linearizable' })],
-  ['update in turn', 4, (client) => client.update({ type: 'turn' })],
-  ['update from the cache', 4, (client) => client.update({ type: 'leader', remembered: true })],
-  ['update of a hot key', 6, (client) => client.update({ type: 'turn', remembered: true }, HOT_KEY)],
-  ['update from a nearby replica', 3, (client) => client.update({ type: 'turn', remembered: 'unlessNearby' })],
+  ['update in turn', 4, (client) => client.update({ type: 'lock' })],
+  ['update from the cache', 4, (client) => client.update({ type: 'leader', cached: true })],
+  ['update of a hot key', 6, (client) => client.update({ type: 'lock', cached: true }, HOT_KEY)],
+  ['update from a nearby replica', 3, (client) => client.update({ type: 'lock', cached: 'unlessNearby' })],
   ['put on a nearby read', 6, (client) => client.putOnNearbyRead()],
   ['delete', 9, (client) => client.remove()],
   ['batch', 8, (client) => client.batch()],
@@ -194,7 +194,7 @@ export class SimulatedClient {
     if (record === undefined) return view.replicas.unlock();
     if (found?.revision === 0 && record.revision < UNCOMMITTED) {
       this.world.count('isolate: record from the cache');
-      this.#record.remembered.push({ key, ...record });
+      this.#record.cached.push({ key, ...record });
     }
     // Admission takes time, during which others queue for their turns.
     if (key === HOT_KEY) await this.sleep(this.world.between(0, 5));

@@ -30,7 +30,7 @@ export class History {
   /** The value that each update was decided on, by the value that it writes. */
   readonly decidedOn = new Map<string, string>();
   /** Records that came from an isolate's cache. They may be stale, but must have been committed. */
-  readonly remembered: (Shown & { key: string })[] = [];
+  readonly cached: (Shown & { key: string })[] = [];
   /** What a write had read nearby, and when it was sent, by the value that it writes. */
   readonly preconditions = new Map<string, { key: string; revision: number; start: number }>();
   /** Requests to the keyspace; the run ends when there were enough. */
@@ -48,7 +48,7 @@ export class History {
       ...answersAgree(operations, truth).map((fault) => `answers: ${fault}`),
       ...this.#lostUpdates(truth),
       ...this.#staleReads(truth),
-      ...this.remembered
+      ...this.cached
         .filter(({ key, value, revision }) => truth.at(revision)?.key !== key || truth.at(revision)?.value !== value)
         .map(({ key, value, revision }) => `cache: ${key} never was ${value} at ${revision}`),
       ...revisionsRise(operations).map((fault) => `revisions: ${fault}`),

@@ -1,7 +1,7 @@
 import { Client } from '../../../src/keyspace/client/client.ts';
 import { keyspaceClient } from '../../../src/keyspace/connect.ts';
 import type { Route } from '../../../src/keyspace/routing/route.ts';
-import { WORKER } from '../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../src/keyspace/shared/dependencies.ts';
 import type { KeyspaceView } from '../../../src/keyspace/shared/view.ts';
 import { partsOf } from '../../../src/keyspace/shared/view.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
@@ -47,7 +47,7 @@ export class Isolate implements Place {
   misdirected(): Store {
     this.#stale ??= newRoute(this.#env, this.#shard, this.#keep);
     this.#stale.memory.leader = this.#world.pick(this.#stale.members);
-    return new Client(this.#stale, WORKER);
+    return new Client(this.#stale, RUNTIME);
   }
 
   /** Further requests go to a new isolate, which knows nothing. Those under way end in the old one. */

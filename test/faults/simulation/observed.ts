@@ -42,8 +42,8 @@ export class Driver extends RealDriver {
     super({ ...host, ...witness.special() }, ...others);
     this.#witness = witness;
     witness.created(this);
-    const confirm = this.reading.linearizable.bind(this.reading);
-    this.reading.linearizable = async () => {
+    const confirm = this.readBarrier.linearizable.bind(this.readBarrier);
+    this.readBarrier.linearizable = async () => {
       const served = witness.reading();
       await confirm();
       served(this.state.scalars.applied);

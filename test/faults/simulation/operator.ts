@@ -2,7 +2,7 @@ import { LayoutStore } from '../../../src/keyspace/admin/layout-store.ts';
 import { MembershipError, ShardMembers } from '../../../src/keyspace/admin/members.ts';
 import { ShardMove } from '../../../src/keyspace/admin/move.ts';
 import { Client } from '../../../src/keyspace/client/client.ts';
-import { WORKER } from '../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../src/keyspace/shared/dependencies.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
 import { OutcomeUnknownError, OverloadedError, UnavailableError } from '../../../src/protocol/keyspace.ts';
 import type { Members } from '../../../src/protocol/members.ts';
@@ -91,7 +91,7 @@ export class Operator implements Place {
     const targets = Array.from({ length: world.pick([1, 1, 2, 3]) }, target);
     this.#begin('move', async () => {
       let members: Members | undefined;
-      for (; members === undefined; await WORKER.sleep(PAUSE_MS)) {
+      for (; members === undefined; await RUNTIME.sleep(PAUSE_MS)) {
         members = await this.#advance(targets[0]!).catch(toBeRepeated);
         if (members === undefined && targets.length > 1 && world.chance(0.3)) targets.shift();
       }
@@ -119,7 +119,7 @@ export class Operator implements Place {
   /** One run of the controller. Returns the members once the move has ended. */
   async #advance(placement: Placement): Promise<Members | undefined> {
     const [world, shard] = [this.#world, this.#shard];
-    const move = new ShardMove(newRoute(this.#env, shard), WORKER);
+    const move = new ShardMove(newRoute(this.#env, shard), RUNTIME);
     await move.begin({ replicas: shard.founders.length, locations: FIRST_LOCATIONS } as Placement, placement);
     const { members, pending } = await move.advance(world.clock() + world.pick([0, 2_000, 2_000]));
     world.tell(() => `operator: to ${JSON.stringify(placement)} with ${members.voters}: ${pending ?? 'done'}`);
@@ -130,7 +130,7 @@ export class Operator implements Place {
   }
 
   async #replace(old: ReplicaObject): Promise<void> {
-    for (; ; await WORKER.sleep(PAUSE_MS)) {
+    for (; ; await RUNTIME.sleep(PAUSE_MS)) {
       const step = await this.#members().replace(old.id, this.#deadline()).catch(toBeRepeated);
       if (step === undefined) continue;
       this.#world.tell(() => `operator: ${step.id} for ${old.id}: ${step.phase}`);
@@ -160,7 +160,7 @@ export class Operator implements Place {
 
   #members(): ShardMembers {
     const route = newRoute(this.#env, this.#shard);
-    return new ShardMembers(route, WORKER, new LayoutStore(new Client(route, WORKER)));
+    return new ShardMembers(route, RUNTIME, new LayoutStore(new Client(route, RUNTIME)));
   }
 
   #deadline(): number {

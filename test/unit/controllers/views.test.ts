@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { keyOf } from '../../../src/apiserver/resources/keys.ts';
-import { Cluster, core, type Filter } from '../../../src/controllers/runtime/client.ts';
+import { ControllerClient, core, type Filter } from '../../../src/controllers/runtime/client.ts';
 import type { RunConnection } from '../../../src/controllers/runtime/run.ts';
 import { StepMeter } from '../../../src/controllers/runtime/step-meter.ts';
 import { ViewCache } from '../../../src/controllers/runtime/view-cache.ts';
@@ -52,14 +52,14 @@ class Rig {
   }
 
   /** A reader that shares the cache. */
-  reader(pause = async (): Promise<void> => undefined): Cluster {
+  reader(pause = async (): Promise<void> => undefined): ControllerClient {
     const list = async (request: ListRequest) => {
       const page = await this.keyspace.list(this.edit(request));
       this.records += page.records.filter(({ value }) => value.length > 0).length;
       this.keys += page.records.length + (page.removed?.length ?? 0);
       return page;
     };
-    return new Cluster(
+    return new ControllerClient(
       {
         now: () => new Date(),
         keyspace: { list },
@@ -80,7 +80,7 @@ class Rig {
   /** Without any view. */
   async everything(filter: Filter): Promise<[string, string | undefined][]> {
     const all: [string, string | undefined][] = [];
-    const cluster = new Cluster(
+    const cluster = new ControllerClient(
       { now: () => new Date(), keyspace: this.keyspace } as unknown as RunConnection,
       async () => undefined,
     );

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { Cluster } from '../../../src/controllers/runtime/client.ts';
+import { ControllerClient } from '../../../src/controllers/runtime/client.ts';
 import { burstOf, tooManyPods } from '../../../src/controllers/workloads/pods.ts';
 import { planStatefulSet } from '../../../src/controllers/workloads/sets/stateful-plan.ts';
 import type { JsonObject } from '../../../src/machinery/api/object.ts';
@@ -192,8 +192,11 @@ test('one run plans a bounded amount, whatever the workload asks for', () => {
   expect(finished(planStatefulSet(observed)).flatMap(({ required, pod }) => [...required, pod])).toHaveLength(2 * 501);
   expect(burstOf(workload('big', HUGE, { padding: 'x'.repeat(1 << 20) }) as never)).toBe(8);
   const refusal = (limits: object | undefined, pods: number): string | undefined =>
-    tooManyPods(new Cluster({ config: { limits }, now: () => new Date() } as never, async () => undefined), 'c', pods)
-      ?.reason;
+    tooManyPods(
+      new ControllerClient({ config: { limits }, now: () => new Date() } as never, async () => undefined),
+      'c',
+      pods,
+    )?.reason;
   const limits = { controllerWritesPerHour: 5_000 };
   expect([refusal(limits, 9_999), refusal(limits, 10_000), refusal(undefined, 10_000)]).toEqual([
     undefined,

@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { IdentityStore } from '../../../durable-objects/replica/sql/identity.ts';
 import { firstRow, type Sql } from '../../../durable-objects/replica/sql/sql.ts';
-import { type FoundingStep, found } from '../../../src/keyspace/routing/bootstrap.ts';
-import type { JoinAnswer } from '../../../src/protocol/join.ts';
+import { type BootstrapStep, bootstrapGroup } from '../../../src/keyspace/routing/bootstrap.ts';
+import type { JoinResponse } from '../../../src/protocol/join.ts';
 import { emptySql, migrateAll } from '../../support/sqlite.ts';
 
 const MEMBERS = [1, 2, 3];
@@ -27,7 +27,7 @@ class Disks {
     this.#disks.delete(id);
   }
 
-  ask(id: number, step: FoundingStep): JoinAnswer {
+  ask(id: number, step: BootstrapStep): JoinResponse {
     const sql = this.get(id);
     const request = { ...step, tenant: 't', shard: 'main', id };
     const answer = new IdentityStore(sql).join(
@@ -44,46 +44,49 @@ class Disks {
 describe('the first members of a group', () => {
   it('start once all have agreed to each other', async () => {
     const disks = new Disks();
-    expect(await found(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+    expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
     expect(MEMBERS.map((id) => new IdentityStore(disks.get(id)).read()?.state)).toEqual(Array(3).fill('started'));
-    expect(await found(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+    expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
     expect(disks.started).toHaveLength(3);
   });
 
   it('need three round trips if they are known to be new, and one call to the first', async () => {
     const disks = new Disks();
     const steps: string[] = [];
-    const ask = async (id: number, step: FoundingStep) => {
+    const ask = async (id: number, step: BootstrapStep) => {
       if (id === 3) steps.push(step.step);
       return disks.ask(id, step);
     };
-    expect([await found(MEMBERS, ask, 'new'), steps]).toEqual([{ type: 'founded' }, ['prepare', 'adopt', 'start']]);
+    expect([await bootstrapGroup(MEMBERS, ask, 'new'), steps]).toEqual([
+      { type: 'founded' },
+      ['prepare', 'adopt', 'start'],
+    ]);
     disks.lose(3);
-    expect(await found(MEMBERS, ask, 'new')).toEqual({ type: 'lost', ids: [3] });
+    expect(await bootstrapGroup(MEMBERS, ask, 'new')).toEqual({ type: 'lost', ids: [3] });
     expect(disks.started).toHaveLength(3);
   });
 
   it('do not start while one of them cannot be reached', async () => {
     const disks = new Disks();
-    const ask = async (id: number, step: FoundingStep) => {
+    const ask = async (id: number, step: BootstrapStep) => {
       if (id === 3) throw new Error('not there');
       return disks.ask(id, step);
     };
-    expect(await found(MEMBERS, ask)).toEqual({ type: 'unreachable' });
+    expect(await bootstrapGroup(MEMBERS, ask)).toEqual({ type: 'unreachable' });
     expect(disks.started).toEqual([]);
   });
 
   it('stay out with a new disk, on which nothing is written', async () => {
     const disks = new Disks();
-    await found(MEMBERS, async (id, step) => disks.ask(id, step));
+    await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step));
     disks.lose(2);
-    expect(await found(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'lost', ids: [2] });
+    expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'lost', ids: [2] });
     expect(firstRow(disks.get(2), 'SELECT name FROM sqlite_master')).toBeUndefined();
   });
 
   it('are not asked to start again once the group has gone on without one of them', async () => {
     const disks = new Disks();
-    await found(MEMBERS, async (id, step) => disks.ask(id, step));
+    await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step));
     const store = new IdentityStore(disks.get(2));
     const { token } = store.read()!;
     const named = { tenant: 't', shard: 'main', id: 2 };
@@ -92,19 +95,19 @@ describe('the first members of a group', () => {
       () => undefined,
       () => '',
     );
-    expect(await found(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'outdated' });
+    expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'outdated' });
   });
 
   it('go on where a broken-off attempt ended', async () => {
     for (let broken = 0; broken < 12; broken++) {
       const disks = new Disks();
       let steps = 0;
-      const breaking = async (id: number, step: FoundingStep) => {
+      const breaking = async (id: number, step: BootstrapStep) => {
         if (steps++ >= broken) throw new Error('the Worker is gone');
         return disks.ask(id, step);
       };
-      expect((await found(MEMBERS, breaking)).type).toBe('unreachable');
-      expect(await found(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+      expect((await bootstrapGroup(MEMBERS, breaking)).type).toBe('unreachable');
+      expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
     }
   });
 
@@ -113,13 +116,13 @@ describe('the first members of a group', () => {
       for (let broken = 0; broken < 13; broken++) {
         const disks = new Disks();
         let steps = 0;
-        const breaking = async (id: number, step: FoundingStep) => {
+        const breaking = async (id: number, step: BootstrapStep) => {
           if (steps++ >= broken) throw new Error('the Worker is gone');
           return disks.ask(id, step);
         };
-        await found(MEMBERS, breaking);
+        await bootstrapGroup(MEMBERS, breaking);
         disks.lose(lost);
-        await found(MEMBERS, async (id, step) => disks.ask(id, step));
+        await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step));
         const started = MEMBERS.filter((id) => new IdentityStore(disks.get(id)).read()?.state === 'started');
         expect(started.length).toBeGreaterThanOrEqual(2);
       }
@@ -141,12 +144,12 @@ describe('the first members of a group', () => {
       fc.asyncProperty(fc.array(event, { minLength: 60, maxLength: 200 }), async (events) => {
         const disks = new Disks();
         const underWay: (() => void)[] = [];
-        const ask = (id: number, step: FoundingStep) =>
-          new Promise<JoinAnswer>((resolve) => {
+        const ask = (id: number, step: BootstrapStep) =>
+          new Promise<JoinResponse>((resolve) => {
             underWay.push(() => resolve(disks.ask(id, step)));
           });
         for (const event of events) {
-          if (event.type === 'found') void found(MEMBERS, ask, event.isNew ? 'new' : undefined);
+          if (event.type === 'found') void bootstrapGroup(MEMBERS, ask, event.isNew ? 'new' : undefined);
           else if (event.type === 'lose') disks.lose(event.id);
           else if (underWay.length > 0) {
             const [deliver] = underWay.splice(event.at % underWay.length, 1);
@@ -178,6 +181,6 @@ it('members that hold two lists, because a disk was lost between two attempts, s
   adopt(1, second);
   adopt(2, first);
   adopt(3, second);
-  expect(await found(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+  expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
   expect(MEMBERS.map((id) => disks.ask(id, { step: 'peek' })?.founders)).toEqual(Array(3).fill(second));
 });

@@ -7,14 +7,14 @@ async function readConcurrently(readers: number, bytes: number) {
   const seen = { calls: 0, locks: 0, inFlight: 0, mostInFlight: 0 };
   const read: Parameters<typeof boundedGet>[1] = async ({ type }, maxBytes = Infinity) => {
     seen.calls++;
-    if (type === 'turn') seen.locks++;
+    if (type === 'lock') seen.locks++;
     if (bytes > maxBytes) throw new ResponseTooLargeError(bytes);
     seen.mostInFlight = Math.max(seen.mostInFlight, ++seen.inFlight);
     await nextTask();
     seen.inFlight--;
     return { records: [], revision: 1, policyRevision: 1 };
   };
-  await Promise.all(Array.from({ length: readers }, () => boundedGet({ type: 'turn' }, read)));
+  await Promise.all(Array.from({ length: readers }, () => boundedGet({ type: 'lock' }, read)));
   return seen;
 }
 

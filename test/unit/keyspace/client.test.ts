@@ -12,7 +12,7 @@ import {
   TooLargeError,
   UnavailableError,
 } from '../../../src/protocol/keyspace.ts';
-import { encodeFailure, encodeGetAnswer, encodeProposeAnswer } from '../../../src/protocol/messages.ts';
+import { encodeFailure, encodeGetResponse, encodeProposeResponse } from '../../../src/protocol/messages.ts';
 
 type Reply = (operation: string, body: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 
@@ -65,9 +65,9 @@ function clientOf(replicas: Record<number, Reply>) {
 }
 
 const down: Reply = () => Promise.reject(new Error('connection refused'));
-const found: Reply = () => encodeGetAnswer(2, 7, 3, []);
+const found: Reply = () => encodeGetResponse(2, 7, 3, []);
 const done: Reply = () =>
-  encodeProposeAnswer(2, { policy: 3, outcome: { type: 'done', revisions: [8], previous: [undefined] } });
+  encodeProposeResponse(2, { policy: 3, outcome: { type: 'done', revisions: [8], previous: [undefined] } });
 const follows = (leader: number): Reply => {
   return () => encodeFailure('notLeader', leader);
 };
@@ -154,7 +154,7 @@ describe('keyspace client', () => {
 
   it('takes the time of the log when its own clock is far off, and says so when an attempt may have counted', async () => {
     const time = 9_000_000;
-    const expired: Reply = () => encodeProposeAnswer(1, { policy: 3, outcome: { type: 'expired', time } });
+    const expired: Reply = () => encodeProposeResponse(1, { policy: 3, outcome: { type: 'expired', time } });
     let asked = 0;
     const late: Reply = (...call) => (asked++ === 0 ? expired : done)(...call);
     const { client, bodies } = clientOf({ 1: late, 2: down, 3: down });

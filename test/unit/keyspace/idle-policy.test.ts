@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { idlePolicyRevision } from '../../../src/keyspace/routing/passive.ts';
 import type { Route } from '../../../src/keyspace/routing/route.ts';
-import { answerWriter, encodeFailure } from '../../../src/protocol/messages.ts';
+import { encodeFailure, responseWriter } from '../../../src/protocol/messages.ts';
 import type { Standing } from '../../../src/protocol/recovery.ts';
 
 const IDLE = { applied: 9, lastIndex: 9, voters: [1, 2, 3], votersOutgoing: [], policyRevision: 7 };
@@ -11,7 +11,7 @@ const DOWN = undefined;
 const responseOf = (standing: Partial<Standing> | undefined): Uint8Array =>
   standing === undefined
     ? encodeFailure('unavailable', 0)
-    : answerWriter(1)
+    : responseWriter(1)
         .raw(new TextEncoder().encode(JSON.stringify({ ...IDLE, ...standing })))
         .finish();
 

@@ -1,6 +1,6 @@
 import fc, { type Scheduler } from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { InTurn, type Lines, type Platform } from '../../../src/keyspace/layers/key-locking.ts';
+import { KeyLocking, type Platform, type WriteQueues } from '../../../src/keyspace/layers/key-locking.ts';
 import { type Batch, type Keyspace, OutcomeUnknownError, type ProposeResult } from '../../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
@@ -21,7 +21,7 @@ type Fault = 'none' | 'lostBefore' | 'lostAfter' | 'policyMoved';
 /** One record in a shard whose answers come in the scheduler's order, with a fault for each proposal in turn. */
 class Shard {
   readonly memory = memoryKeyspace();
-  readonly lines: Lines = new Map();
+  readonly lines: WriteQueues = new Map();
   /** What was committed, by revision. */
   readonly history = new Map<number, string[]>();
   proposals = 0;
@@ -41,7 +41,7 @@ class Shard {
     await this.#commit({ conditions: [], operations: [put(['start'])] });
   }
 
-  client(): InTurn {
+  client(): KeyLocking {
     const platform: Platform = {
       keep: (work) => void work.catch(() => undefined),
       timeout: (ms, callback) => {
@@ -60,11 +60,11 @@ class Shard {
       ...this.memory,
       get: async (keys, consistency) => {
         await this.#scheduler.schedule(Promise.resolve(), 'get');
-        return this.memory.get(keys, consistency.type === 'turn' ? { type: 'leader' } : consistency);
+        return this.memory.get(keys, consistency.type === 'lock' ? { type: 'leader' } : consistency);
       },
       propose: (batch) => this.#propose(batch),
     };
-    return new InTurn(inner, this.lines, platform);
+    return new KeyLocking(inner, this.lines, platform);
   }
 
   /** Changes the record with a version of its own, past all lines. */
@@ -97,9 +97,9 @@ class Shard {
 }
 
 /** Adds a word as a change without a version does; gives the revision that did, undefined when the outcome is unknown. */
-async function add(client: InTurn, word: string): Promise<number | undefined> {
+async function add(client: KeyLocking, word: string): Promise<number | undefined> {
   for (;;) {
-    const record = (await client.get([KEY], { type: 'turn' })).records[0]!;
+    const record = (await client.get([KEY], { type: 'lock' })).records[0]!;
     const conditions = [{ type: 'revision' as const, key: KEY, revision: record.modRevision }];
     const batch: Batch = { conditions, operations: [put([...wordsOf(record.value), word])] };
     try {

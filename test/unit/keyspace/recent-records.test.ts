@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RecentRecords, Remembering } from '../../../src/keyspace/layers/recent-records.ts';
+import { CachingKeyspace, RecentRecords } from '../../../src/keyspace/layers/recent-records.ts';
 import type { Batch, Keyspace } from '../../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
@@ -32,7 +32,7 @@ function isolate(shard: Keyspace, now: () => number, loses: () => boolean = () =
     list: (request) => shard.list(request),
     watch: (request, signal) => shard.watch(request, signal),
   };
-  return Object.assign(new Remembering(inner, new RecentRecords(), now), { counted });
+  return Object.assign(new CachingKeyspace(inner, new RecentRecords(), now), { counted });
 }
 
 type Isolate = ReturnType<typeof isolate>;
@@ -40,7 +40,7 @@ type Isolate = ReturnType<typeof isolate>;
 /** Adds a letter to a record, deciding on what the isolate remembers; how often it had to try. */
 async function append(keyspace: Isolate, key: string, letter: string): Promise<number> {
   for (let tries = 1; ; tries++) {
-    const record = (await keyspace.get([key], { type: 'leader', remembered: true })).records[0];
+    const record = (await keyspace.get([key], { type: 'leader', cached: true })).records[0];
     const batch: Batch = {
       conditions: [record ? { type: 'revision', key, revision: record.modRevision } : { type: 'absent', key }],
       operations: [put(key, (record ? textOf(record) : '') + letter)],

@@ -10,16 +10,16 @@ import {
 } from '../../../src/protocol/commands.ts';
 import type { Condition, Operation, RecordMeta, Requirement, WorkItem } from '../../../src/protocol/keyspace.ts';
 import {
-  decodeAnswer,
-  decodeGetAnswer,
+  decodeGetResponse,
   decodeList,
-  decodeListAnswer,
-  decodeProposeAnswer,
+  decodeListResponse,
+  decodeProposeResponse,
+  decodeResponse,
   encodeFailure,
-  encodeGetAnswer,
+  encodeGetResponse,
   encodeList,
-  encodeListAnswer,
-  encodeProposeAnswer,
+  encodeListResponse,
+  encodeProposeResponse,
 } from '../../../src/protocol/messages.ts';
 import { bareRecord, decodeRecord, encodeBody, stampRecord } from '../../../src/protocol/records.ts';
 import { decodeFrame, decodeSpec, encodeEvents, encodeSpec } from '../../../src/protocol/watch.ts';
@@ -149,27 +149,27 @@ describe('binary codec', () => {
     fc.assert(
       fc.property(fc.array(fc.option(record)), revision, revision, fc.nat(), (some, now, policy, leader) => {
         const records = some.map((bytes) => bytes ?? undefined);
-        const got = decodeAnswer(encodeGetAnswer(leader, now, policy, records));
+        const got = decodeResponse(encodeGetResponse(leader, now, policy, records));
         expect(got).toMatchObject({ status: 'ok', leader });
-        const result = decodeGetAnswer(got.payload);
+        const result = decodeGetResponse(got.payload);
         expect(result).toMatchObject({ revision: now, policyRevision: policy });
         expect(result.records.map((found) => found?.key)).toEqual(
           records.map((bytes) => bytes && decodeRecord(bytes).key),
         );
         const done = { type: 'done' as const, revisions: records.map((_, i) => i), previous: records };
-        const proposed = decodeProposeAnswer(
-          decodeAnswer(encodeProposeAnswer(leader, { policy, outcome: done })).payload,
+        const proposed = decodeProposeResponse(
+          decodeResponse(encodeProposeResponse(leader, { policy, outcome: done })).payload,
         );
         expect(proposed).toMatchObject({ ok: true, revisions: done.revisions, policyRevision: policy });
         const page = { records: records.filter((bytes) => bytes !== undefined), more: true, remaining: 7 };
-        const listed = decodeListAnswer(decodeAnswer(encodeListAnswer(leader, now, policy, page)).payload);
+        const listed = decodeListResponse(decodeResponse(encodeListResponse(leader, now, policy, page)).payload);
         expect(listed).toMatchObject({ more: true, remaining: 7, revision: now });
         expect(listed.records.length).toBe(page.records.length);
-        const same = decodeListAnswer(decodeAnswer(encodeListAnswer(leader, now, policy, undefined)).payload);
+        const same = decodeListResponse(decodeResponse(encodeListResponse(leader, now, policy, undefined)).payload);
         expect(same).toMatchObject({ unchanged: true, revision: now, policyRevision: policy });
       }),
     );
-    expect(decodeAnswer(encodeFailure('compacted', 2, 9))).toMatchObject({
+    expect(decodeResponse(encodeFailure('compacted', 2, 9))).toMatchObject({
       status: 'compacted',
       leader: 2,
       revision: 9,

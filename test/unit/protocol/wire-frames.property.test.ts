@@ -20,32 +20,32 @@ const selector: Selector = { labels: [{ op: 'gt', key, value: 1 }], fields: [{ o
 const consistency = { type: 'exact', revision: 300 } as const;
 const batch: Batch = { conditions: [{ type: 'absent', key }], operations: [{ type: 'put', key, value, meta }] };
 const proposal = commands.encodeProposal(new Uint8Array(commands.PROPOSAL_ID_LENGTH), batch, 5);
-const payload = (response: Uint8Array): Uint8Array => messages.decodeAnswer(response).payload;
+const payload = (response: Uint8Array): Uint8Array => messages.decodeResponse(response).payload;
 
 const FORMATS: [decode: (bytes: Uint8Array) => unknown, valid: Uint8Array][] = [
   [metaOf, record],
   [commands.decodeCommand, commands.encodeEntry(commands.KIND.batch, 1, proposal)],
-  [messages.decodeAnswer, messages.encodeFailure('compacted', 1, 9)],
+  [messages.decodeResponse, messages.encodeFailure('compacted', 1, 9)],
   [messages.decodeGet, messages.encodeGet({ keys: [key], consistency })],
   [messages.decodeList, messages.encodeList({ prefix: key, selector, limit: 5, consistency })],
-  [messages.decodeGetAnswer, payload(messages.encodeGetAnswer(1, 2, 3, [record, undefined]))],
+  [messages.decodeGetResponse, payload(messages.encodeGetResponse(1, 2, 3, [record, undefined]))],
   [
-    messages.decodeListAnswer,
-    payload(messages.encodeListAnswer(1, 2, 3, { records: [record], more: true, remaining: 1 })),
+    messages.decodeListResponse,
+    payload(messages.encodeListResponse(1, 2, 3, { records: [record], more: true, remaining: 1 })),
   ],
   [
-    messages.decodePolicyAnswer,
-    payload(messages.encodePolicyAnswer(1, { revision: 2, more: false, changed: new Map([[key, record]]) })),
+    messages.decodePolicyResponse,
+    payload(messages.encodePolicyResponse(1, { revision: 2, more: false, changed: new Map([[key, record]]) })),
   ],
   [
-    messages.decodeProposeAnswer,
+    messages.decodeProposeResponse,
     payload(
-      messages.encodeProposeAnswer(1, { policy: 2, outcome: { type: 'done', revisions: [3], previous: [record] } }),
+      messages.encodeProposeResponse(1, { policy: 2, outcome: { type: 'done', revisions: [3], previous: [record] } }),
     ),
   ],
   [
-    messages.decodeWorkAnswer,
-    payload(messages.encodeWorkAnswer(1, { rows: [{ id: 1, loop: LOOPS[0], item: key }], revision: 2 })),
+    messages.decodeWorkResponse,
+    payload(messages.encodeWorkResponse(1, { rows: [{ id: 1, loop: LOOPS[0], item: key }], revision: 2 })),
   ],
   [messages.decodeWork, messages.encodeWork({ limit: 10, consistency: { type: 'notOlderThan', revision: 2 } })],
   [watch.decodeSpec, watch.encodeSpec({ prefix: key, selector, start: { type: 'state', revision: 3, after: key } })],

@@ -8,7 +8,7 @@ import { condition, objects, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { ApiError, conflictError, isLostRace } from '../../runtime/api-error.ts';
-import { type Cluster, fieldIs } from '../../runtime/client.ts';
+import { type ControllerClient, fieldIs } from '../../runtime/client.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { tryWrite } from '../../runtime/write.ts';
@@ -42,7 +42,7 @@ interface Decision {
 }
 
 export class AutoscalerRun {
-  readonly #cluster: Cluster;
+  readonly #cluster: ControllerClient;
   readonly #autoscaler: KubeObject;
   readonly #spec: Spec;
   readonly #report: Report;
@@ -51,7 +51,7 @@ export class AutoscalerRun {
   #runsAgain = false;
   #rivals: string[] = [];
 
-  constructor(cluster: Cluster, stored: KubeObject, note: Note) {
+  constructor(cluster: ControllerClient, stored: KubeObject, note: Note) {
     [this.#cluster, this.#autoscaler, this.#note] = [cluster, convertTo(stored, 'autoscaling/v2'), note];
     this.#spec = this.#autoscaler.spec as unknown as Spec;
     this.#report = new Report(this.#autoscaler, formatTime(cluster.connection.now()));

@@ -1,14 +1,14 @@
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { AUTOSCALER_ACCOUNT, autoscalerWork } from '../../../apiserver/resources/workload-triggers/autoscaling.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { type Controllers, managed } from '../../runtime/controller.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { AutoscalerRun, type Note, noteKey } from './autoscaler.ts';
 import { autoscalers, selectorKey, wakeRivals } from './overlap.ts';
 import { SYNC_PERIOD_MS } from './types.ts';
 
-async function syncAutoscaler(cluster: Cluster, subject: string): Promise<Outcome> {
+async function syncAutoscaler(cluster: ControllerClient, subject: string): Promise<Outcome> {
   const [namespace = '', name = ''] = subject.split('/');
   const autoscaler = await cluster.get(autoscalers, namespace, name);
   const note = await cluster.notes.get<Note>(noteKey(subject));
@@ -24,7 +24,7 @@ async function syncAutoscaler(cluster: Cluster, subject: string): Promise<Outcom
   return wait > 0 ? againIn(Math.min(wait, SYNC_PERIOD_MS)) : new AutoscalerRun(cluster, autoscaler, own).run();
 }
 
-async function handle(cluster: Cluster, item: string): Promise<Outcome> {
+async function handle(cluster: ControllerClient, item: string): Promise<Outcome> {
   if (!isServed(cluster.connection.config, 'autoscaling/v2', 'horizontalpodautoscalers')) return 'done';
   if (!item.startsWith(':')) return syncAutoscaler(cluster, item);
   await cluster.enqueueFor(autoscalers, { term: item.slice(1) }, (one) => [autoscalerWork(inNamespace(one))]);

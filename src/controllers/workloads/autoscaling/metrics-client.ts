@@ -7,7 +7,7 @@ import { at, condition, int, objects, text } from '../../../machinery/api/fields
 import type { JsonObject, JsonValue } from '../../../machinery/api/object.ts';
 import { QuantityError } from '../../../machinery/api/quantity.ts';
 import { ApiError, goneError } from '../../runtime/api-error.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { boundedGet, genericError } from './bounded-get.ts';
 import { milli } from './pod-summary.ts';
 import { type Sample, type Samples, sum } from './replicas.ts';
@@ -42,7 +42,7 @@ interface Endpoint {
 const apiOf = ({ type }: MetricSpec): Api =>
   type === 'External' ? 'external' : type === 'Pods' || type === 'Object' ? 'custom' : 'resource';
 
-async function endpointOf(cluster: Cluster, api: Api): Promise<Endpoint> {
+async function endpointOf(cluster: ControllerClient, api: Api): Promise<Endpoint> {
   const { group, versions } = APIS[api];
   const services = await Promise.all(versions.map((version) => cluster.get(apiServices, '', `${version}.${group}`)));
   const registered = objects(services.map((service) => service ?? null))
@@ -78,16 +78,20 @@ function sampleOf(pod: JsonObject, resource: string, container: string | undefin
 
 /** Its methods throw {@link MetricError}. */
 export class MetricsClient {
-  readonly #cluster: Cluster;
+  readonly #cluster: ControllerClient;
   readonly #namespace: string;
   readonly #endpoints: ReadonlyMap<Api, Endpoint>;
   #podMetrics: Promise<JsonObject[]> | undefined;
 
-  private constructor(cluster: Cluster, namespace: string, endpoints: ReadonlyMap<Api, Endpoint>) {
+  private constructor(cluster: ControllerClient, namespace: string, endpoints: ReadonlyMap<Api, Endpoint>) {
     [this.#cluster, this.#namespace, this.#endpoints] = [cluster, namespace, endpoints];
   }
 
-  static async open(cluster: Cluster, namespace: string, metrics: readonly MetricSpec[]): Promise<MetricsClient> {
+  static async open(
+    cluster: ControllerClient,
+    namespace: string,
+    metrics: readonly MetricSpec[],
+  ): Promise<MetricsClient> {
     const entries = [...new Set(metrics.map(apiOf))].map(async (api) => [api, await endpointOf(cluster, api)] as const);
     return new MetricsClient(cluster, namespace, new Map(await Promise.all(entries)));
   }

@@ -9,7 +9,7 @@ import type { Resource } from '../../../machinery/api/resource.ts';
 import type { Requirement } from '../../../protocol/keyspace.ts';
 import { holds } from '../../../protocol/selector-match.ts';
 import { ownValue } from '../../../util/own.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 import { findSliced, stepsOfBytes } from '../../runtime/step-meter.ts';
 import { readView } from '../../runtime/views.ts';
 
@@ -34,7 +34,7 @@ export function ambiguityOf(status: JsonValue | undefined): string {
   return active?.reason === 'AmbiguousSelector' ? text(active.message) : '';
 }
 
-async function peersIn(cluster: Cluster, namespace: string): Promise<Peer[]> {
+async function peersIn(cluster: ControllerClient, namespace: string): Promise<Peer[]> {
   const summarize = (one: KubeObject): Peer => ({
     subject: inNamespace(one),
     uid: one.metadata.uid,
@@ -50,7 +50,7 @@ function excludes(own: ReadonlyMap<string, ReadonlySet<string>>, other: Requirem
 }
 
 /** Records the selector of an autoscaler, and returns the others that select any of its pods. */
-export async function rivalsOf(cluster: Cluster, autoscaler: KubeObject, selector: string): Promise<string[]> {
+export async function rivalsOf(cluster: ControllerClient, autoscaler: KubeObject, selector: string): Promise<string[]> {
   const { namespace = '', uid } = autoscaler.metadata;
   await cluster.notes.set(selectorKey(inNamespace(autoscaler)), { uid, selector } satisfies SelectorNote);
   const labels = parseLabelSelector(selector);
@@ -71,7 +71,7 @@ export async function rivalsOf(cluster: Cluster, autoscaler: KubeObject, selecto
 }
 
 async function labelsOfPods(
-  cluster: Cluster,
+  cluster: ControllerClient,
   namespace: string,
   labels: Requirement[],
 ): Promise<Record<string, string>[]> {
@@ -83,7 +83,11 @@ async function labelsOfPods(
 }
 
 /** For the start or end of an overlap, which autoscalers that do not poll would not notice. */
-export async function wakeRivals(cluster: Cluster, namespace: string, rivals: readonly string[]): Promise<void> {
+export async function wakeRivals(
+  cluster: ControllerClient,
+  namespace: string,
+  rivals: readonly string[],
+): Promise<void> {
   const ambiguous = (await peersIn(cluster, namespace)).filter(({ isAmbiguous }) => isAmbiguous);
   await cluster.enqueue([...new Set([...rivals, ...ambiguous.map(({ subject }) => subject)])].map(autoscalerWork));
 }

@@ -1,7 +1,7 @@
 /** Keeps an autoscaler that does not scale cheap. */
 import { list, mapOf } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { SYNC_PERIOD_MS } from './types.ts';
 
 const POLLS_PER_REPORT = 4;
@@ -16,7 +16,11 @@ const withoutReadings = (status: JsonObject): JsonObject => ({
 });
 
 /** Under a write limit, readings that change nothing else are reported once a minute. Decisions use every poll. */
-export function defersStatus({ connection, startedAt }: Cluster, autoscaler: KubeObject, status: JsonObject): boolean {
+export function defersStatus(
+  { connection, startedAt }: ControllerClient,
+  autoscaler: KubeObject,
+  status: JsonObject,
+): boolean {
   if ((connection.config.limits?.controllerWritesPerHour ?? Infinity) === Infinity) return false;
   const isDue = Math.floor(startedAt / SYNC_PERIOD_MS) % POLLS_PER_REPORT === 0;
   return !isDue && deepEqual(withoutReadings(status), withoutReadings(mapOf(autoscaler.status)));

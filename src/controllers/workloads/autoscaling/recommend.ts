@@ -7,7 +7,7 @@ import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
 import type { Requirement } from '../../../protocol/keyspace.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import { limitedBy } from './behavior.ts';
 import { evaluate, type Failure, type Reading } from './metrics.ts';
@@ -58,7 +58,7 @@ function parseSelector(selector: string, report: Report): Requirement[] | undefi
   return undefined;
 }
 
-function toleranceOf(cluster: Cluster, { behavior }: Spec): Workload['tolerance'] {
+function toleranceOf(cluster: ControllerClient, { behavior }: Spec): Workload['tolerance'] {
   const isOn = isEnabled(cluster.connection.config, 'HPAConfigurableTolerance');
   const of = (rules: Rules | undefined): number =>
     isOn && rules?.tolerance !== undefined ? Number(unitsOf(String(rules.tolerance), -9)) / 1e9 : DEFAULT_TOLERANCE;
@@ -85,7 +85,7 @@ function choose(results: (Reading | Failure)[], current: number, report: Report)
 }
 
 export async function recommend(
-  cluster: Cluster,
+  cluster: ControllerClient,
   autoscaler: KubeObject,
   spec: Spec,
   { selector, replicas, existing }: Scale,

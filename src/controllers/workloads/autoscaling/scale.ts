@@ -5,7 +5,7 @@ import { at, groupOf, int, mapOf, objects, text } from '../../../machinery/api/f
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { goneError, isLostRace } from '../../runtime/api-error.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { boundedGet } from './bounded-get.ts';
 import type { Reference } from './types.ts';
@@ -28,7 +28,10 @@ export interface Scale {
 export const qualified = ({ resource, group }: Mapping): string => (group === '' ? resource : `${resource}.${group}`);
 
 /** As upstream, the version of a reference does not matter. Throws an {@link ApiError} if the kind is not served. */
-export async function mappingOf({ connection }: Cluster, { apiVersion = '', kind }: Reference): Promise<Mapping> {
+export async function mappingOf(
+  { connection }: ControllerClient,
+  { apiVersion = '', kind }: Reference,
+): Promise<Mapping> {
   const group = groupOf(apiVersion);
   const builtIn = [...servedApis(connection.config).values()].flatMap((rows) => [...rows.values()]);
   const isOfKind = (row: Resource): boolean => row.group === group && row.kind === kind;
@@ -53,18 +56,22 @@ export async function mappingOf({ connection }: Cluster, { apiVersion = '', kind
   throw goneError(`no matches for kind ${JSON.stringify(kind)} in group ${JSON.stringify(group)}`);
 }
 
-async function readAt(cluster: Cluster, path: string): Promise<Scale> {
+async function readAt(cluster: ControllerClient, path: string): Promise<Scale> {
   const object = mapOf(await boundedGet(cluster.connection, path, 'scale'));
   const [replicas, existing] = ['spec', 'status'].map((part) => Math.max(0, int(at(object, part, 'replicas')) | 0));
   return { path, object, replicas: replicas!, existing: existing!, selector: text(at(object, 'status', 'selector')) };
 }
 
 /** An autoscaler reaches only into its own namespace, also for a kind that has none. */
-export const readScale = (cluster: Cluster, mapping: Mapping, namespace: string, name: string): Promise<Scale> =>
-  readAt(cluster, pathOf({ ...mapping, namespaced: true }, namespace, name, 'scale'));
+export const readScale = (
+  cluster: ControllerClient,
+  mapping: Mapping,
+  namespace: string,
+  name: string,
+): Promise<Scale> => readAt(cluster, pathOf({ ...mapping, namespaced: true }, namespace, name, 'scale'));
 
 /** Returns the number that was stored. A conflict is retried only while the size that the decision rests on holds. */
-export async function writeScale(cluster: Cluster, scale: Scale, replicas: number): Promise<number> {
+export async function writeScale(cluster: ControllerClient, scale: Scale, replicas: number): Promise<number> {
   for (let [{ object }, attempt] = [scale, 1]; ; attempt++) {
     try {
       return int(at(await cluster.api.update(scale.path, { ...object, spec: { replicas } }), 'spec', 'replicas'));

@@ -6,7 +6,7 @@
 
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { reviewRuns } from './cron-history.ts';
 import { planRun } from './cron-plan.ts';
@@ -17,7 +17,7 @@ interface Timer {
   due: number;
 }
 
-export async function awaitNewSchedule(cluster: Cluster, namespace: string, name: string): Promise<Outcome> {
+export async function awaitNewSchedule(cluster: ControllerClient, namespace: string, name: string): Promise<Outcome> {
   const key = `cronjob ${namespace}/${name}`;
   const cronJob = await cluster.get(cronJobs, namespace, name);
   if (cronJob !== undefined) {

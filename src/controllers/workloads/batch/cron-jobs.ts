@@ -7,7 +7,7 @@
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { at, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { inform } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
@@ -33,7 +33,7 @@ import { cronJobs, jobs } from './resources.ts';
 const component = 'cronjob-controller';
 
 /** The Jobs that it owns, and those that it lists as active. */
-async function runsOf(cluster: Cluster, cronJob: KubeObject): Promise<Run[]> {
+async function runsOf(cluster: ControllerClient, cronJob: KubeObject): Promise<Run[]> {
   const { namespace = '', uid } = cronJob.metadata;
   const owned = await readView(cluster, {
     name: 'runs',
@@ -53,7 +53,7 @@ async function runsOf(cluster: Cluster, cronJob: KubeObject): Promise<Run[]> {
 }
 
 /** Returns the uids of the Jobs that it deleted. */
-async function deleteJobs(cluster: Cluster, cronJob: KubeObject, runs: readonly Run[]): Promise<Set<unknown>> {
+async function deleteJobs(cluster: ControllerClient, cronJob: KubeObject, runs: readonly Run[]): Promise<Set<unknown>> {
   const guard = specGuard(cluster, cronJob);
   const deleted = new Set<unknown>();
   const failures = await attemptAll(runs.slice(0, BURST), async ({ job, outcome }) => {
@@ -70,7 +70,7 @@ async function deleteJobs(cluster: Cluster, cronJob: KubeObject, runs: readonly 
 }
 
 async function start(
-  cluster: Cluster,
+  cluster: ControllerClient,
   cronJob: KubeObject,
   runs: readonly Run[],
   history: History,
@@ -102,7 +102,7 @@ async function start(
 }
 
 /** Besides `NAMESPACE/NAME`, takes `NAMESPACE/NAME/edited`. */
-export async function syncCronJob(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncCronJob(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = '', subject] = item.split('/');
   if (subject !== undefined) return awaitNewSchedule(cluster, namespace, name);
   const cronJob = await cluster.get(cronJobs, namespace, name);

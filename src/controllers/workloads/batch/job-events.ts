@@ -1,7 +1,7 @@
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { isRejection } from '../../runtime/api-error.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { type Rejected, reportError, tryWrite } from '../../runtime/write.ts';
 
@@ -13,7 +13,7 @@ export interface JobEvent {
 }
 
 export async function recordAll(
-  cluster: Cluster,
+  cluster: ControllerClient,
   subject: KubeObject,
   component: string,
   events: readonly JobEvent[],
@@ -24,7 +24,7 @@ export async function recordAll(
 
 /** Has the item retried if any write failed, and reports the first rejection. A lost race gets no event. */
 export async function reportFailures<T>(
-  cluster: Cluster,
+  cluster: ControllerClient,
   subject: KubeObject,
   component: string,
   failures: readonly Rejected<T>[],
@@ -38,7 +38,7 @@ export async function reportFailures<T>(
 
 /** Returns whether the status is stored. After a timeout it may be, and the next run finds out. */
 export function storeStatus(
-  cluster: Cluster,
+  cluster: ControllerClient,
   resource: Resource,
   subject: KubeObject,
   component: string,

@@ -3,7 +3,7 @@
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { backoff } from '../../../util/delay.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { type Ending, type JobPod, limitsEachIndex } from './job-pods.ts';
 import type { Progress, Verdict } from './job-progress.ts';
 
@@ -29,16 +29,17 @@ const NONE: Streak = { failures: 0, lastFailure: 0, seen: [] };
 
 const keyOf = (item: string): string => `job ${item}`;
 
-export async function recall(cluster: Cluster, job: KubeObject): Promise<Memory> {
+export async function recall(cluster: ControllerClient, job: KubeObject): Promise<Memory> {
   const { uid, streak, decision } = (await cluster.notes.get<Memory & { uid: string }>(keyOf(inNamespace(job)))) ?? {};
   if (uid !== job.metadata.uid) return {};
   return { streak, decision: decision?.generation === job.metadata.generation ? decision : undefined };
 }
 
-export const remember = (cluster: Cluster, job: KubeObject, { streak, decision }: Memory): Promise<void> =>
+export const remember = (cluster: ControllerClient, job: KubeObject, { streak, decision }: Memory): Promise<void> =>
   cluster.notes.set(keyOf(inNamespace(job)), (streak ?? decision) && { uid: job.metadata.uid, streak, decision });
 
-export const forget = (cluster: Cluster, item: string): Promise<void> => cluster.notes.set(keyOf(item), undefined);
+export const forget = (cluster: ControllerClient, item: string): Promise<void> =>
+  cluster.notes.set(keyOf(item), undefined);
 
 export const delayAfter = (failures: number): number => backoff(FIRST_DELAY_MS, failures - 1, MAX_DELAY_MS);
 

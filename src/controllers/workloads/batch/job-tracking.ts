@@ -6,7 +6,7 @@ import { controllerOf } from '../../../apiserver/resources/workload-triggers/typ
 import { at } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import { attemptAll } from '../../runtime/write.ts';
 import { selectorOf } from '../adoption.ts';
@@ -29,7 +29,7 @@ export function handleOf({ metadata: { name, namespace, uid, resourceVersion, fi
 }
 
 /** A conflict if the pod has changed: it may have ended in a way that counts. */
-export const untrack = (cluster: Cluster, pod: KubeObject): Promise<void> =>
+export const untrack = (cluster: ControllerClient, pod: KubeObject): Promise<void> =>
   cluster.setFinalizer(pods, pod, JOB_TRACKING, false);
 
 export const untrackFailure = (cause: string, { metadata }: KubeObject): [string, string] => [
@@ -39,7 +39,7 @@ export const untrackFailure = (cause: string, { metadata }: KubeObject): [string
 
 /** A failure is reported on the Job, or without one on the pod. */
 export async function releasePods(
-  cluster: Cluster,
+  cluster: ControllerClient,
   job: KubeObject | undefined,
   all: readonly KubeObject[],
 ): Promise<void> {
@@ -48,7 +48,7 @@ export async function releasePods(
 }
 
 /** For a Job that is finished or gone. */
-export async function releasePodsOf(cluster: Cluster, namespace: string, uid: string): Promise<void> {
+export async function releasePodsOf(cluster: ControllerClient, namespace: string, uid: string): Promise<void> {
   const tracked = await readView(cluster, {
     name: 'tracked pods',
     resource: pods,
@@ -58,7 +58,7 @@ export async function releasePodsOf(cluster: Cluster, namespace: string, uid: st
   await releasePods(cluster, undefined, [...tracked.values()]);
 }
 
-async function isAccountedFor(cluster: Cluster, pod: KubeObject): Promise<boolean> {
+async function isAccountedFor(cluster: ControllerClient, pod: KubeObject): Promise<boolean> {
   const owner = controllerOf(pod);
   if (owner === undefined) return false;
   // Other controllers may use the same finalizer.
@@ -70,7 +70,7 @@ async function isAccountedFor(cluster: Cluster, pod: KubeObject): Promise<boolea
   return !isDeleting(job) || matchesLabelSelector(selectorOf(job), pod.metadata.labels ?? {});
 }
 
-export async function releaseIfStray(cluster: Cluster, namespace: string, name: string): Promise<void> {
+export async function releaseIfStray(cluster: ControllerClient, namespace: string, name: string): Promise<void> {
   const pod = await cluster.get(pods, namespace, name);
   if (pod !== undefined && !(await isAccountedFor(cluster, pod))) await releasePods(cluster, undefined, [pod]);
 }

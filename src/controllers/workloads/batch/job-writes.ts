@@ -1,7 +1,7 @@
 /** Creates and deletes the pods of a Job. A write that fails is reported and retried, and stops no other. */
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { isLostRace } from '../../runtime/api-error.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { backOff, inform } from '../../runtime/events.ts';
 import { attemptAll, type Rejected } from '../../runtime/write.ts';
@@ -16,7 +16,11 @@ import { component, untrack, untrackFailure } from './job-tracking.ts';
 /** The pods of an Indexed Job differ, so one rejection says little about the next. So many in a row do. */
 const INDEXED_TRIES = 3;
 
-async function create(cluster: Cluster, progress: Progress, wanted: readonly KubeObject[]): Promise<KubeObject[]> {
+async function create(
+  cluster: ControllerClient,
+  progress: Progress,
+  wanted: readonly KubeObject[],
+): Promise<KubeObject[]> {
   const { job } = progress;
   const refusal = wanted.length > 0 && tooManyPods(cluster, component, progress.pods.length);
   if (refusal) return backOff(cluster, job, refusal).then(() => []);
@@ -41,7 +45,7 @@ async function create(cluster: Cluster, progress: Progress, wanted: readonly Kub
 
 /** Returns the deleted pods. As upstream, a surplus pod that keeps its finalizer stays: it would count as a failure. */
 async function remove(
-  cluster: Cluster,
+  cluster: ControllerClient,
   job: KubeObject,
   all: readonly JobPod[],
   areSurplus: boolean,
@@ -73,7 +77,7 @@ async function remove(
 }
 
 /** Returns the part that has been carried out. A plan has only one kind of write. */
-export async function applyScaling(cluster: Cluster, progress: Progress, scaling: Scaling): Promise<Scaling> {
+export async function applyScaling(cluster: ControllerClient, progress: Progress, scaling: Scaling): Promise<Scaling> {
   return {
     stop: await remove(cluster, progress.job, scaling.stop, false),
     remove: await remove(cluster, progress.job, scaling.remove, true),

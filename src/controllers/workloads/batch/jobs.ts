@@ -3,7 +3,7 @@
 import { finalConditionOf, JOB_TRACKING } from '../../../apiserver/resources/workload-triggers/batch.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { claim } from '../adoption.ts';
 import { pods } from '../pods.ts';
@@ -17,7 +17,7 @@ import { component, isManagedElsewhere, releaseIfStray, releasePods, releasePods
 import { applyScaling } from './job-writes.ts';
 import { jobs } from './resources.ts';
 
-async function run(cluster: Cluster, job: KubeObject): Promise<Outcome> {
+async function run(cluster: ControllerClient, job: KubeObject): Promise<Outcome> {
   const summarize = (pod: KubeObject): JobPod | Ending => summarizePod(job, pod);
   const owned = await claim(cluster, job, { resource: pods, summarize, finalizer: JOB_TRACKING });
   const memory = await recall(cluster, job);
@@ -42,7 +42,7 @@ async function run(cluster: Cluster, job: KubeObject): Promise<Outcome> {
 }
 
 /** Besides `NAMESPACE/NAME`, takes the items of `workload-triggers/batch.ts`. */
-export async function syncJob(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncJob(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = '', subject] = item.split('/');
   if (subject !== undefined) {
     await (subject === 'pod' ? releaseIfStray : releasePodsOf)(cluster, namespace, name);

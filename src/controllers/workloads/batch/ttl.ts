@@ -4,7 +4,7 @@ import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { expiryOf, TTL_ACCOUNT } from '../../../apiserver/resources/workload-triggers/batch.ts';
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import type { EventText } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { tryWrite } from '../../runtime/write.ts';
@@ -12,14 +12,14 @@ import { runOf, unrecordedIn } from './cron-history.ts';
 import { cronJobs, jobs } from './resources.ts';
 
 /** A CronJob would start a deleted Job again if its status does not show that run. */
-async function awaitsCronJob(cluster: Cluster, job: KubeObject): Promise<boolean> {
+async function awaitsCronJob(cluster: ControllerClient, job: KubeObject): Promise<boolean> {
   const owner = controllerOf(job);
   if (owner?.kind !== cronJobs.kind || !isServed(cluster.connection.config, 'batch/v1', 'cronjobs')) return false;
   const cronJob = await cluster.get(cronJobs, job.metadata.namespace!, owner.name);
   return cronJob !== undefined && unrecordedIn(cronJob, cluster.now)(runOf(cronJob, job));
 }
 
-export async function expireJob(cluster: Cluster, item: string): Promise<Outcome> {
+export async function expireJob(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
   const job = await cluster.get(jobs, namespace, name);
   if (job === undefined) return 'done';

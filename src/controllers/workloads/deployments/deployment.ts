@@ -10,7 +10,7 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import { backoff } from '../../../util/delay.ts';
 import { failedAs, isRejection } from '../../runtime/api-error.ts';
-import { type Cluster, pathTo } from '../../runtime/client.ts';
+import { type ControllerClient, pathTo } from '../../runtime/client.ts';
 import { pathOf, unlessMissing } from '../../runtime/connection.ts';
 import { backOff, inform, warn } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
@@ -31,7 +31,11 @@ const component = 'deployment-controller';
 const PROMPT_COLLISIONS = 3;
 const MAX_COLLISION_DELAY_MS = 3_600_000;
 
-async function hasLivePods(cluster: Cluster, namespace: string, sets: readonly SetSummary[]): Promise<boolean> {
+async function hasLivePods(
+  cluster: ControllerClient,
+  namespace: string,
+  sets: readonly SetSummary[],
+): Promise<boolean> {
   if (sets.some((set) => set.replicas + int(set.status.replicas) > 0)) return true;
   for (const { uid } of sets) {
     const live = await readView(cluster, {
@@ -46,7 +50,7 @@ async function hasLivePods(cluster: Cluster, namespace: string, sets: readonly S
 }
 
 async function reportScaling(
-  cluster: Cluster,
+  cluster: ControllerClient,
   owner: KubeObject,
   name: string,
   from: number,
@@ -58,7 +62,7 @@ async function reportScaling(
 }
 
 /** Counts a collision, which changes the hash. A webhook that edits templates causes one for each new set, hence the delay. */
-async function avoidCollision(cluster: Cluster, deployment: KubeObject, name: string): Promise<Outcome> {
+async function avoidCollision(cluster: ControllerClient, deployment: KubeObject, name: string): Promise<Outcome> {
   const taken = await cluster.get(replicaSets, deployment.metadata.namespace!, name);
   if (taken === undefined) return { again: 0 };
   const { created, hasTemplate } = summarize(deployment, taken);
@@ -74,7 +78,11 @@ async function avoidCollision(cluster: Cluster, deployment: KubeObject, name: st
 }
 
 /** Returns an outcome if the set was not created. */
-async function createSet(cluster: Cluster, deployment: KubeObject, set: KubeObject): Promise<Outcome | undefined> {
+async function createSet(
+  cluster: ControllerClient,
+  deployment: KubeObject,
+  set: KubeObject,
+): Promise<Outcome | undefined> {
   const name = set.metadata.name!;
   await specGuard(cluster, deployment)();
   try {
@@ -96,7 +104,7 @@ async function createSet(cluster: Cluster, deployment: KubeObject, set: KubeObje
 }
 
 /** The updates of one set, in order. */
-async function updateSet(cluster: Cluster, deployment: KubeObject, updates: Plan['updates']): Promise<void> {
+async function updateSet(cluster: ControllerClient, deployment: KubeObject, updates: Plan['updates']): Promise<void> {
   const guard = specGuard(cluster, deployment);
   let resourceVersion: string | undefined = updates[0]!.from.resourceVersion;
   for (const { from, to } of updates) {
@@ -112,7 +120,7 @@ async function updateSet(cluster: Cluster, deployment: KubeObject, updates: Plan
 }
 
 /** Only sets that are still as they were read, and so have no pods. */
-function deleteSets(cluster: Cluster, deployment: KubeObject, sets: readonly SetSummary[]): Promise<void> {
+function deleteSets(cluster: ControllerClient, deployment: KubeObject, sets: readonly SetSummary[]): Promise<void> {
   const { namespace = '' } = deployment.metadata;
   const guard = specGuard(cluster, deployment);
   return writeAll(sets, async ({ name, uid, resourceVersion }) => {
@@ -122,7 +130,7 @@ function deleteSets(cluster: Cluster, deployment: KubeObject, sets: readonly Set
 }
 
 /** The revision is written with the status, since any other write of an annotation would raise the generation. */
-async function report(cluster: Cluster, deployment: KubeObject, { status, revision }: Plan): Promise<void> {
+async function report(cluster: ControllerClient, deployment: KubeObject, { status, revision }: Plan): Promise<void> {
   const { annotations } = deployment.metadata;
   if (revision === undefined || revision === annotations?.[REVISION])
     return cluster.updateStatus(deployments, deployment, status);
@@ -130,7 +138,7 @@ async function report(cluster: Cluster, deployment: KubeObject, { status, revisi
   await cluster.api.update(pathTo(deployments, deployment, 'status'), { ...deployment, metadata, status });
 }
 
-async function carryOut(cluster: Cluster, deployment: KubeObject, next: Plan): Promise<Outcome> {
+async function carryOut(cluster: ControllerClient, deployment: KubeObject, next: Plan): Promise<Outcome> {
   // The updates give up old pods for those of the new set.
   const failed = next.create && (await createSet(cluster, deployment, next.create));
   if (failed !== undefined) return failed;
@@ -151,14 +159,18 @@ async function carryOut(cluster: Cluster, deployment: KubeObject, next: Plan): P
   return againIn(Math.max(0, next.due - cluster.now));
 }
 
-async function rollBack(cluster: Cluster, deployment: KubeObject, { target, ...text }: Rollback): Promise<Outcome> {
+async function rollBack(
+  cluster: ControllerClient,
+  deployment: KubeObject,
+  { target, ...text }: Rollback,
+): Promise<Outcome> {
   const set = target && (await cluster.api.get(pathOf(replicaSets, deployment.metadata.namespace!, target.name)));
   await cluster.api.update(pathTo(deployments, deployment), rolledBack(deployment, set));
   await (set ? inform : warn)(cluster, deployment, { component, ...text });
   return { again: 0 };
 }
 
-async function sync(cluster: Cluster, deployment: KubeObject): Promise<Outcome> {
+async function sync(cluster: ControllerClient, deployment: KubeObject): Promise<Outcome> {
   const owned = await claim(cluster, deployment, {
     resource: replicaSets,
     summarize: (set) => summarize(deployment, set),
@@ -173,7 +185,7 @@ async function sync(cluster: Cluster, deployment: KubeObject): Promise<Outcome> 
   return carryOut(cluster, deployment, plan({ deployment, sets, hasOldPods, countsTerminating, now }));
 }
 
-async function wakeOwner(cluster: Cluster, namespace: string, name: string): Promise<void> {
+async function wakeOwner(cluster: ControllerClient, namespace: string, name: string): Promise<void> {
   const set = await cluster.get(replicaSets, namespace, name);
   const owner = set && controllerOf(set);
   if (owner?.kind === 'Deployment')
@@ -181,7 +193,7 @@ async function wakeOwner(cluster: Cluster, namespace: string, name: string): Pro
 }
 
 /** Items are `NAMESPACE/NAME`, or `NAMESPACE//REPLICASET` for the owner of that set. */
-export async function syncDeployment(cluster: Cluster, item: string): Promise<Outcome | undefined> {
+export async function syncDeployment(cluster: ControllerClient, item: string): Promise<Outcome | undefined> {
   const [namespace = '', name = '', set = ''] = item.split('/');
   if (!['deployments', 'replicasets'].every((one) => isServed(cluster.connection.config, 'apps/v1', one)))
     return 'done';

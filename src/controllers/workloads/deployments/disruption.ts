@@ -15,7 +15,7 @@ import { at, mapOf } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector, requirementsOf } from '../../../machinery/api/label-selector.ts';
 import { deepCopy, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { ApiError } from '../../runtime/api-error.ts';
-import type { Cluster, Filter } from '../../runtime/client.ts';
+import type { ControllerClient, Filter } from '../../runtime/client.ts';
 import { inform, warn } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
@@ -34,7 +34,7 @@ function selecting(namespace: string, selector: JsonObject): Filter {
   return { namespace, selector: { labels: requirementsOf(selector) ?? [], fields: [] } };
 }
 
-async function reportPods(cluster: Cluster, budget: KubeObject, tally: Tally): Promise<void> {
+async function reportPods(cluster: ControllerClient, budget: KubeObject, tally: Tally): Promise<void> {
   const { namespace, name } = budget.metadata;
   if (tally.pods === 0)
     await inform(cluster, budget, { component, reason: 'NoPods', message: 'No matching pods found' });
@@ -48,13 +48,13 @@ async function reportPods(cluster: Cluster, budget: KubeObject, tally: Tally): P
 }
 
 /** A missing owner or scale lasts until the pods or the budget change. Only an outage is tried again. */
-async function reportFailure(cluster: Cluster, budget: KubeObject, error: ApiError): Promise<Outcome> {
+async function reportFailure(cluster: ControllerClient, budget: KubeObject, error: ApiError): Promise<Outcome> {
   const message = `Failed to calculate the number of expected pods: ${error.message}`;
   await warn(cluster, budget, { component, reason: 'CalculateExpectedPodCountFailed', message, once: true });
   return error.isTransient ? 'failed' : 'done';
 }
 
-async function syncBudget(cluster: Cluster, namespace: string, name: string): Promise<Outcome> {
+async function syncBudget(cluster: ControllerClient, namespace: string, name: string): Promise<Outcome> {
   const budget = await cluster.get(budgets, namespace, name);
   if (budget === undefined) return 'done';
   const tally = new Tally(budget, cluster.now);
@@ -88,7 +88,7 @@ interface Budget {
   needsScale: boolean;
 }
 
-async function budgetsIn(cluster: Cluster, namespace: string): Promise<Budget[]> {
+async function budgetsIn(cluster: ControllerClient, namespace: string): Promise<Budget[]> {
   const summarize = (budget: KubeObject): Budget => ({
     reference: { metadata: { namespace, name: budget.metadata.name! } },
     selector: at(budget, 'spec', 'selector'),
@@ -99,12 +99,12 @@ async function budgetsIn(cluster: Cluster, namespace: string): Promise<Budget[]>
   ];
 }
 
-async function wake(cluster: Cluster, some: readonly Budget[]): Promise<void> {
+async function wake(cluster: ControllerClient, some: readonly Budget[]): Promise<void> {
   for (let done = 0; done < some.length; done += WAKE_BATCH)
     await cluster.enqueue(some.slice(done, done + WAKE_BATCH).map(({ reference }) => budgetWork(reference)));
 }
 
-async function wakeScaled(cluster: Cluster, namespace: string): Promise<Outcome> {
+async function wakeScaled(cluster: ControllerClient, namespace: string): Promise<Outcome> {
   await wake(
     cluster,
     (await budgetsIn(cluster, namespace)).filter((budget) => budget.needsScale),
@@ -112,7 +112,7 @@ async function wakeScaled(cluster: Cluster, namespace: string): Promise<Outcome>
   return 'done';
 }
 
-async function wakeBudgets(cluster: Cluster, subject: string): Promise<Outcome> {
+async function wakeBudgets(cluster: ControllerClient, subject: string): Promise<Outcome> {
   const { namespace, labels } = parseLabelSubject(subject);
   const matching = (await budgetsIn(cluster, namespace)).filter(({ selector }) =>
     matchesLabelSelector(selector, labels),
@@ -134,7 +134,7 @@ async function wakeBudgets(cluster: Cluster, subject: string): Promise<Outcome> 
   return 'done';
 }
 
-async function resetDisruptionTarget(cluster: Cluster, namespace: string, name: string): Promise<Outcome> {
+async function resetDisruptionTarget(cluster: ControllerClient, namespace: string, name: string): Promise<Outcome> {
   const pod = await cluster.get(pods, namespace, name);
   const wait = disruptionTargetSince(pod) + STALE_AFTER_MS - cluster.now;
   if (pod === undefined || wait > 0) return againIn(wait);
@@ -146,7 +146,7 @@ async function resetDisruptionTarget(cluster: Cluster, namespace: string, name: 
 }
 
 /** Items are `budget/NAMESPACE/NAME`, `pod/NAMESPACE/NAME`, `scaled/NAMESPACE`, or `labels/` and a label subject. */
-export async function syncDisruption(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncDisruption(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [type = '', namespace = '', name = ''] = item.split('/');
   if (!isServed(cluster.connection.config, 'policy/v1', 'poddisruptionbudgets')) return 'done';
   if (type === 'scaled') return wakeScaled(cluster, namespace);

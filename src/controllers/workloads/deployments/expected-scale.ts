@@ -6,7 +6,7 @@ import { at, groupOf, int, objects, text } from '../../../machinery/api/fields.t
 import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { goneError } from '../../runtime/api-error.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 import { pathOf, unlessMissing } from '../../runtime/connection.ts';
 import { apps } from '../adoption.ts';
 import type { Tally } from './budget-status.ts';
@@ -21,7 +21,11 @@ const BUILT_IN: ReadonlyMap<string, Resource> = new Map([
 ]);
 
 /** Goes through discovery, which knows custom resources and those of other API servers alike. */
-async function readScale(cluster: Cluster, namespace: string, owner: OwnerReference): Promise<KubeObject | undefined> {
+async function readScale(
+  cluster: ControllerClient,
+  namespace: string,
+  owner: OwnerReference,
+): Promise<KubeObject | undefined> {
   const { apiVersion: groupVersion, kind, name } = owner;
   const group = groupOf(groupVersion);
   const list = /^([a-z0-9][a-z0-9.-]*\/)?[a-z0-9-]+$/.test(groupVersion)
@@ -38,7 +42,11 @@ async function readScale(cluster: Cluster, namespace: string, owner: OwnerRefere
 }
 
 /** The owner or its Scale. A ReplicaSet counts as its Deployment. */
-async function find(cluster: Cluster, namespace: string, owner: OwnerReference): Promise<KubeObject | undefined> {
+async function find(
+  cluster: ControllerClient,
+  namespace: string,
+  owner: OwnerReference,
+): Promise<KubeObject | undefined> {
   const resource = BUILT_IN.get(groupKindOf(owner));
   const found = await (resource ? cluster.get(resource, namespace, owner.name) : readScale(cluster, namespace, owner));
   if (found?.metadata.uid !== owner.uid) return undefined;
@@ -48,7 +56,7 @@ async function find(cluster: Cluster, namespace: string, owner: OwnerReference):
 }
 
 /** Throws an {@link ApiError} if an owner is missing or has no scale. */
-export async function expectedScale(cluster: Cluster, namespace: string, { owners }: Tally): Promise<number> {
+export async function expectedScale(cluster: ControllerClient, namespace: string, { owners }: Tally): Promise<number> {
   const scales = new Map<string | undefined, number>();
   for (const { owner, pod } of owners.values()) {
     const found = await find(cluster, namespace, owner);

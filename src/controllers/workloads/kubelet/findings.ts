@@ -4,7 +4,7 @@ import { at, mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { quote } from '../../../machinery/status/status.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 
 /** Its reason and message are those of the kubelet's event. */
 export interface Finding extends Problem {
@@ -58,7 +58,11 @@ const isLookup = (check: Check): check is Lookup => check !== undefined && 'judg
 const READS_PER_PAUSE = 16;
 
 /** Reads each object once, and keeps none. The findings are in the order of the checks. */
-export async function evaluate(cluster: Cluster, namespace: string, checks: readonly Check[]): Promise<Finding[]> {
+export async function evaluate(
+  cluster: ControllerClient,
+  namespace: string,
+  checks: readonly Check[],
+): Promise<Finding[]> {
   const lookups = checks.flatMap((check, index) => (isLookup(check) ? [{ ...check, index }] : []));
   if (lookups.length === 0) return checks.filter((check): check is Finding => check !== undefined);
   const results = [...checks];

@@ -7,7 +7,7 @@ import { KUBELET, type Problem } from '../../../apiserver/resources/pod-warnings
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { warn } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { stamp, timeOf } from '../nodes/objects.ts';
@@ -24,17 +24,17 @@ const MAX_STATEFUL_DELAY_MS = 20_000;
 /** The latest come last. */
 type Streaks = [owner: string, { first: number; last: number }][];
 
-const readStreaks = async ({ notes, now }: Cluster): Promise<Streaks> =>
+const readStreaks = async ({ notes, now }: ControllerClient): Promise<Streaks> =>
   (await notes.get<Streaks>(NOTE))?.filter(([, { last }]) => now - last < 2 * MAX_DELAY_MS) ?? [];
 
 /** Tells by its uid whether a controller's pods have lately been rejected. */
-export async function rejectedOwners(cluster: Cluster): Promise<(uid: string | undefined) => boolean> {
+export async function rejectedOwners(cluster: ControllerClient): Promise<(uid: string | undefined) => boolean> {
   const streaks = new Map(await readStreaks(cluster));
   return (uid) => streaks.has(fingerprint(uid));
 }
 
 /** A pod waits as long as its owner's pods have been rejected. Returns how much of that is left. */
-async function delayOf(cluster: Cluster, pod: KubeObject): Promise<number> {
+async function delayOf(cluster: ControllerClient, pod: KubeObject): Promise<number> {
   const [owner, { now }] = [controllerOf(pod), cluster];
   if (owner === undefined) return 0;
   const id = fingerprint(owner.uid);
@@ -48,7 +48,11 @@ async function delayOf(cluster: Cluster, pod: KubeObject): Promise<number> {
   return 0;
 }
 
-export async function rejectPod(cluster: Cluster, pod: KubeObject, { reason, message }: Problem): Promise<Outcome> {
+export async function rejectPod(
+  cluster: ControllerClient,
+  pod: KubeObject,
+  { reason, message }: Problem,
+): Promise<Outcome> {
   cluster.requireConfirmedReads();
   await warn(cluster, pod, { component: KUBELET, reason, message, once: true });
   const delay = await delayOf(cluster, pod);

@@ -7,7 +7,7 @@ import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts'
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { podResources } from '../../../machinery/api/pod-resources.ts';
 import { firstByKey } from '../../../util/lists.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
 import { amountsOf, hostPortsOf } from '../scheduler/summaries.ts';
@@ -75,7 +75,7 @@ function summarize(pod: KubeObject): Resident {
 }
 
 /** The other pods on this pod's node. */
-export async function readResidents(cluster: Cluster, pod: KubeObject): Promise<Resident[]> {
+export async function readResidents(cluster: ControllerClient, pod: KubeObject): Promise<Resident[]> {
   const view = await readView(cluster, {
     name: 'residents',
     resource: pods,

@@ -21,7 +21,7 @@ import {
   subnetOf,
 } from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
 import { nodes, timeOf } from '../nodes/objects.ts';
@@ -39,7 +39,7 @@ const jobs = builtinRow('batch/v1', 'jobs');
 const NO_ADDRESS = sandboxFailure('no IP addresses available: a simulated node has 253');
 
 /** When the pod's Job was created, or else the pod. */
-async function submittedAt(cluster: Cluster, pod: KubeObject): Promise<number> {
+async function submittedAt(cluster: ControllerClient, pod: KubeObject): Promise<number> {
   const owner = controllerOf(pod);
   if (owner?.kind !== jobs.kind) return timeOf(pod.metadata.creationTimestamp);
   // A pod that only starts does not finish yet anyway.
@@ -58,14 +58,19 @@ function hostAddresses(node: KubeObject, families: readonly (4 | 6)[]): string[]
 }
 
 /** With `waitsForRoom`, no write announces when the pod can go on. */
-async function run(cluster: Cluster, pod: KubeObject, situation: Situation, waitsForRoom = false): Promise<Outcome> {
+async function run(
+  cluster: ControllerClient,
+  pod: KubeObject,
+  situation: Situation,
+  waitsForRoom = false,
+): Promise<Outcome> {
   const due = await runPod(cluster, pod, situation);
   return waitsForRoom ? 'later' : againIn(due - cluster.now);
 }
 
 /** A pod that came earlier and only awaits its rejection needs no room. */
 async function decide(
-  cluster: Cluster,
+  cluster: ControllerClient,
   pod: KubeObject,
   node: KubeObject,
   residents: readonly Resident[],
@@ -84,7 +89,7 @@ async function decide(
 
 /** Undefined if the pod is admitted. */
 async function enter(
-  cluster: Cluster,
+  cluster: ControllerClient,
   pod: KubeObject,
   node: KubeObject,
   residents: readonly Resident[],
@@ -99,7 +104,7 @@ async function enter(
 }
 
 /** Admits the pod and gives it an address, after one read of the node's pods. */
-function start(cluster: Cluster, pod: KubeObject, node: KubeObject, situation: Situation): Promise<Outcome> {
+function start(cluster: ControllerClient, pod: KubeObject, node: KubeObject, situation: Situation): Promise<Outcome> {
   const { verdict, podIPs } = situation;
   const [families, subnet] = [familiesOf(cluster.connection.config), subnetOf(node)!];
   const addressesAt = (host: number): string[] => families.map((family) => simulatedPodAddress(family, subnet, host));
@@ -118,7 +123,7 @@ function start(cluster: Cluster, pod: KubeObject, node: KubeObject, situation: S
   });
 }
 
-async function syncPod(cluster: Cluster, pod: KubeObject, node: KubeObject): Promise<Outcome> {
+async function syncPod(cluster: ControllerClient, pod: KubeObject, node: KubeObject): Promise<Outcome> {
   if (isTerminal(pod)) return writeStatus(cluster, pod, undefined).then(() => 'done');
   const hostIPs = hostAddresses(node, familiesOf(cluster.connection.config));
   const situation: Situation = {
@@ -135,7 +140,7 @@ async function syncPod(cluster: Cluster, pod: KubeObject, node: KubeObject): Pro
   return run(cluster, pod, { ...situation, resize }, resize?.reason === 'Deferred');
 }
 
-async function wakeWaiting(cluster: Cluster, namespace: string, name: string): Promise<void> {
+async function wakeWaiting(cluster: ControllerClient, namespace: string, name: string): Promise<void> {
   const waiting = await readView(cluster, {
     name: 'waiting-pods',
     resource: pods,
@@ -156,7 +161,7 @@ async function wakeWaiting(cluster: Cluster, namespace: string, name: string): P
   await cluster.enqueue(concerned.map(({ id }) => controllerWork('simulated-pod', id)));
 }
 
-export async function syncSimulatedPods(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncSimulatedPods(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name, referenced] = item.split('/');
   if (referenced !== undefined) return wakeWaiting(cluster, namespace, referenced).then(() => 'done');
   if (name === undefined) {

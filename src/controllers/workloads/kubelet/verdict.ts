@@ -11,7 +11,7 @@ import { condition } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { SIMULATE } from '../../../machinery/meta/simulation.ts';
 import { firstByKey } from '../../../util/lists.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { conditionsOf } from '../nodes/objects.ts';
 import { containerChecks } from './container-checks.ts';
 import { type Container, podContainers } from './containers.ts';
@@ -60,7 +60,7 @@ function hasPassed(
   return effect === 'hold-container' || effect === 'crash' ? container!.hasStarted : container!.isSettled;
 }
 
-export async function checkPod(cluster: Cluster, pod: KubeObject, node: KubeObject): Promise<Verdict> {
+export async function checkPod(cluster: ControllerClient, pod: KubeObject, node: KubeObject): Promise<Verdict> {
   const { config } = cluster.connection;
   const containers = podContainers(pod);
   const isSettled = containers.every((one) => one.isSettled) && problemLines(pod, WARNINGS).length === 0;

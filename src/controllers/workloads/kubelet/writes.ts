@@ -12,7 +12,7 @@ import {
 } from '../../../apiserver/resources/pod-warnings.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { tryWrite } from '../../runtime/write.ts';
 import { pods } from '../pods.ts';
@@ -26,7 +26,11 @@ const STATE = { component: KUBELET, once: true };
 const PREEMPTED = { reason: 'Preempting', message: 'Preempted in order to admit critical pod' };
 
 /** Also ends a deletion. */
-export async function writeStatus(cluster: Cluster, pod: KubeObject, status: JsonObject | undefined): Promise<void> {
+export async function writeStatus(
+  cluster: ControllerClient,
+  pod: KubeObject,
+  status: JsonObject | undefined,
+): Promise<void> {
   await tryWrite(cluster, pod, KUBELET, async () => {
     try {
       if (status !== undefined) await cluster.updateStatus(pods, pod, status);
@@ -38,7 +42,7 @@ export async function writeStatus(cluster: Cluster, pod: KubeObject, status: Jso
   });
 }
 
-export async function preemptPod(cluster: Cluster, { id }: Resident, situation: Situation): Promise<void> {
+export async function preemptPod(cluster: ControllerClient, { id }: Resident, situation: Situation): Promise<void> {
   cluster.requireConfirmedReads();
   const [namespace = '', name = ''] = id.split('/');
   const pod = await cluster.get(pods, namespace, name);
@@ -71,7 +75,7 @@ function eventOf({ spec }: KubeObject, { reason, message, container, isOfVolume 
 }
 
 async function recordChanges(
-  cluster: Cluster,
+  cluster: ControllerClient,
   pod: KubeObject,
   { holds, warnings }: Verdict,
   steps: readonly Step[],
@@ -92,7 +96,7 @@ async function recordChanges(
 }
 
 /** Returns when the status changes next. */
-export async function runPod(cluster: Cluster, pod: KubeObject, situation: Situation): Promise<number> {
+export async function runPod(cluster: ControllerClient, pod: KubeObject, situation: Situation): Promise<number> {
   const { status, due, steps } = simulatedStatus(pod, situation);
   // Before the status, which says that they are recorded.
   await recordChanges(cluster, pod, situation.verdict, steps);

@@ -16,7 +16,7 @@ import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import { type Cluster, core, type Handler, pathTo } from '../../runtime/client.ts';
+import { type ControllerClient, core, type Handler, pathTo } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
@@ -33,13 +33,18 @@ const [services, endpoints, pods] = [core('services'), core('endpoints'), core('
 const SLICE_WRITES = { maxPending: 8 };
 
 /** A slice that was edited since it was read may no longer be this controller's. */
-function deleteSlice(cluster: Cluster, slice: KubeObject): Promise<void> {
+function deleteSlice(cluster: ControllerClient, slice: KubeObject): Promise<void> {
   const { uid, resourceVersion } = slice.metadata;
   return cluster.delete(endpointSlices, slice, { preconditions: { uid, resourceVersion } });
 }
 
 /** Deletes last, so that an endpoint that moves is not missing in between. */
-async function applyPlan(cluster: Cluster, owner: KubeObject, component: string, plan: SlicePlan): Promise<Outcome> {
+async function applyPlan(
+  cluster: ControllerClient,
+  owner: KubeObject,
+  component: string,
+  plan: SlicePlan,
+): Promise<Outcome> {
   const put = (slice: KubeObject): Promise<unknown> =>
     slice.metadata.name
       ? cluster.api.update(pathTo(endpointSlices, slice), slice)
@@ -55,7 +60,7 @@ async function applyPlan(cluster: Cluster, owner: KubeObject, component: string,
   return 'done';
 }
 
-export async function syncEndpoints(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncEndpoints(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
   // In this order, the Endpoints of a Service that is created in between are not taken for leftovers.
   const current = await cluster.get(endpoints, namespace, name);
@@ -78,7 +83,7 @@ export async function syncEndpoints(cluster: Cluster, item: string): Promise<Out
 }
 
 /** The garbage collector deletes the slices of a deleted Service. */
-async function syncServiceSlices(cluster: Cluster, item: string): Promise<Outcome> {
+async function syncServiceSlices(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
   const service = await cluster.get(services, namespace, name);
   if (service === undefined || !selectsPods(service)) return 'done';
@@ -90,7 +95,7 @@ async function syncServiceSlices(cluster: Cluster, item: string): Promise<Outcom
   return applyPlan(cluster, service, 'endpoint-slice-controller', plan);
 }
 
-export async function mirrorEndpoints(cluster: Cluster, item: string): Promise<Outcome> {
+export async function mirrorEndpoints(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
   const [service, source] = await Promise.all([services, endpoints].map((row) => cluster.get(row, namespace, name)));
   const slices = await readSlices(cluster, namespace, name, MIRRORING_ACCOUNT);
@@ -107,7 +112,7 @@ export async function mirrorEndpoints(cluster: Cluster, item: string): Promise<O
 
 const sliceWork = (subject: string): WorkItem => controllerWork('endpointslice', `service:${subject}`);
 
-async function wakeSelectors(cluster: Cluster, item: string): Promise<void> {
+async function wakeSelectors(cluster: ControllerClient, item: string): Promise<void> {
   const subjects = item.split('\n').map(parseLabelSubject);
   const selecting = (await readSelecting(cluster, subjects[0]!.namespace)).filter(({ matchLabels }) =>
     subjects.some(({ labels }) => matchesLabelSelector({ matchLabels }, labels)),

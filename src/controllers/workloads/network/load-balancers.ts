@@ -16,7 +16,7 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { ingressClassOf } from '../../../machinery/meta/ingress.ts';
 import { isServedAtEdge } from '../../ingresses.ts';
-import { Cluster, core } from '../../runtime/client.ts';
+import { ControllerClient, core } from '../../runtime/client.ts';
 import { type EventText, inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
@@ -36,7 +36,7 @@ function* hostsExcept(used: ReadonlySet<string>): Generator<number, void> {
   for (let host = 1; host < INGRESS_HOST; host++) if (!used.has(addressOf(host))) yield host;
 }
 
-async function freeHosts(cluster: Cluster): Promise<Iterable<number>> {
+async function freeHosts(cluster: ControllerClient): Promise<Iterable<number>> {
   const summarize = (service: KubeObject): string[] | undefined => {
     const addresses = objects(at(service, 'status', 'loadBalancer', 'ingress')).map(({ ip }) => text(ip));
     return addresses.length > 0 ? addresses : undefined;
@@ -45,7 +45,12 @@ async function freeHosts(cluster: Cluster): Promise<Iterable<number>> {
   return hostsExcept(new Set([...view.values()].flat()));
 }
 
-async function publish(cluster: Cluster, resource: Resource, object: KubeObject, host: number): Promise<Outcome> {
+async function publish(
+  cluster: ControllerClient,
+  resource: Resource,
+  object: KubeObject,
+  host: number,
+): Promise<Outcome> {
   const component = resource === services ? 'service-controller' : INGRESS_CONTROLLER;
   const describe = (cause: string): EventText => ({
     component,
@@ -61,17 +66,17 @@ async function publish(cluster: Cluster, resource: Resource, object: KubeObject,
 }
 
 /** A chart installs its class on simulated nodes too, where its controller does not run. */
-async function hasRealController(cluster: Cluster, ingress: KubeObject): Promise<boolean> {
+async function hasRealController(cluster: ControllerClient, ingress: KubeObject): Promise<boolean> {
   const installed = await cluster.get(ingressClasses, '', ingressClassOf(ingress));
   return installed !== undefined && hasRealNode(cluster.connection.keyspace);
 }
 
 /** The role of the Service controller does not cover Ingresses. */
-const asServer = (cluster: Cluster): Cluster =>
-  new Cluster(cluster.connection, cluster.pause, { agent: INGRESS_CONTROLLER });
+const asServer = (cluster: ControllerClient): ControllerClient =>
+  new ControllerClient(cluster.connection, cluster.pause, { agent: INGRESS_CONTROLLER });
 
 /** On a real node, the finalizer's own controller may run, and have a real load balancer to delete. */
-async function release(cluster: Cluster, object: KubeObject): Promise<Outcome> {
+async function release(cluster: ControllerClient, object: KubeObject): Promise<Outcome> {
   if (await hasRealNode(cluster.connection.keyspace)) return 'done';
   const released = new Set(balancerFinalizers(object));
   const patch = { metadata: { finalizers: object.metadata.finalizers!.filter((name) => !released.has(name)) } };
@@ -84,7 +89,7 @@ async function release(cluster: Cluster, object: KubeObject): Promise<Outcome> {
   return 'done';
 }
 
-export async function assignLoadBalancers(cluster: Cluster, item: string): Promise<Outcome> {
+export async function assignLoadBalancers(cluster: ControllerClient, item: string): Promise<Outcome> {
   const { config } = cluster.connection;
   if (config.simulatedNodes === 0) return 'done';
   if (item === '') {

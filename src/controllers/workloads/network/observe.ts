@@ -13,7 +13,7 @@ import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { stringifyJson } from '../../../machinery/codec/json.ts';
-import { type Cluster, core, type Filter } from '../../runtime/client.ts';
+import { type ControllerClient, core, type Filter } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import type { ZoneCapacity } from './hints.ts';
 import { type Member, memberOf, namedTargets, withPorts } from './members.ts';
@@ -43,14 +43,14 @@ const labelled = (namespace: string, matchLabels: JsonObject): Filter => ({
 
 const selectorOf = (service: KubeObject): JsonObject => mapOf(at(service, 'spec', 'selector'));
 
-export async function readSelecting(cluster: Cluster, namespace: string): Promise<Selecting[]> {
+export async function readSelecting(cluster: ControllerClient, namespace: string): Promise<Selecting[]> {
   const summarize = (service: KubeObject): Selecting | undefined =>
     selectsPods(service) ? { subject: inNamespace(service), matchLabels: selectorOf(service) } : undefined;
   const view = await readView(cluster, { name: 'selectors', resource: services, filter: { namespace }, summarize });
   return [...view.values()];
 }
 
-export async function readMembers(cluster: Cluster, service: KubeObject): Promise<Member[]> {
+export async function readMembers(cluster: ControllerClient, service: KubeObject): Promise<Member[]> {
   const named = namedTargets(service);
   const view = await readView(cluster, {
     name: `members of ${service.metadata.name}`,
@@ -69,7 +69,7 @@ function withoutManagedFields(slice: KubeObject): KubeObject {
 }
 
 export async function readSlices(
-  cluster: Cluster,
+  cluster: ControllerClient,
   namespace: string,
   service: string,
   account: string,
@@ -84,11 +84,11 @@ function placeOf(node: KubeObject): Place {
   return { name: node.metadata.name!, zone: zoneOf(node), cpu: own && Number(unitsOf(own.cpu, -3)) };
 }
 
-async function readPlaces(cluster: Cluster): Promise<Place[]> {
+async function readPlaces(cluster: ControllerClient): Promise<Place[]> {
   return [...(await readView(cluster, { name: 'zones', resource: nodes, filter: {}, summarize: placeOf })).values()];
 }
 
-export async function readZones(cluster: Cluster, members: readonly Member[]): Promise<Map<string, string>> {
+export async function readZones(cluster: ControllerClient, members: readonly Member[]): Promise<Map<string, string>> {
   const names = new Set<string>();
   for (const { nodeName } of members) if (nodeName !== undefined && names.size <= NODES_BY_NAME) names.add(nodeName);
   const readPlace = async (name: string): Promise<Place[]> => {
@@ -100,7 +100,7 @@ export async function readZones(cluster: Cluster, members: readonly Member[]): P
   return new Map(places.map(({ name, zone }) => [name, zone]));
 }
 
-export async function readCapacity(cluster: Cluster): Promise<ZoneCapacity> {
+export async function readCapacity(cluster: ControllerClient): Promise<ZoneCapacity> {
   const capacity = new Map<string, number>();
   for (const { zone: own, cpu } of await readPlaces(cluster)) {
     if (cpu === undefined) continue;

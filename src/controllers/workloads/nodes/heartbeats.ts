@@ -4,7 +4,7 @@ import { nameOf } from '../../../apiserver/resources/change.ts';
 import { keyOf } from '../../../apiserver/resources/keys.ts';
 import { at, condition, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import { fingerprint } from '../uptime.ts';
 import { type Health, healthOf } from './health.ts';
@@ -13,14 +13,15 @@ import { conditionsOf, nodes } from './objects.ts';
 const leases = builtinRow('coordination.k8s.io/v1', 'leases');
 const NAMESPACE = 'kube-node-lease';
 
-export const gracePeriod = (cluster: Cluster): number => cluster.connection.config.nodeMonitorGracePeriodSeconds * 1000;
+export const gracePeriod = (cluster: ControllerClient): number =>
+  cluster.connection.config.nodeMonitorGracePeriodSeconds * 1000;
 
 const renewalOf = (lease: KubeObject): string => text(at(lease, 'spec', 'renewTime'));
 const reportOf = (node: KubeObject): string =>
   `${node.metadata.uid} ${text(condition(conditionsOf(node), 'Ready')?.lastHeartbeatTime)}`;
 
 /** A value that changes with each sign of life. */
-export async function heartbeatOf(cluster: Cluster, node: KubeObject): Promise<string> {
+export async function heartbeatOf(cluster: ControllerClient, node: KubeObject): Promise<string> {
   const lease = await cluster.get(leases, NAMESPACE, nameOf(node));
   return fingerprint(reportOf(node), lease && renewalOf(lease));
 }
@@ -30,7 +31,7 @@ export interface NodeState extends Health {
   heartbeat: string;
 }
 
-export async function readNodes(cluster: Cluster): Promise<NodeState[]> {
+export async function readNodes(cluster: ControllerClient): Promise<NodeState[]> {
   const all = await readView(cluster, {
     name: 'node-health',
     resource: nodes,

@@ -9,7 +9,7 @@ import { type Cidr, parseCidr } from '../../../machinery/meta/cidr.ts';
 import { isSimulated } from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import { type Cluster, pathTo } from '../../runtime/client.ts';
+import { type ControllerClient, pathTo } from '../../runtime/client.ts';
 import { unlessMissing } from '../../runtime/connection.ts';
 import { inform, warn } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
@@ -28,7 +28,7 @@ type Reservations = [uid: string, podCIDRs: string[]][];
 const rangesOf = (node: KubeObject): string[] => texts(at(node, 'spec', 'podCIDRs'));
 const parseAll = (ranges: readonly string[]): Cidr[] => ranges.flatMap((text) => parseCidr(text) ?? []);
 
-async function reserve(cluster: Cluster): Promise<void> {
+async function reserve(cluster: ControllerClient): Promise<void> {
   const { config } = cluster.connection;
   const view = await readView(cluster, {
     name: 'pod-cidrs',
@@ -76,7 +76,7 @@ async function reserve(cluster: Cluster): Promise<void> {
 }
 
 /** Items are empty, or the name of a node. */
-export async function allocatePodRanges(cluster: Cluster, name: string): Promise<Outcome> {
+export async function allocatePodRanges(cluster: ControllerClient, name: string): Promise<Outcome> {
   if (!cluster.connection.config.allocateNodeCIDRs) return 'done';
   if (name === '') return reserve(cluster).then(() => 'done');
   const node = await cluster.get(nodes, '', name);

@@ -5,7 +5,7 @@ import { readinessOf } from '../../../apiserver/resources/controlled.ts';
 import { betaLabelsDue, withConditionTaints } from '../../../apiserver/resources/node-conditions.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { tryWrite } from '../../runtime/write.ts';
@@ -18,7 +18,7 @@ import { queueReadyPods } from './pod-readiness.ts';
 
 const MONITOR = controllerWork('node-lifecycle', 'monitor');
 
-async function markIfSilent(cluster: Cluster, node: KubeObject): Promise<void> {
+async function markIfSilent(cluster: ControllerClient, node: KubeObject): Promise<void> {
   const { silent = [] } = (await readPlan(cluster)) ?? {};
   if (silent.length === 0 || readinessOf(node) === 'Unknown') return;
   // A heartbeat wakes nothing, and the monitor has stopped if this was the last live node.
@@ -29,7 +29,7 @@ async function markIfSilent(cluster: Cluster, node: KubeObject): Promise<void> {
   await inform(cluster, node, { component, reason: 'NodeNotReady', message });
 }
 
-async function updateTaintsAndLabels(cluster: Cluster, node: KubeObject): Promise<void> {
+async function updateTaintsAndLabels(cluster: ControllerClient, node: KubeObject): Promise<void> {
   const [taints, labels] = [withConditionTaints(node, stamp(cluster.now)), betaLabelsDue(node)];
   const patch = {
     ...(taints && { spec: { taints } }),
@@ -38,7 +38,7 @@ async function updateTaintsAndLabels(cluster: Cluster, node: KubeObject): Promis
   if (Object.keys(patch).length > 0) await cluster.patch(nodes, node, patch);
 }
 
-async function updateHealthTaint(cluster: Cluster, node: KubeObject): Promise<void> {
+async function updateHealthTaint(cluster: ControllerClient, node: KubeObject): Promise<void> {
   const key = (await readPlan(cluster))?.changes.find(([name]) => name === nameOf(node))?.[1];
   const { readiness, taints } = healthOf(node);
   if (key === undefined || taints.join() === key || (key !== '' && key !== taintFor(readiness))) return;
@@ -46,7 +46,7 @@ async function updateHealthTaint(cluster: Cluster, node: KubeObject): Promise<vo
 }
 
 /** Each step reads the node again, since the previous one may have changed it or taken long. */
-async function syncNode(cluster: Cluster, name: string): Promise<Outcome> {
+async function syncNode(cluster: ControllerClient, name: string): Promise<Outcome> {
   for (const step of [markIfSilent, queueReadyPods, updateTaintsAndLabels, updateHealthTaint]) {
     const node = await cluster.get(nodes, '', name);
     if (node === undefined) return 'done';
@@ -56,7 +56,7 @@ async function syncNode(cluster: Cluster, name: string): Promise<Outcome> {
 }
 
 /** Items are `monitor`, `node/NAME`, `registered/NAME` and `removed/NAME/UID`, and `overdue` from an earlier release. */
-export async function syncNodeLifecycle(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncNodeLifecycle(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [task, name = '', uid = ''] = item.split('/');
   if (task === 'monitor') return monitorNodes(cluster);
   if (await isHeld(cluster, 'kube-controller-manager')) return 'done';

@@ -1,7 +1,7 @@
 /** Finds silent nodes and plans NoExecute taints. It leaves the writes to each node's own item, so none can delay a check. */
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { isHeld } from '../standby.ts';
 import { checking, closeInterval, isUnbroken, type Uptime, upSince } from '../uptime.ts';
@@ -28,17 +28,21 @@ export interface NodePlan extends TaintPlan {
   silent: string[];
 }
 
-export const readPlan = (cluster: Cluster): Promise<NodePlan | undefined> => cluster.notes.get<NodePlan>(PLAN);
+export const readPlan = (cluster: ControllerClient): Promise<NodePlan | undefined> => cluster.notes.get<NodePlan>(PLAN);
 
 /** When the last downtime that the monitor noticed ended; 0 for none. */
-export async function resumedAt(cluster: Cluster): Promise<number> {
+export async function resumedAt(cluster: ControllerClient): Promise<number> {
   const note = await cluster.notes.get<Heartbeats>(HEARTBEATS);
   if (note === undefined) return 0;
   return isUnbroken(note.uptime, cluster.now, gracePeriod(cluster)) ? note.resumedAt : cluster.now;
 }
 
 /** Adds to `silent`, and returns the time of the next check. */
-async function checkHeartbeats(cluster: Cluster, live: readonly NodeState[], silent: Set<string>): Promise<number> {
+async function checkHeartbeats(
+  cluster: ControllerClient,
+  live: readonly NodeState[],
+  silent: Set<string>,
+): Promise<number> {
   const note = await cluster.notes.get<Heartbeats>(HEARTBEATS);
   const [known, grace, now] = [new Map(note?.seen), gracePeriod(cluster), cluster.now];
   const [since, interval] = [upSince(note?.uptime, now, grace), grace / CHECKS_PER_PERIOD];
@@ -57,7 +61,7 @@ async function checkHeartbeats(cluster: Cluster, live: readonly NodeState[], sil
   return nextCheck;
 }
 
-async function check(cluster: Cluster): Promise<number> {
+async function check(cluster: ControllerClient): Promise<number> {
   const all = (await isHeld(cluster, 'kube-controller-manager')) ? [] : await readNodes(cluster);
   const previous = await readPlan(cluster);
   const live = all.filter(({ simulated, readiness }) => !simulated && readiness !== 'Unknown');
@@ -79,6 +83,6 @@ async function check(cluster: Cluster): Promise<number> {
   return Math.min(nextCheck, due);
 }
 
-export async function monitorNodes(cluster: Cluster): Promise<Outcome> {
+export async function monitorNodes(cluster: ControllerClient): Promise<Outcome> {
   return againIn((await checking(cluster, HEARTBEATS, () => check(cluster))) - cluster.now);
 }

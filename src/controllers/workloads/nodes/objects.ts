@@ -3,7 +3,7 @@ import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 
 export const nodes = core('nodes');
 
@@ -27,7 +27,11 @@ export function withCondition(conditions: JsonObject[], next: JsonObject, now: n
  * Queues the work whose id was not in the previous call for this key. Queueing it again would cost a row and cut its backoff
  * short. A call without work removes the note.
  */
-export async function enqueueNew(cluster: Cluster, key: string, work: ReadonlyMap<string, WorkItem>): Promise<void> {
+export async function enqueueNew(
+  cluster: ControllerClient,
+  key: string,
+  work: ReadonlyMap<string, WorkItem>,
+): Promise<void> {
   const known = new Set(await cluster.notes.get<string[]>(`queued ${key}`));
   const added = [...work].flatMap(([id, item]) => (known.has(id) ? [] : [item]));
   await cluster.enqueue(added);

@@ -5,7 +5,7 @@ import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.
 import { condition } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { tryWrite } from '../../runtime/write.ts';
@@ -31,11 +31,11 @@ const DISRUPTION = {
   message: 'Taint manager: deleting due to NoExecute taint',
 };
 
-export const announceEviction = (cluster: Cluster, pod: KubeObject, what: string): Promise<void> =>
+export const announceEviction = (cluster: ControllerClient, pod: KubeObject, what: string): Promise<void> =>
   inform(cluster, pod, { component, reason: 'TaintManagerEviction', message: `${what} Pod ${inNamespace(pod)}` });
 
 /** Reads the pod, its node and its Lease again. Returns the pod if it must go now. */
-async function confirm(cluster: Cluster, item: string): Promise<KubeObject | undefined> {
+async function confirm(cluster: ControllerClient, item: string): Promise<KubeObject | undefined> {
   const [namespace = '', name = ''] = item.split('/');
   const pod = await cluster.get(pods, namespace, name);
   const node = pod && !isDeleting(pod) ? await cluster.get(nodes, '', nodeNameOf(pod)) : undefined;
@@ -59,7 +59,7 @@ async function confirm(cluster: Cluster, item: string): Promise<KubeObject | und
 }
 
 /** Items are `NAMESPACE/NAME`. */
-export async function evictPod(cluster: Cluster, item: string): Promise<Outcome> {
+export async function evictPod(cluster: ControllerClient, item: string): Promise<Outcome> {
   const pod = await confirm(cluster, item);
   if (pod === undefined) return 'done';
   await tryWrite(cluster, pod, component, async () => {

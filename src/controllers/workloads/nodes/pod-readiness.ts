@@ -5,7 +5,7 @@ import { nodeNameOf, readinessOf } from '../../../apiserver/resources/controlled
 import { condition } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { warn } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
@@ -16,7 +16,7 @@ import { NODE_CONTROLLER as component, conditionsOf, nodes, withCondition } from
 
 const needsMark = (pod: KubeObject): boolean => !['', 'False'].includes(readinessOf(pod));
 
-export async function queueReadyPods(cluster: Cluster, node: KubeObject): Promise<void> {
+export async function queueReadyPods(cluster: ControllerClient, node: KubeObject): Promise<void> {
   if (readinessOf(node) !== 'Unknown') return;
   const heartbeat = await heartbeatOf(cluster, node);
   const ready = await readView(cluster, {
@@ -30,7 +30,7 @@ export async function queueReadyPods(cluster: Cluster, node: KubeObject): Promis
 }
 
 /** Items are `NAMESPACE/NAME/HEARTBEAT`. After a later heartbeat, the kubelet reports on its pods again. */
-export async function markPodNotReady(cluster: Cluster, item: string): Promise<Outcome> {
+export async function markPodNotReady(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = '', heartbeat] = item.split('/');
   const pod = await cluster.get(pods, namespace, name);
   if (pod === undefined || !needsMark(pod)) return 'done';

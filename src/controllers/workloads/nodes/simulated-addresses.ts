@@ -1,6 +1,6 @@
 /** Keeps items that run side by side from handing out the same address before either has stored it. */
 import type { Config } from '../../../apiserver/config/index.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 
 interface Pool {
   users: number;
@@ -21,7 +21,7 @@ const poolsByConfig = new WeakMap<Config, Map<string, Pool>>();
 
 /** Reserves a number until `write` ends. It gets undefined if none is left. */
 export async function withFreeAddress<T>(
-  cluster: Cluster,
+  cluster: ControllerClient,
   allocation: Allocation,
   write: (number: number | undefined) => Promise<T>,
 ): Promise<T> {

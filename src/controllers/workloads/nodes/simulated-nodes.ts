@@ -17,7 +17,7 @@ import {
 } from '../../../machinery/meta/simulation.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import { collectPods } from '../../pod-collector.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { warn } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
@@ -64,7 +64,7 @@ function summarize(node: KubeObject): Summary | undefined {
   };
 }
 
-export async function copiedNodeCount(cluster: Cluster): Promise<number> {
+export async function copiedNodeCount(cluster: ControllerClient): Promise<number> {
   const namespace = await cluster.get(core('namespaces'), '', 'kube-system');
   return Number(namespace?.metadata.annotations?.[COPIED_NODES]) || 0;
 }
@@ -77,7 +77,12 @@ type Write = (node: KubeObject) => Promise<void>;
 const hasRecovered = ({ ready: { reason }, isCopied }: Summary): boolean =>
   reason === OVER_LIMIT || (!isCopied && ['NodeStatusUnknown', 'NodeStatusNeverUpdated'].includes(reason));
 
-function statusReport(cluster: Cluster, summary: Summary, subnet: number, isMonitored: boolean): Write | undefined {
+function statusReport(
+  cluster: ControllerClient,
+  summary: Summary,
+  subnet: number,
+  isMonitored: boolean,
+): Write | undefined {
   const {
     now,
     connection: { config },
@@ -101,7 +106,7 @@ function statusReport(cluster: Cluster, summary: Summary, subnet: number, isMoni
   };
 }
 
-function refusal(cluster: Cluster, { subnet, ready }: Summary): Write | undefined {
+function refusal(cluster: ControllerClient, { subnet, ready }: Summary): Write | undefined {
   if (subnet === undefined && ready.reason === OVER_LIMIT) return undefined;
   const message = `the cluster has reached its limit of ${limitOf(cluster.connection.config)} simulated nodes (--simulated-node-limit)`;
   return async (node) => {
@@ -120,7 +125,10 @@ function refusal(cluster: Cluster, { subnet, ready }: Summary): Write | undefine
   };
 }
 
-async function apply(cluster: Cluster, writes: readonly [name: string, write: Write | undefined][]): Promise<void> {
+async function apply(
+  cluster: ControllerClient,
+  writes: readonly [name: string, write: Write | undefined][],
+): Promise<void> {
   const due = writes.filter(([, write]) => write !== undefined);
   await writeAll(
     due,
@@ -132,7 +140,7 @@ async function apply(cluster: Cluster, writes: readonly [name: string, write: Wr
   );
 }
 
-export async function syncSimulatedNodes(cluster: Cluster): Promise<Outcome> {
+export async function syncSimulatedNodes(cluster: ControllerClient): Promise<Outcome> {
   const { config } = cluster.connection;
   const all = [
     ...(await readView(cluster, { name: 'simulated-nodes', resource: nodes, filter: {}, summarize })).values(),

@@ -5,7 +5,7 @@ import { isDeleting, readinessOf } from '../../../apiserver/resources/controlled
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
@@ -40,12 +40,12 @@ function residentOf(pod: KubeObject): Resident | undefined {
   return isDeleting(pod) ? undefined : { metadata: { namespace, name, uid }, tolerations: tolerationsOf(pod) };
 }
 
-async function residentsOf(cluster: Cluster, node: string): Promise<Resident[]> {
+async function residentsOf(cluster: ControllerClient, node: string): Promise<Resident[]> {
   const view = { name: 'tolerations', resource: pods, filter: { term: `node:${node}` }, summarize: residentOf };
   return [...(await readView(cluster, view)).values()];
 }
 
-async function dropTimers(cluster: Cluster, name: string): Promise<void> {
+async function dropTimers(cluster: ControllerClient, name: string): Promise<void> {
   await cluster.notes.set(taintNoteKey(name), undefined);
   await enqueueNew(cluster, taintNoteKey(name), new Map());
 }
@@ -65,7 +65,11 @@ function holdOf(
 }
 
 /** Returns the time of the next check. */
-async function checkTimers(cluster: Cluster, node: KubeObject, taints: readonly JsonObject[]): Promise<number> {
+async function checkTimers(
+  cluster: ControllerClient,
+  node: KubeObject,
+  taints: readonly JsonObject[],
+): Promise<number> {
   const [key, uid] = [taintNoteKey(nameOf(node)), node.metadata.uid!];
   const residents = await residentsOf(cluster, nameOf(node));
   const heartbeat = readinessOf(node) === 'Unknown' ? await heartbeatOf(cluster, node) : undefined;
@@ -110,7 +114,7 @@ async function checkTimers(cluster: Cluster, node: KubeObject, taints: readonly 
 }
 
 /** The node may have been tainted again already, which must not continue the old timers. */
-async function cancel(cluster: Cluster, name: string, lifted: readonly JsonObject[]): Promise<void> {
+async function cancel(cluster: ControllerClient, name: string, lifted: readonly JsonObject[]): Promise<void> {
   await dropTimers(cluster, name);
   await cluster.enqueue([controllerWork('taint-eviction', name)]);
   for (const { metadata, tolerations } of await residentsOf(cluster, name)) {
@@ -121,7 +125,7 @@ async function cancel(cluster: Cluster, name: string, lifted: readonly JsonObjec
 }
 
 /** Items are `NODE`, or `NODE/TAINTS` with the JSON of its last NoExecute taints once they are removed. */
-export async function syncEvictionTimers(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncEvictionTimers(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [, name = '', lifted] = /^([^/]*)(?:\/(.*))?$/s.exec(item)!;
   return checking(cluster, taintNoteKey(name), async () => {
     const node = (await isHeld(cluster, 'kube-controller-manager')) ? undefined : await cluster.get(nodes, '', name);

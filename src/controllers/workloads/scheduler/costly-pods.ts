@@ -1,4 +1,4 @@
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import type { PendingPod, Shape } from './summaries.ts';
 
 const NOTE = 'scheduler/costly';
@@ -23,7 +23,7 @@ export class CostlyPods {
     this.shapes = new Set(this.#retryAt.keys());
   }
 
-  static async load(cluster: Cluster, pending: readonly PendingPod[]): Promise<CostlyPods> {
+  static async load(cluster: ControllerClient, pending: readonly PendingPod[]): Promise<CostlyPods> {
     return new CostlyPods(pending, new Map(await cluster.notes.get<[string, number][]>(NOTE)), cluster.now);
   }
 
@@ -33,7 +33,7 @@ export class CostlyPods {
   }
 
   /** One pod stands for all of its shape. */
-  async save(cluster: Cluster): Promise<void> {
+  async save(cluster: ControllerClient): Promise<void> {
     const pods = new Map(this.#pending.filter(({ shape }) => this.shapes.has(shape)).map((pod) => [pod.shape, pod]));
     const entries = [...pods].map(([shape, pod]) => [keyOf(pod), this.#retryAt.get(shape) ?? cluster.now + RETRY_MS]);
     await cluster.notes.set(NOTE, entries.length > 0 ? entries : undefined);

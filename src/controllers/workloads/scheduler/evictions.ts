@@ -9,7 +9,7 @@ import {
 import { at, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { conflictError } from '../../runtime/api-error.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { inform } from '../../runtime/events.ts';
 import { writeAll } from '../../runtime/write.ts';
 import { pods } from '../pods.ts';
@@ -28,14 +28,18 @@ const DISRUPTION = {
   message: `${component}: preempting to accommodate a higher priority pod`,
 };
 
-export function conditionsWith(cluster: Cluster, pod: KubeObject, added: JsonObject): JsonObject[] {
+export function conditionsWith(cluster: ControllerClient, pod: KubeObject, added: JsonObject): JsonObject[] {
   const copy = { ...pod };
   setPodCondition(copy, { ...added, observedGeneration: pod.metadata.generation }, cluster.connection.now());
   return objects(at(copy, 'status', 'conditions'));
 }
 
 /** Returns a check that throws a conflict for a victim that is no longer needed. Checks that wait share a read. */
-function confirmation(cluster: Cluster, { pod, node }: Preemption, progress: Progress): (victim: Pod) => Promise<void> {
+function confirmation(
+  cluster: ControllerClient,
+  { pod, node }: Preemption,
+  progress: Progress,
+): (victim: Pod) => Promise<void> {
   let next: Promise<Pod[]> | undefined;
   const readNeeded = async (): Promise<Pod[]> => {
     next = undefined;
@@ -51,7 +55,11 @@ function confirmation(cluster: Cluster, { pod, node }: Preemption, progress: Pro
 }
 
 /** Attempts every victim, and then throws the first error. */
-export async function evictVictims(cluster: Cluster, preemption: Preemption, progress: Progress): Promise<void> {
+export async function evictVictims(
+  cluster: ControllerClient,
+  preemption: Preemption,
+  progress: Progress,
+): Promise<void> {
   const confirm = confirmation(cluster, preemption, progress);
   await writeAll(preemption.victims, async (victim) => {
     const pod = await cluster.get(pods, victim.shape.namespace, victim.name);

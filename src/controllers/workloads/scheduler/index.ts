@@ -2,7 +2,7 @@
 
 import { SCHEDULER_USER } from '../../../apiserver/authn/loopback.ts';
 import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import type { Caller } from '../../runtime/connection.ts';
 import type { Controllers } from '../../runtime/controller.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
@@ -25,14 +25,14 @@ const BATCHES_PER_RUN = 16;
 const BACKSTOP_MS = 10_000;
 
 /** Victims are deleted in the background, where a run can no longer be stopped. */
-async function confirmBefore(cluster: Cluster, batch: WriteBatch): Promise<void> {
+async function confirmBefore(cluster: ControllerClient, batch: WriteBatch): Promise<void> {
   if (cluster.connection.run.reads.isOptimistic) await batch.flush();
   cluster.requireConfirmedReads();
 }
 
 /** Returns whether the pods have to be planned again at once. */
 async function carryOut(
-  cluster: Cluster,
+  cluster: ControllerClient,
   decisions: AsyncIterable<Decision>,
   holds: ReadonlyMap<string, Hold>,
   progress: Progress,
@@ -62,7 +62,7 @@ async function carryOut(
   return batch.isOutdated;
 }
 
-async function schedule(cluster: Cluster): Promise<Outcome> {
+async function schedule(cluster: ControllerClient): Promise<Outcome> {
   const progress = await Progress.of(cluster);
   progress.isWoken = false;
   const startedAt = cluster.now;
@@ -82,7 +82,7 @@ async function schedule(cluster: Cluster): Promise<Outcome> {
 }
 
 /** A delayed item only adds the one that places pods. */
-async function run(cluster: Cluster, item: string): Promise<Outcome> {
+async function run(cluster: ControllerClient, item: string): Promise<Outcome> {
   if (item === '') return schedule(cluster);
   await cluster.enqueue([schedulerWork()]);
   return 'done';

@@ -7,7 +7,7 @@ import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { type Cluster, core, type Filter, fieldIs } from '../../runtime/client.ts';
+import { type ControllerClient, core, type Filter, fieldIs } from '../../runtime/client.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { readView } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
@@ -38,7 +38,7 @@ const MAX_SHAPES = 16;
 const PODS_PER_STEP = 16;
 
 const read = <T>(
-  cluster: Cluster,
+  cluster: ControllerClient,
   resource: Resource,
   filter: Filter,
   summarize: (object: KubeObject, release: Release) => T | undefined,
@@ -54,7 +54,7 @@ const read = <T>(
 };
 
 /** By storage key. The pods are copies, which planning may change. */
-async function readPending(cluster: Cluster): Promise<Map<string, PendingPod>> {
+async function readPending(cluster: ControllerClient): Promise<Map<string, PendingPod>> {
   const stored = await read(cluster, pods, { selector: fieldIs('spec.nodeName', '') }, (pod, release) =>
     awaitsScheduling(pod) ? summarizePending(pod, release) : undefined,
   );
@@ -81,7 +81,7 @@ interface Bound extends Pod {
   node: string;
 }
 
-function readBound(cluster: Cluster): Promise<ReadonlyMap<string, Bound>> {
+function readBound(cluster: ControllerClient): Promise<ReadonlyMap<string, Bound>> {
   const shapes = new Map<string, Shape>();
   return read(cluster, pods, {}, (pod, release) => {
     if (nodeNameOf(pod) === '' || isTerminal(pod)) return undefined;
@@ -90,13 +90,13 @@ function readBound(cluster: Cluster): Promise<ReadonlyMap<string, Bound>> {
   });
 }
 
-async function ownerSelector(cluster: Cluster, { namespace, owner }: Shape): Promise<JsonObject> {
+async function ownerSelector(cluster: ControllerClient, { namespace, owner }: Shape): Promise<JsonObject> {
   const resource = SPREAD_OWNERS.get(`${owner?.apiVersion} ${owner?.kind}`);
   const selector = mapOf(resource && at(await cluster.get(resource, namespace, owner!.name), 'spec', 'selector'));
   return resource?.group === '' ? { matchLabels: selector } : selector;
 }
 
-async function readSiblings(cluster: Cluster, snapshot: Snapshot, shapes: readonly Shape[]): Promise<void> {
+async function readSiblings(cluster: ControllerClient, snapshot: Snapshot, shapes: readonly Shape[]): Promise<void> {
   const defaulted = shapes.filter(({ spec, labels }) => size(spec.topologySpreadConstraints) === 0 && size(labels) > 0);
   for (const [namespace, members] of Map.groupBy(defaulted, (shape) => shape.namespace)) {
     const selectors = await read(cluster, core('services'), { namespace }, (one) => mapOf(at(one, 'spec', 'selector')));
@@ -147,7 +147,7 @@ function* addBound(
 }
 
 async function readSurroundings(
-  cluster: Cluster,
+  cluster: ControllerClient,
   snapshot: Snapshot,
   shapes: readonly Shape[],
   all: readonly Shape[],
@@ -180,7 +180,7 @@ export interface Observation {
 }
 
 /** `holds` is by uid, and must have been taken before this call: a write that ends meanwhile may not be seen. */
-export async function observe(cluster: Cluster, holds: ReadonlyMap<string, Hold>): Promise<Observation> {
+export async function observe(cluster: ControllerClient, holds: ReadonlyMap<string, Hold>): Promise<Observation> {
   const snapshot = new Snapshot(cluster.connection.config);
   const unbound = await readPending(cluster);
   if (unbound.size === 0) return { snapshot, pending: [] };

@@ -1,4 +1,4 @@
-import { Cluster } from '../../runtime/client.ts';
+import { ControllerClient } from '../../runtime/client.ts';
 import type { Caller } from '../../runtime/connection.ts';
 import type { RunConnection } from '../../runtime/run.ts';
 import type { PendingPod } from './summaries.ts';
@@ -9,14 +9,14 @@ export class Payers {
   heldUntil: number = Infinity;
   readonly #connection: RunConnection;
   readonly #caller: Caller;
-  #last: { workload: string; client: Cluster } | undefined;
+  #last: { workload: string; client: ControllerClient } | undefined;
 
   constructor(connection: RunConnection, caller: Caller) {
     [this.#connection, this.#caller] = [connection, caller];
   }
 
   /** Undefined while the pod's workload is throttled. The client never pauses. */
-  clientFor({ shape: { namespace, owner }, name }: PendingPod): Cluster | undefined {
+  clientFor({ shape: { namespace, owner }, name }: PendingPod): ControllerClient | undefined {
     const payer = { namespace, name: owner?.name ?? name };
     const until = this.#connection.run.placementHeldUntil(payer);
     if (until > 0) {
@@ -27,7 +27,7 @@ export class Payers {
     if (this.#last?.workload !== workload)
       this.#last = {
         workload,
-        client: new Cluster(this.#connection.onBehalfOf(payer), async () => undefined, this.#caller),
+        client: new ControllerClient(this.#connection.onBehalfOf(payer), async () => undefined, this.#caller),
       };
     return this.#last.client;
   }

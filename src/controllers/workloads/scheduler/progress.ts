@@ -1,6 +1,6 @@
 /** What the scheduler remembers between runs: the writes in progress, and the pods whose writes failed. */
 import { backoff } from '../../../util/delay.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import type { Decision } from './plan.ts';
 import { increase } from './snapshot.ts';
 import type { PendingPod } from './summaries.ts';
@@ -61,13 +61,13 @@ export class Progress {
   }
 
   /** It lives as long as the cluster's views: until hibernation, a restart or a restore. */
-  static async of(cluster: Cluster): Promise<Progress> {
+  static async of(cluster: ControllerClient): Promise<Progress> {
     const { views } = cluster.connection.run;
     if (!Progress.#all.has(views)) Progress.#all.set(views, new Progress(await cluster.notes.get(NOTE)));
     return Progress.#all.get(views)!;
   }
 
-  async save(cluster: Cluster): Promise<void> {
+  async save(cluster: ControllerClient): Promise<void> {
     await cluster.notes.set(NOTE, this.hasFailures ? [...this.#backoffs].slice(0, MAX_STORED) : undefined);
   }
 

@@ -6,7 +6,7 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import type { Storage } from './snapshot.ts';
 import type { Shape } from './summaries.ts';
@@ -20,11 +20,11 @@ function slim({ metadata, ...rest }: KubeObject): KubeObject {
   return { ...rest, metadata: { ...kept, annotations: Object.fromEntries(relevant) } };
 }
 
-async function readAll(cluster: Cluster, resource: Resource): Promise<Iterable<KubeObject>> {
+async function readAll(cluster: ControllerClient, resource: Resource): Promise<Iterable<KubeObject>> {
   return (await readView(cluster, { name: 'scheduler', resource, filter: {}, summarize: slim })).values();
 }
 
-async function readRequiredDrivers(cluster: Cluster, { requiredDrivers }: Storage): Promise<void> {
+async function readRequiredDrivers(cluster: ControllerClient, { requiredDrivers }: Storage): Promise<void> {
   for (const driver of await readAll(cluster, inStorageGroup('csidrivers')))
     if (at(driver, 'spec', 'preventPodSchedulingIfMissing') === true) requiredDrivers.set(nameOf(driver), new Set());
   if (requiredDrivers.size === 0) return;
@@ -32,7 +32,7 @@ async function readRequiredDrivers(cluster: Cluster, { requiredDrivers }: Storag
     for (const { name } of objects(at(node, 'spec', 'drivers'))) requiredDrivers.get(text(name))?.add(nameOf(node));
 }
 
-async function readLimits(cluster: Cluster, storage: Storage): Promise<void> {
+async function readLimits(cluster: ControllerClient, storage: Storage): Promise<void> {
   for (const node of await readAll(cluster, inStorageGroup('csinodes'))) {
     const limited = objects(at(node, 'spec', 'drivers')).filter((one) => at(one, 'allocatable', 'count') !== undefined);
     const counts = new Map(limited.map((one) => [text(one.name), int(at(one, 'allocatable', 'count'))]));
@@ -43,7 +43,7 @@ async function readLimits(cluster: Cluster, storage: Storage): Promise<void> {
     storage.limits.get(text(at(spec, 'nodeName')))?.attached.push(text(at(spec, 'source', 'persistentVolumeName')));
 }
 
-async function readClasses(cluster: Cluster, storage: Storage): Promise<void> {
+async function readClasses(cluster: ControllerClient, storage: Storage): Promise<void> {
   for (const one of await readAll(cluster, inStorageGroup('storageclasses'))) storage.classes.set(nameOf(one), one);
   const drivers = [...(await readAll(cluster, inStorageGroup('csidrivers')))];
   const publishing = new Set(drivers.filter((one) => at(one, 'spec', 'storageCapacity') === true).map(nameOf));
@@ -55,7 +55,11 @@ async function readClasses(cluster: Cluster, storage: Storage): Promise<void> {
 }
 
 /** Other pods' claims and volumes are kept only where a node limits how many it attaches. */
-export async function readStorage(cluster: Cluster, storage: Storage, shapes: readonly Shape[]): Promise<void> {
+export async function readStorage(
+  cluster: ControllerClient,
+  storage: Storage,
+  shapes: readonly Shape[],
+): Promise<void> {
   const wanted = new Set(shapes.flatMap(({ namespace, claims }) => claims.map(({ name }) => `${namespace}/${name}`)));
   if (wanted.size === 0) return;
   await readLimits(cluster, storage);

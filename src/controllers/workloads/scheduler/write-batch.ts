@@ -3,7 +3,7 @@
 import { schedulerWork } from '../../../apiserver/resources/workload-triggers/scheduler.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
 import { within } from '../../../protocol/within.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { STALL_MS } from '../../runtime/step-pool.ts';
 import type { Decision } from './plan.ts';
 import type { Progress } from './progress.ts';
@@ -15,7 +15,7 @@ const SLOW_MS = STALL_MS - 100;
 export class WriteBatch {
   /** Whether a failed write has made the rest of the plan wrong. */
   isOutdated = false;
-  readonly #cluster: Cluster;
+  readonly #cluster: ControllerClient;
   readonly #progress: Progress;
   #writes: Promise<void>[] = [];
   #placements = 0;
@@ -23,7 +23,7 @@ export class WriteBatch {
   /** Set once a write has been slow. The run then waits for no other. */
   #isDetached = false;
 
-  constructor(cluster: Cluster, progress: Progress) {
+  constructor(cluster: ControllerClient, progress: Progress) {
     [this.#cluster, this.#progress] = [cluster, progress];
   }
 
@@ -36,7 +36,7 @@ export class WriteBatch {
   }
 
   /** Drops the decision if too many writes are in progress. Their end requests another run. */
-  add(decision: Decision, client: Cluster): void {
+  add(decision: Decision, client: ControllerClient): void {
     if (!this.#progress.begin(decision)) return;
     if (this.size === 0) this.#startedAt = this.#cluster.now;
     if (decision.type === 'bind' || decision.type === 'await-volumes') this.#placements++;
@@ -54,7 +54,7 @@ export class WriteBatch {
     }
   }
 
-  async #write(decision: Decision, cluster: Cluster): Promise<void> {
+  async #write(decision: Decision, cluster: ControllerClient): Promise<void> {
     const progress = this.#progress;
     const result = await carryOut(cluster, decision, progress);
     progress.record(decision, result, cluster.now);

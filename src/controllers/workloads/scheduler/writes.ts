@@ -11,7 +11,7 @@ import {
 import { at, condition, text } from '../../../machinery/api/fields.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
 import { ApiError, isLostRace, isRejection } from '../../runtime/api-error.ts';
-import { type Cluster, core, pathTo } from '../../runtime/client.ts';
+import { type ControllerClient, core, pathTo } from '../../runtime/client.ts';
 import { unlessMissing } from '../../runtime/connection.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { pods } from '../pods.ts';
@@ -45,14 +45,19 @@ export function needsWrite(decision: Decision): boolean {
   return !isReported(pod, decision.message) || (decision.type === 'preempt' && decision.victims.length > 0);
 }
 
-async function setUnscheduled(cluster: Cluster, pod: PendingPod, reason: string, message: string): Promise<void> {
+async function setUnscheduled(
+  cluster: ControllerClient,
+  pod: PendingPod,
+  reason: string,
+  message: string,
+): Promise<void> {
   const { object, nominated } = pod;
   if (isReported(pod, message) && isNominationStored(pod)) return;
   const conditions = conditionsWith(cluster, object, { type: 'PodScheduled', status: 'False', reason, message });
   await cluster.patch(pods, object, { status: { conditions, nominatedNodeName: nominated || null } }, 'status');
 }
 
-async function bind(cluster: Cluster, { object }: PendingPod, node: string): Promise<void> {
+async function bind(cluster: ControllerClient, { object }: PendingPod, node: string): Promise<void> {
   const { name, namespace, uid } = object.metadata;
   const target = { kind: 'Node', name: node };
   const binding = { apiVersion: 'v1', kind: 'Binding', metadata: { name, namespace, uid }, target };
@@ -62,13 +67,17 @@ async function bind(cluster: Cluster, { object }: PendingPod, node: string): Pro
 }
 
 /** The write that binds the claims wakes the scheduler again. */
-async function awaitVolumes(cluster: Cluster, pod: PendingPod, reservations: readonly Reservation[]): Promise<void> {
+async function awaitVolumes(
+  cluster: ControllerClient,
+  pod: PendingPod,
+  reservations: readonly Reservation[],
+): Promise<void> {
   if (!isNominationStored(pod))
     await cluster.patch(pods, pod.object, { status: { nominatedNodeName: pod.nominated } }, 'status');
   for (const { resource, object, patch } of reservations) await cluster.patch(core(resource), object, patch);
 }
 
-async function write(cluster: Cluster, decision: Decision, progress: Progress): Promise<void> {
+async function write(cluster: ControllerClient, decision: Decision, progress: Progress): Promise<void> {
   const { pod } = decision;
   if (decision.type === 'bind') return bind(cluster, pod, decision.node);
   if (decision.type === 'await-volumes') return awaitVolumes(cluster, pod, decision.reservations);
@@ -81,7 +90,11 @@ async function write(cluster: Cluster, decision: Decision, progress: Progress): 
 }
 
 /** Never rejects. */
-export async function carryOut(cluster: Cluster, decision: Decision, progress: Progress): Promise<WriteResult> {
+export async function carryOut(
+  cluster: ControllerClient,
+  decision: Decision,
+  progress: Progress,
+): Promise<WriteResult> {
   try {
     await write(cluster, decision, progress);
     return 'written';
@@ -99,7 +112,7 @@ export async function carryOut(cluster: Cluster, decision: Decision, progress: P
 }
 
 /** Reports a refused placement, and clears the nomination. Never rejects: the pod is retried anyway. */
-export async function reportRefusal(cluster: Cluster, pod: PendingPod, message: string): Promise<void> {
+export async function reportRefusal(cluster: ControllerClient, pod: PendingPod, message: string): Promise<void> {
   try {
     const object = await cluster.get(pods, pod.shape.namespace, pod.name);
     if (object?.metadata.uid === pod.uid && awaitsScheduling(object))

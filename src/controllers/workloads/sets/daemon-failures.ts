@@ -7,7 +7,7 @@
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { phaseOf } from '../../../apiserver/resources/controlled.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { inform, warn } from '../../runtime/events.ts';
 
 export const COMPONENT = 'daemonset-controller';
@@ -29,19 +29,19 @@ export interface Troubles {
 const noteKey = (item: string): string => `daemon troubles ${item}`;
 const versionOf = ({ metadata }: KubeObject): string => `${metadata.uid} ${metadata.generation}`;
 
-export async function readTroubles(cluster: Cluster, set: KubeObject): Promise<Troubles> {
+export async function readTroubles(cluster: ControllerClient, set: KubeObject): Promise<Troubles> {
   const note = await cluster.notes.get<Troubles & { version: string }>(noteKey(inNamespace(set)));
   if (note?.version !== versionOf(set)) return { failures: [], rejected: [] };
   return { failures: note.failures.filter(([, at]) => cluster.now - at <= RESET_MS), rejected: note.rejected };
 }
 
-export function saveTroubles(cluster: Cluster, set: KubeObject, troubles: Troubles): Promise<void> {
+export function saveTroubles(cluster: ControllerClient, set: KubeObject, troubles: Troubles): Promise<void> {
   const [failures, rejected] = [troubles.failures.slice(-MAX_NODES), troubles.rejected.slice(-MAX_NODES)];
   const note = failures.length + rejected.length > 0 ? { version: versionOf(set), failures, rejected } : undefined;
   return cluster.notes.set(noteKey(inNamespace(set)), note);
 }
 
-export const forgetTroubles = (cluster: Cluster, item: string): Promise<void> =>
+export const forgetTroubles = (cluster: ControllerClient, item: string): Promise<void> =>
   cluster.notes.set(noteKey(item), undefined);
 
 /** By node, when the next failed pod may be deleted. */
@@ -59,7 +59,12 @@ export const withRejections = (troubles: Troubles, nodes: ReadonlySet<string>): 
   rejected: [...troubles.rejected.filter((node) => !nodes.has(node)), ...nodes],
 });
 
-export function reportFinished(cluster: Cluster, set: KubeObject, node: string, pod: KubeObject): Promise<void> {
+export function reportFinished(
+  cluster: ControllerClient,
+  set: KubeObject,
+  node: string,
+  pod: KubeObject,
+): Promise<void> {
   const where = `daemon pod ${inNamespace(pod)} on node ${node}`;
   if (phaseOf(pod) === 'Failed')
     return warn(cluster, set, {

@@ -12,7 +12,7 @@ import { at, int } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { stringifyJson } from '../../../machinery/codec/json.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import { type Cluster, core, type Handler } from '../../runtime/client.ts';
+import { type ControllerClient, core, type Handler } from '../../runtime/client.ts';
 import { backOff } from '../../runtime/events.ts';
 import { againIn } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
@@ -44,7 +44,12 @@ const hashOf = (revision: Revision): string => revisionLabelOf(revision) ?? revi
 
 const podsOf = ({ slots }: Observed): KubeObject[] => slots.flatMap((slot) => slot.pods);
 
-async function observe(cluster: Cluster, set: KubeObject, latest: Revision, troubles: Troubles): Promise<Observed> {
+async function observe(
+  cluster: ControllerClient,
+  set: KubeObject,
+  latest: Revision,
+  troubles: Troubles,
+): Promise<Observed> {
   const spec = daemonSpec(set);
   const owned = await claim(cluster, set, {
     resource: pods,
@@ -65,7 +70,11 @@ async function observe(cluster: Cluster, set: KubeObject, latest: Revision, trou
 }
 
 /** Moves the pods of duplicates of the latest revision to it. Returns whether there were any. */
-async function relabel(cluster: Cluster, observed: Observed, duplicates: readonly Revision[]): Promise<boolean> {
+async function relabel(
+  cluster: ControllerClient,
+  observed: Observed,
+  duplicates: readonly Revision[],
+): Promise<boolean> {
   const hashes = new Set<string | undefined>(duplicates.map(hashOf).filter((hash) => hash !== observed.hash));
   const moving = podsOf(observed).filter((pod) => hashes.has(revisionLabelOf(pod)));
   const metadata = { labels: { [REVISION_LABEL]: observed.hash } };
@@ -76,7 +85,12 @@ async function relabel(cluster: Cluster, observed: Observed, duplicates: readonl
 }
 
 /** Creates and deletes side by side, so that no deletion rests on what was read before a slow creation. */
-async function carryOut(cluster: Cluster, { set, hash, slots }: Observed, plan: Plan, before: Troubles): Promise<void> {
+async function carryOut(
+  cluster: ControllerClient,
+  { set, hash, slots }: Observed,
+  plan: Plan,
+  before: Troubles,
+): Promise<void> {
   const failed = plan.finished.filter(({ pod }) => phaseOf(pod) === 'Failed').map(({ node }) => node);
   const troubles = withFailures(before, new Set(failed), cluster.now);
   await saveTroubles(cluster, set, troubles);

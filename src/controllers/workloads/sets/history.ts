@@ -6,7 +6,7 @@ import { at, int } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { failedAs, isRejection } from '../../runtime/api-error.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { backOff } from '../../runtime/events.ts';
 import { tryWrite, writeAll } from '../../runtime/write.ts';
@@ -34,7 +34,11 @@ interface Edited {
 const noteKey = (kind: string, item: string): string => `edited revision ${kind} ${item}`;
 
 /** The set of a work item. Undefined also if an API that its controller needs is disabled. */
-export async function findSet(cluster: Cluster, sets: Resource, item: string): Promise<KubeObject | undefined> {
+export async function findSet(
+  cluster: ControllerClient,
+  sets: Resource,
+  item: string,
+): Promise<KubeObject | undefined> {
   const [namespace = '', name = ''] = item.split('/');
   const served = [sets, revisions].every(({ resource }) => isServed(cluster.connection.config, 'apps/v1', resource));
   const set = served ? await cluster.get(sets, namespace, name) : undefined;
@@ -43,14 +47,14 @@ export async function findSet(cluster: Cluster, sets: Resource, item: string): P
 }
 
 /** The UID of the edited revision of the present template. */
-async function editedRevision(cluster: Cluster, set: KubeObject): Promise<string | undefined> {
+async function editedRevision(cluster: ControllerClient, set: KubeObject): Promise<string | undefined> {
   const edited = await cluster.notes.get<Edited>(noteKey(set.kind!, inNamespace(set)));
   return edited?.template === templateHash(templateOf(set)) ? edited.uid : undefined;
 }
 
 /** Undefined if another template's revision has the name. */
 async function create(
-  cluster: Cluster,
+  cluster: ControllerClient,
   set: KubeObject,
   number: number,
   collisionCount: number,
@@ -70,7 +74,7 @@ async function create(
   }
 }
 
-async function record(cluster: Cluster, set: KubeObject, component: string): Promise<History> {
+async function record(cluster: ControllerClient, set: KubeObject, component: string): Promise<History> {
   const all = await claim(cluster, set, { resource: revisions, summarize: (one) => summarizeRevision(set, one) });
   const matching = all.sort(oldestFirst).findLast(({ matches }) => matches);
   const edited = matching === undefined ? await editedRevision(cluster, set) : undefined;
@@ -89,7 +93,11 @@ async function record(cluster: Cluster, set: KubeObject, component: string): Pro
 }
 
 /** Adopts revisions, and creates or renumbers the latest. Backs off if the API rejects that. */
-export async function syncHistory(cluster: Cluster, set: KubeObject, component: string): Promise<History | 'failed'> {
+export async function syncHistory(
+  cluster: ControllerClient,
+  set: KubeObject,
+  component: string,
+): Promise<History | 'failed'> {
   try {
     return await record(cluster, set, component);
   } catch (error) {
@@ -100,7 +108,7 @@ export async function syncHistory(cluster: Cluster, set: KubeObject, component: 
 }
 
 export async function deleteRevisions(
-  cluster: Cluster,
+  cluster: ControllerClient,
   set: KubeObject,
   component: string,
   surplus: readonly Revision[],

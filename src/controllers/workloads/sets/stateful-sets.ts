@@ -10,7 +10,7 @@ import { isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, mapOf, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster, Handler } from '../../runtime/client.ts';
+import type { ControllerClient, Handler } from '../../runtime/client.ts';
 import { backOff } from '../../runtime/events.ts';
 import { againIn } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
@@ -33,13 +33,13 @@ function summarizeClaim({ metadata }: KubeObject): KubeObject | undefined {
 }
 
 /** By name and not by label, since a user may create a claim ahead of its pod. The sets of a namespace share the view. */
-async function readClaims(cluster: Cluster, set: KubeObject): Promise<Observed['claims']> {
+async function readClaims(cluster: ControllerClient, set: KubeObject): Promise<Observed['claims']> {
   if (claimTemplates(set).size === 0) return new Map();
   const filter = { namespace: set.metadata.namespace! };
   return readView(cluster, { name: 'claims with ordinals', resource: claims, filter, summarize: summarizeClaim });
 }
 
-async function observe(cluster: Cluster, set: KubeObject, current: string, update: string): Promise<Observed> {
+async function observe(cluster: ControllerClient, set: KubeObject, current: string, update: string): Promise<Observed> {
   const members = await claim(cluster, set, {
     resource: pods,
     summarize: (pod) => memberOf(set, pod),
@@ -49,7 +49,7 @@ async function observe(cluster: Cluster, set: KubeObject, current: string, updat
   return { set, members, claims: await readClaims(cluster, set), current, update, now: cluster.now, features };
 }
 
-async function report(cluster: Cluster, set: KubeObject, status: JsonObject): Promise<void> {
+async function report(cluster: ControllerClient, set: KubeObject, status: JsonObject): Promise<void> {
   const { conditions, ...before } = mapOf(set.status);
   if (deepEqual(before, status)) return;
   const keeps = isEnabled(cluster.connection.config, 'StatefulSetKeepsConditions');

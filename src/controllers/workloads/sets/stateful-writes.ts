@@ -2,7 +2,7 @@
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { ApiError } from '../../runtime/api-error.ts';
-import { type Cluster, pathTo } from '../../runtime/client.ts';
+import { type ControllerClient, pathTo } from '../../runtime/client.ts';
 import { pathOf, unlessMissing } from '../../runtime/connection.ts';
 import { backOff, type EventText, inform, warn } from '../../runtime/events.ts';
 import { attemptAll } from '../../runtime/write.ts';
@@ -56,7 +56,11 @@ function failureOf(set: KubeObject, ordinal: number, write: Write, { message }: 
 }
 
 /** The API rejects a change of volumes. As upstream, that holds the set until the user deletes the pod. */
-async function updatePod(cluster: Cluster, set: KubeObject, { pod, ordinal, hasStorage }: Member): Promise<void> {
+async function updatePod(
+  cluster: ControllerClient,
+  set: KubeObject,
+  { pod, ordinal, hasStorage }: Member,
+): Promise<void> {
   const whole = hasStorage ? undefined : await cluster.get(pods, set.metadata.namespace!, pod.metadata.name!);
   const metadata = { uid: pod.metadata.uid, labels: identityLabels(set, ordinal) };
   const spec = whole && { volumes: volumesOf(set, ordinal, mapOf(whole.spec)) };
@@ -64,7 +68,7 @@ async function updatePod(cluster: Cluster, set: KubeObject, { pod, ordinal, hasS
 }
 
 async function perform(
-  cluster: Cluster,
+  cluster: ControllerClient,
   set: KubeObject,
   ordinal: number,
   write: Write,
@@ -123,7 +127,7 @@ export interface Applied {
 
 /** Reports the first rejection of each kind of write. */
 export async function applySteps(
-  cluster: Cluster,
+  cluster: ControllerClient,
   set: KubeObject,
   steps: readonly Step[],
   templates: Templates,

@@ -5,7 +5,7 @@ import { attachWork, claimWorkOf, diskOf } from '../../../apiserver/resources/wo
 import { claimKeyOf, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { pods } from '../pods.ts';
 import { allVolumes } from './candidates.ts';
 import { claims, volumes } from './store.ts';
@@ -15,10 +15,10 @@ function diskWork(volume: KubeObject | undefined): WorkItem[] {
   return disk === undefined ? [] : [attachWork('disk', disk)];
 }
 
-export const wakeDiskOfVolume = async (cluster: Cluster, name: string): Promise<void> =>
+export const wakeDiskOfVolume = async (cluster: ControllerClient, name: string): Promise<void> =>
   cluster.enqueue(diskWork(await cluster.get(volumes, '', name)));
 
-export async function wakeDiskOfClaim(cluster: Cluster, item: string): Promise<void> {
+export async function wakeDiskOfClaim(cluster: ControllerClient, item: string): Promise<void> {
   const [namespace = '', name = ''] = item.split('/');
   const claim = await cluster.get(claims, namespace, name);
   if (claim !== undefined) await wakeDiskOfVolume(cluster, volumeNameOf(claim));
@@ -27,8 +27,8 @@ export async function wakeDiskOfClaim(cluster: Cluster, item: string): Promise<v
       if (claimKeyOf(volume) === item) await wakeDiskOfVolume(cluster, nameOf(volume));
 }
 
-export const wakeDisksOfNode = (cluster: Cluster, node: string): Promise<void> =>
+export const wakeDisksOfNode = (cluster: ControllerClient, node: string): Promise<void> =>
   cluster.enqueueFor(pods, { term: `node:${node}` }, claimWorkOf);
 
-export const wakeDisksOfDriver = (cluster: Cluster, driver: string): Promise<void> =>
+export const wakeDisksOfDriver = (cluster: ControllerClient, driver: string): Promise<void> =>
   cluster.enqueueFor(volumes, {}, (volume) => (diskOf(volume)?.startsWith(`${driver}^`) ? diskWork(volume) : []));

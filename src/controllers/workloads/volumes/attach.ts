@@ -18,7 +18,7 @@ import {
 import { at, objects } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { isLostRace, isRejection } from '../../runtime/api-error.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { inform, warn } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
@@ -35,7 +35,7 @@ const ATTEMPTS = 10;
 type Waits = Map<string, number>;
 
 interface Context {
-  cluster: Cluster;
+  cluster: ControllerClient;
   disk: string;
   sites: readonly Site[];
   waits: Waits;
@@ -53,12 +53,16 @@ async function setListed({ cluster, disk }: Context, node: KubeObject | undefine
   return true;
 }
 
-async function reportFailure(cluster: Cluster, { pods }: Site, messageFor: (pod: KubeObject) => string): Promise<void> {
+async function reportFailure(
+  cluster: ControllerClient,
+  { pods }: Site,
+  messageFor: (pod: KubeObject) => string,
+): Promise<void> {
   for (const pod of pods.slice(0, EVENTS_PER_RUN))
     await warn(cluster, pod, { component, reason: 'FailedAttachVolume', message: messageFor(pod), once: true });
 }
 
-const reportCause = (cluster: Cluster, site: Site, cause: string): Promise<void> =>
+const reportCause = (cluster: ControllerClient, site: Site, cause: string): Promise<void> =>
   reportFailure(cluster, site, () => `AttachVolume.Attach failed for volume "${site.volume?.name}" : ${cause}`);
 
 function multiAttachCause({ metadata }: KubeObject, users: readonly KubeObject[]): string {
@@ -138,7 +142,7 @@ async function syncSite(context: Context, site: Site): Promise<number> {
   }
 }
 
-export async function syncDisk(cluster: Cluster, disk: string): Promise<Outcome> {
+export async function syncDisk(cluster: ControllerClient, disk: string): Promise<Outcome> {
   const key = `disk ${disk}`;
   const sites = await sitesOf(cluster, disk);
   const attached = new Set(sites.filter(({ attachment }) => attachment !== undefined).map(({ node }) => node));

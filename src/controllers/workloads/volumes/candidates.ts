@@ -5,7 +5,7 @@ import { volumeNameOf } from '../../../apiserver/resources/workload-triggers/vol
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import { claims, volumes } from './store.ts';
 
@@ -32,7 +32,7 @@ function slim(object: KubeObject): KubeObject {
 }
 
 async function read(
-  cluster: Cluster,
+  cluster: ControllerClient,
   resource: Resource,
   keeps: (object: KubeObject) => boolean,
 ): Promise<KubeObject[]> {
@@ -40,7 +40,7 @@ async function read(
   return [...(await readView(cluster, { name: 'binder', resource, filter: {}, summarize })).values()];
 }
 
-export const allVolumes = (cluster: Cluster): Promise<KubeObject[]> => read(cluster, volumes, () => true);
+export const allVolumes = (cluster: ControllerClient): Promise<KubeObject[]> => read(cluster, volumes, () => true);
 
-export const waitingClaims = (cluster: Cluster): Promise<KubeObject[]> =>
+export const waitingClaims = (cluster: ControllerClient): Promise<KubeObject[]> =>
   read(cluster, claims, (claim) => volumeNameOf(claim) === '' || phaseOf(claim) !== 'Bound');

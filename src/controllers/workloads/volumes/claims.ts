@@ -13,7 +13,7 @@ import { text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { usersOf } from '../../claim-users.ts';
 import { conflictError } from '../../runtime/api-error.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { filterSliced } from '../../runtime/step-meter.ts';
@@ -35,13 +35,13 @@ import { claims, component, readClasses, save, setPhase, storageClasses, volumes
 const event = (reason: string, message: string): EventText => ({ component, reason, message, once: true });
 
 /** The volume is written first, with its resourceVersion, so only one claim gets it. */
-async function bind(cluster: Cluster, claim: KubeObject, volume: KubeObject): Promise<void> {
+async function bind(cluster: ControllerClient, claim: KubeObject, volume: KubeObject): Promise<void> {
   await setPhase(cluster, await save(cluster, volume, reserved(volume, claim)), 'Bound');
   const bound = await save(cluster, claim, boundTo(claim, volume));
   await cluster.updateStatus(claims, bound, boundStatus(bound, volume));
 }
 
-async function keepBound(cluster: Cluster, claim: KubeObject): Promise<void> {
+async function keepBound(cluster: ControllerClient, claim: KubeObject): Promise<void> {
   const volume = await cluster.get(volumes, '', volumeNameOf(claim));
   if (volume !== undefined && (claimKeyOf(volume) === undefined || claimUidOf(volume) === claim.metadata.uid))
     return bind(cluster, claim, volume);
@@ -54,7 +54,7 @@ async function keepBound(cluster: Cluster, claim: KubeObject): Promise<void> {
   await warn(cluster, claim, cause);
 }
 
-async function bindNamed(cluster: Cluster, claim: KubeObject): Promise<void> {
+async function bindNamed(cluster: ControllerClient, claim: KubeObject): Promise<void> {
   const name = volumeNameOf(claim);
   const volume = await cluster.get(volumes, '', name);
   if (volume !== undefined) {
@@ -69,7 +69,7 @@ async function bindNamed(cluster: Cluster, claim: KubeObject): Promise<void> {
   await cluster.updateStatus(claims, claim, unboundStatus(claim, 'Pending'));
 }
 
-async function awaitConsumer(cluster: Cluster, claim: KubeObject): Promise<void> {
+async function awaitConsumer(cluster: ControllerClient, claim: KubeObject): Promise<void> {
   const users = await usersOf(cluster, claim.metadata.namespace!, nameOf(claim), claim);
   const names = users.filter(({ node, hasStopped }) => node === '' && !hasStopped).map(({ pod }) => nameOf(pod));
   const waiting =
@@ -80,7 +80,11 @@ async function awaitConsumer(cluster: Cluster, claim: KubeObject): Promise<void>
 }
 
 /** Simulated volumes also stand in for in-tree plugins. */
-async function requestVolume(cluster: Cluster, claim: KubeObject, storageClass: KubeObject | undefined): Promise<void> {
+async function requestVolume(
+  cluster: ControllerClient,
+  claim: KubeObject,
+  storageClass: KubeObject | undefined,
+): Promise<void> {
   const fail = (message: string): Promise<void> => warn(cluster, claim, event('ProvisioningFailed', message));
   if (storageClass === undefined) return fail(`storageclass.storage.k8s.io "${storageClassOf(claim)}" not found`);
   const name = text(storageClass.provisioner);
@@ -96,7 +100,7 @@ async function requestVolume(cluster: Cluster, claim: KubeObject, storageClass: 
   await inform(cluster, claim, event('ExternalProvisioning', message));
 }
 
-async function bindAny(cluster: Cluster, claim: KubeObject): Promise<void> {
+async function bindAny(cluster: ControllerClient, claim: KubeObject): Promise<void> {
   const className = storageClassOf(claim);
   const storageClass = await cluster.get(storageClasses, '', className ?? '');
   const isDelayed = delaysBinding(storageClass);
@@ -121,7 +125,7 @@ async function bindAny(cluster: Cluster, claim: KubeObject): Promise<void> {
   await cluster.updateStatus(claims, claim, unboundStatus(claim, 'Pending'));
 }
 
-export async function syncClaim(cluster: Cluster, item: string): Promise<Outcome> {
+export async function syncClaim(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
   const claim = await cluster.get(claims, namespace, name);
   if (claim === undefined) return 'done';
@@ -132,7 +136,7 @@ export async function syncClaim(cluster: Cluster, item: string): Promise<Outcome
 }
 
 /** Claims without a class may get this one as their default. */
-export const wakeClaimsOfClass = (cluster: Cluster, name: string): Promise<void> =>
+export const wakeClaimsOfClass = (cluster: ControllerClient, name: string): Promise<void> =>
   cluster.enqueueFor(claims, {}, (claim) =>
     volumeNameOf(claim) === '' && (storageClassOf(claim) ?? name) === name
       ? [binderWork('claim', inNamespace(claim))]

@@ -9,7 +9,7 @@ import { at, mapOf, text, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { usersOf } from '../../claim-users.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import { claims, csiDrivers, volumes } from './store.ts';
 
@@ -88,12 +88,12 @@ function summarizeNode(node: KubeObject): { name: string; disks: string[] } | un
 }
 
 const readAll = async <T>(
-  cluster: Cluster,
+  cluster: ControllerClient,
   resource: Resource,
   summarize: (object: KubeObject) => T | undefined,
 ): Promise<T[]> => [...(await readView(cluster, { name: 'disks', resource, filter: {}, summarize })).values()];
 
-async function addPods(cluster: Cluster, volume: Volume, siteOf: (node: string) => Site): Promise<void> {
+async function addPods(cluster: ControllerClient, volume: Volume, siteOf: (node: string) => Site): Promise<void> {
   const { namespace, name, uid } = volume.claim;
   if (namespace === '' || uid === '') return;
   const claim = await cluster.get(claims, namespace, name);
@@ -107,12 +107,12 @@ async function addPods(cluster: Cluster, volume: Volume, siteOf: (node: string) 
 }
 
 /** Inline and in-tree volumes are attached by others, under names of the same form. */
-async function isForeign(cluster: Cluster, disk: string, { volume }: Attachment): Promise<boolean> {
+async function isForeign(cluster: ControllerClient, disk: string, { volume }: Attachment): Promise<boolean> {
   const source = await cluster.get(volumes, '', volume);
   return volume === '' || (source !== undefined && diskOf(source) !== disk);
 }
 
-export async function sitesOf(cluster: Cluster, disk: string): Promise<Site[]> {
+export async function sitesOf(cluster: ControllerClient, disk: string): Promise<Site[]> {
   const sites = new Map<string, Site>();
   const siteOf = (node: string): Site => {
     if (!sites.has(node)) sites.set(node, { node, pods: [], volume: undefined, attachment: undefined });

@@ -10,14 +10,17 @@ import {
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { tryWrite } from '../../runtime/write.ts';
 import { capacityOf, requestOf } from './matching.ts';
 import { claims, volumes } from './store.ts';
 
-async function growing(cluster: Cluster, item: string): Promise<{ claim: KubeObject; volume: KubeObject } | undefined> {
+async function growing(
+  cluster: ControllerClient,
+  item: string,
+): Promise<{ claim: KubeObject; volume: KubeObject } | undefined> {
   const [namespace = '', name = ''] = item.split('/');
   const claim = await cluster.get(claims, namespace, name);
   if (claim === undefined || !awaitsExpansion(claim)) return undefined;
@@ -25,7 +28,7 @@ async function growing(cluster: Cluster, item: string): Promise<{ claim: KubeObj
   return volume !== undefined && claimUidOf(volume) === claim.metadata.uid ? { claim, volume } : undefined;
 }
 
-export async function announceExpansion(cluster: Cluster, item: string): Promise<void> {
+export async function announceExpansion(cluster: ControllerClient, item: string): Promise<void> {
   const found = await growing(cluster, item);
   if (found === undefined) return;
   const message = 'waiting for an external controller to expand this PVC';
@@ -33,7 +36,7 @@ export async function announceExpansion(cluster: Cluster, item: string): Promise
   if (isSimulatedVolume(found.volume)) await cluster.enqueue([controllerWork('simulated-volume', `expand:${item}`)]);
 }
 
-export async function expandSimulatedVolume(cluster: Cluster, item: string): Promise<Outcome> {
+export async function expandSimulatedVolume(cluster: ControllerClient, item: string): Promise<Outcome> {
   const found = await growing(cluster, item);
   if (found === undefined || !isSimulatedVolume(found.volume)) return 'done';
   const { claim, volume } = found;

@@ -22,7 +22,7 @@ import {
 import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, SIMULATED_LABEL } from '../../../machinery/meta/simulation.ts';
-import { type Cluster, core } from '../../runtime/client.ts';
+import { type ControllerClient, core } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { type EventText, inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
@@ -40,7 +40,7 @@ const LABELS = { [SIMULATED_LABEL]: 'true' };
 const event = (reason: string, message: string): EventText => ({ component: SIMULATED_PROVISIONER, reason, message });
 
 /** Creates the class unless the cluster has a default or is a copy, and deletes it when nothing provisions for it any more. */
-export async function syncDefaultClass(cluster: Cluster): Promise<void> {
+export async function syncDefaultClass(cluster: ControllerClient): Promise<void> {
   const { config } = cluster.connection;
   if (!isServed(config, storageClasses.groupVersion, storageClasses.resource)) return;
   const current = await cluster.get(storageClasses, '', CLASS_NAME);
@@ -65,7 +65,11 @@ export async function syncDefaultClass(cluster: Cluster): Promise<void> {
 }
 
 /** As its driver would, it ties a volume to the zone of the node that was chosen for it. */
-async function topologyOf(cluster: Cluster, claim: KubeObject, storageClass: KubeObject): Promise<JsonObject[]> {
+async function topologyOf(
+  cluster: ControllerClient,
+  claim: KubeObject,
+  storageClass: KubeObject,
+): Promise<JsonObject[]> {
   const name = annotation(claim, SELECTED_NODE) ?? '';
   const drivers = objects(at(await cluster.get(csiNodes, '', name), 'spec', 'drivers'));
   const allowed = objects(storageClass.allowedTopologies).flatMap((term) => objects(term.matchLabelExpressions));
@@ -102,7 +106,7 @@ function volumeFor(claim: KubeObject, storageClass: KubeObject, matchExpressions
 
 /** Why a claim must wait for its own provisioner: it would never get a real volume after a simulated one. */
 async function signOfRealStorage(
-  cluster: Cluster,
+  cluster: ControllerClient,
   claim: KubeObject,
   storageClass: KubeObject,
 ): Promise<string | undefined> {
@@ -114,10 +118,10 @@ async function signOfRealStorage(
   return real.size > 0 ? 'the cluster has real nodes' : undefined;
 }
 
-export const wakeUnprovisioned = (cluster: Cluster): Promise<void> =>
+export const wakeUnprovisioned = (cluster: ControllerClient): Promise<void> =>
   cluster.enqueueFor(claims, {}, (claim) => (awaitsProvisioner(claim) ? [provisionWork(claim)] : []));
 
-export async function provisionVolume(cluster: Cluster, item: string): Promise<Outcome> {
+export async function provisionVolume(cluster: ControllerClient, item: string): Promise<Outcome> {
   const [namespace = '', name = ''] = item.split('/');
   const claim = await cluster.get(claims, namespace, name);
   if (cluster.connection.config.simulatedNodes === 0 || claim === undefined || !awaitsProvisioner(claim)) return 'done';
@@ -140,7 +144,7 @@ export async function provisionVolume(cluster: Cluster, item: string): Promise<O
   return 'done';
 }
 
-export async function deleteSpentVolume(cluster: Cluster, name: string): Promise<Outcome> {
+export async function deleteSpentVolume(cluster: ControllerClient, name: string): Promise<Outcome> {
   const volume = await cluster.get(volumes, '', name);
   if (volume === undefined || !isSpentSimulatedVolume(volume)) return 'done';
   const describe = (cause: string): EventText => event('VolumeFailedDelete', cause);

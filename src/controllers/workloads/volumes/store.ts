@@ -3,7 +3,7 @@ import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { mapOf } from '../../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../../machinery/api/object.ts';
-import { type Cluster, core, pathTo } from '../../runtime/client.ts';
+import { type ControllerClient, core, pathTo } from '../../runtime/client.ts';
 
 export const claims = core('persistentvolumeclaims');
 export const volumes = core('persistentvolumes');
@@ -12,13 +12,13 @@ export const csiDrivers = builtinRow('storage.k8s.io/v1', 'csidrivers');
 export const component = 'persistentvolume-controller';
 
 /** Returns the stored object. Fails with a conflict if it changed since it was read. */
-export async function save(cluster: Cluster, before: KubeObject, after: KubeObject): Promise<KubeObject> {
+export async function save(cluster: ControllerClient, before: KubeObject, after: KubeObject): Promise<KubeObject> {
   if (deepEqual(before, after)) return before;
   return cluster.api.update(pathTo(before.kind === volumes.kind ? volumes : claims, after), after);
 }
 
 export async function setPhase(
-  cluster: Cluster,
+  cluster: ControllerClient,
   volume: KubeObject,
   phase: string,
   message?: string,
@@ -29,13 +29,13 @@ export async function setPhase(
 }
 
 /** The volume's reclaim policy or claim may have changed since it was read. */
-export function deleteVolume(cluster: Cluster, volume: KubeObject): Promise<void> {
+export function deleteVolume(cluster: ControllerClient, volume: KubeObject): Promise<void> {
   const { uid, resourceVersion } = volume.metadata;
   return cluster.delete(volumes, volume, { preconditions: { uid, resourceVersion } });
 }
 
 /** Only their metadata. */
-export async function readClasses(cluster: Cluster): Promise<KubeObject[]> {
+export async function readClasses(cluster: ControllerClient): Promise<KubeObject[]> {
   const classes: KubeObject[] = [];
   await cluster.each(storageClasses, {}, ({ metadata }) => classes.push({ metadata }));
   return classes;

@@ -9,7 +9,7 @@ import {
   volumeNameOf,
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { Cluster } from '../../runtime/client.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, warn } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { filterSliced } from '../../runtime/step-meter.ts';
@@ -23,7 +23,7 @@ import { component, deleteVolume, save, setPhase, volumes } from './store.ts';
 const ENQUEUE_BATCH = 500;
 
 /** A claim can have a new volume even if its status cannot be written. */
-async function offer(cluster: Cluster, unused: KubeObject): Promise<void> {
+async function offer(cluster: ControllerClient, unused: KubeObject): Promise<void> {
   const volume = { ...unused, status: { phase: 'Available' } };
   const waits = (claim: KubeObject): boolean =>
     volumeNameOf(claim) === '' ? canHave(claim, volume, false) : volumeNameOf(claim) === nameOf(volume);
@@ -37,7 +37,7 @@ async function offer(cluster: Cluster, unused: KubeObject): Promise<void> {
   }
 }
 
-async function release(cluster: Cluster, unclaimed: KubeObject): Promise<void> {
+async function release(cluster: ControllerClient, unclaimed: KubeObject): Promise<void> {
   const volume = phaseOf(unclaimed) === 'Failed' ? unclaimed : await setPhase(cluster, unclaimed, 'Released');
   const reclaim = reclaimOf(volume);
   if (reclaim === 'delete' && !isDeleting(volume)) await deleteVolume(cluster, volume);
@@ -46,7 +46,7 @@ async function release(cluster: Cluster, unclaimed: KubeObject): Promise<void> {
   await warn(cluster, volume, { component, ...reclaim });
 }
 
-async function reportMode(cluster: Cluster, volume: KubeObject, claim: KubeObject): Promise<void> {
+async function reportMode(cluster: ControllerClient, volume: KubeObject, claim: KubeObject): Promise<void> {
   const report = (subject: KubeObject, pair: string): Promise<void> =>
     warn(cluster, subject, {
       component,
@@ -58,7 +58,7 @@ async function reportMode(cluster: Cluster, volume: KubeObject, claim: KubeObjec
   await report(claim, `"${nameOf(volume)}" to requested PersistentVolumeClaim`);
 }
 
-async function settle(cluster: Cluster, volume: KubeObject): Promise<unknown> {
+async function settle(cluster: ControllerClient, volume: KubeObject): Promise<unknown> {
   if (claimUidOf(volume) === '') return offer(cluster, volume);
   const claim = await claimOf(cluster, volume);
   if (claim === undefined) return release(cluster, volume);
@@ -71,7 +71,7 @@ async function settle(cluster: Cluster, volume: KubeObject): Promise<unknown> {
   return isDisposable ? release(cluster, volume) : save(cluster, volume, unreserved(volume));
 }
 
-export async function syncVolume(cluster: Cluster, name: string): Promise<Outcome> {
+export async function syncVolume(cluster: ControllerClient, name: string): Promise<Outcome> {
   const volume = await cluster.get(volumes, '', name);
   if (volume === undefined) return 'done';
   const describe = (message: string): EventText => ({ component, reason: 'FailedBinding', message });
@@ -81,7 +81,7 @@ export async function syncVolume(cluster: Cluster, name: string): Promise<Outcom
   return 'done';
 }
 
-export async function wakeReservedVolumes(cluster: Cluster, claimUid: string): Promise<void> {
+export async function wakeReservedVolumes(cluster: ControllerClient, claimUid: string): Promise<void> {
   const reserved = (await allVolumes(cluster)).filter((volume) => claimUidOf(volume) === claimUid);
   await cluster.enqueue(reserved.map((volume) => binderWork('volume', nameOf(volume))));
 }

@@ -1,6 +1,6 @@
 import { ShardRecovery } from '../../../../src/keyspace/admin/recovery.ts';
 import { Client } from '../../../../src/keyspace/client/client.ts';
-import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { resumeRestore } from '../../../../src/management/snapshots/resume.ts';
 import { epochOf } from '../../../../src/protocol/group.ts';
 import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
@@ -100,7 +100,7 @@ class Disaster {
 
   async recover(worker: Worker): Promise<void> {
     const { site, ledger } = this.#stage;
-    const recovery = new ShardRecovery(worker.route(ledger.cluster, this.#shard), WORKER);
+    const recovery = new ShardRecovery(worker.route(ledger.cluster, this.#shard), RUNTIME);
     if (this.#old.fork === undefined) {
       await sleep(site.world.between(0, 5_000));
       if (site.world.chance(0.5)) await saveFromReplica(this.#stage, worker, site.world.pick(this.#spared));
@@ -175,7 +175,7 @@ class Disaster {
     route.memory.leader = id;
     const began = site.world.now;
     const put = { type: 'put', key: '/gunwale/probe', value: Buffer.from(`${began} ${id}`), meta: PLAIN_META } as const;
-    const result = await new Client(route, WORKER).propose({ conditions: [], operations: [put] }).catch(ifTransient);
+    const result = await new Client(route, RUNTIME).propose({ conditions: [], operations: [put] }).catch(ifTransient);
     if (result?.ok) ledger.acknowledged(this.#history, put, result.revisions[0]!, began);
   }
 }

@@ -1,5 +1,5 @@
 import { ShardMove } from '../../../../src/keyspace/admin/move.ts';
-import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { MAIN } from '../../../../src/keyspace/shared/shards.ts';
 import type { Placement } from '../../../../src/protocol/placement.ts';
 import type { World } from '../world.ts';
@@ -20,7 +20,7 @@ export function moveTo({ site }: Stage, cluster: Cluster, placement: Placement):
   let begun = false;
   return async (worker) => {
     while (shards[0] !== undefined) {
-      const move = new ShardMove(worker.route(cluster, shards[0]), WORKER);
+      const move = new ShardMove(worker.route(cluster, shards[0]), RUNTIME);
       if (!begun) await move.begin(cluster.ref.placement, placement);
       begun = true;
       const { members, pending } = await move.advance(Date.now() + WORK_MS);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { ShardMembers } from '../../../../src/keyspace/admin/members.ts';
 import { routeTo } from '../../../../src/keyspace/routing/route.ts';
-import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';
@@ -79,7 +79,7 @@ test.each(['lost', 'out of reach'])('the members are shown while their leader is
   if (state === 'lost') await regions.coolDown(3);
   regions.objects.get(1)!.unreachable = state === 'lost';
   const env = regions.objects.env((_, __, to) => (to === 1 ? Promise.reject(new Error('unreachable')) : 0), 3);
-  const members = new ShardMembers(routeTo(env, 'default', 'main', [1, 2, 3]), WORKER);
+  const members = new ShardMembers(routeTo(env, 'default', 'main', [1, 2, 3]), RUNTIME);
   expect((await run(members.show(Date.now() + 2_000))).leader === 1).toBe(state !== 'lost');
 });
 

@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { Client } from '../../../../src/keyspace/client/client.ts';
 import { joinStep } from '../../../../src/keyspace/routing/join.ts';
 import { routeTo } from '../../../../src/keyspace/routing/route.ts';
-import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { withTag } from '../../../../src/protocol/group.ts';
 import { PLAIN_META, SETTINGS_KEY, StorageLostError, UnavailableError } from '../../../../src/protocol/keyspace.ts';
-import { decodeAnswer } from '../../../../src/protocol/messages.ts';
+import { decodeResponse } from '../../../../src/protocol/messages.ts';
 import { run } from './support/objects.ts';
 import { RepairedShard, useFakeWorld } from './support/repaired-shard.ts';
 
@@ -14,7 +14,7 @@ useFakeWorld();
 async function joinsOfANewIsolate(shard: RepairedShard): Promise<number> {
   let joins = 0;
   const env = shard.objects.env((operation) => operation === 'join' && joins++);
-  await run(new Client(shard.route(env), WORKER).get(['/a'], { type: 'linearizable' }));
+  await run(new Client(shard.route(env), RUNTIME).get(['/a'], { type: 'linearizable' }));
   return joins;
 }
 
@@ -50,7 +50,7 @@ it('an isolate whose only known replica is unreachable follows the tombstones of
   shard.setUnreachable(true, 1);
   const route = shard.route();
   route.know({ voters: [1], votersOutgoing: [], applied: 1 });
-  const { records } = await run(new Client(route, WORKER).get(shard.written, { type: 'linearizable' }));
+  const { records } = await run(new Client(route, RUNTIME).get(shard.written, { type: 'linearizable' }));
   expect(records.map((record) => record?.key)).toEqual(shard.written);
 });
 
@@ -102,7 +102,10 @@ it('a group founded for a rebuild serves no objects until it has settings', asyn
   ];
   await run<unknown>(requests[0]!());
   shard.wipe(1, 2, 3);
-  const rebuild = new Client(routeTo(shard.objects.env(), shard.ref.uid, 'main', [1, 2, 3], { rebuilt: true }), WORKER);
+  const rebuild = new Client(
+    routeTo(shard.objects.env(), shard.ref.uid, 'main', [1, 2, 3], { rebuilt: true }),
+    RUNTIME,
+  );
   await run(rebuild.propose(put('/gunwale/rebuild')));
   shard.restart();
   for (const request of requests) await expect(run<unknown>(request())).rejects.toThrow(UnavailableError);
@@ -121,7 +124,7 @@ describe('two groups of one name', () => {
     shard.wipe(1, 2, 3);
     const { uid } = shard.ref;
     const get = (members: number[]) =>
-      run(new Client(routeTo(shard.objects.env(), uid, 'main', members), WORKER).get(shard.written, { type: 'any' }));
+      run(new Client(routeTo(shard.objects.env(), uid, 'main', members), RUNTIME).get(shard.written, { type: 'any' }));
     expect((await get([1, 2, 3])).records).toEqual([undefined]);
 
     expect((await shard.replace(3)).voters).toEqual([1, 2, 9]);
@@ -134,11 +137,11 @@ describe('two groups of one name', () => {
     const route = shard.route();
     route.know(await run(shard.members().show(Date.now() + 5_000)));
     shard.wipe(1);
-    const refounded = new Client(routeTo(shard.objects.env(), shard.ref.uid, 'main', [1]), WORKER);
+    const refounded = new Client(routeTo(shard.objects.env(), shard.ref.uid, 'main', [1]), RUNTIME);
     await run(refounded.get([], { type: 'linearizable' }));
     await run(route.learn(Date.now()));
     await shard.replace(1);
-    expect((await run(new Client(route, WORKER).get(shard.written, { type: 'linearizable' }))).revision).toBe(0);
+    expect((await run(new Client(route, RUNTIME).get(shard.written, { type: 'linearizable' }))).revision).toBe(0);
     expect(route.members).toEqual([2]);
   });
 
@@ -157,7 +160,7 @@ describe('two groups of one name', () => {
     const shard = await RepairedShard.create();
     const operation = withTag('raft?from=2', { id: 'another', epoch: 0 });
     const response = await shard.objects.get(1)!.replica.call(operation, new Uint8Array());
-    expect(decodeAnswer(response).status).toBe('notReplica');
+    expect(decodeResponse(response).status).toBe('notReplica');
   });
 });
 

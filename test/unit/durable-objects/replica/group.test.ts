@@ -3,7 +3,7 @@ import { decodeReport, encodeReport } from '../../../../durable-objects/replica/
 import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
 import { DamagedError } from '../../../../durable-objects/replica/sql/damage.ts';
 import { decodeCommand, encodeEntry, FORMAT, type Format, KIND } from '../../../../src/protocol/commands.ts';
-import { decodeAnswer } from '../../../../src/protocol/messages.ts';
+import { decodeResponse } from '../../../../src/protocol/messages.ts';
 import { Group, putBatch } from './group.ts';
 
 const OLD: Format = { level: FORMAT.level, decode: decodeCommand };
@@ -137,7 +137,7 @@ describe('a follower asked to propose by a Worker that could not reach the leade
     await write(group, 1);
     const { leader, answer } = await forward(group, 0);
     await group.pass(50);
-    expect(decodeAnswer(await answer)).toMatchObject({ status: 'ok', leader });
+    expect(decodeResponse(await answer)).toMatchObject({ status: 'ok', leader });
     for (const { driver } of group.members.values())
       expect(driver.state.get('/registry/pods/n/forwarded')).toBeDefined();
   });

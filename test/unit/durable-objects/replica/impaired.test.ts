@@ -5,7 +5,7 @@ import { describeGroup } from '../../../../src/cli/doctor/replicas.ts';
 import { ShardMembers } from '../../../../src/keyspace/admin/members.ts';
 import { Freshness } from '../../../../src/keyspace/client/freshness.ts';
 import { routeTo } from '../../../../src/keyspace/routing/route.ts';
-import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
@@ -106,7 +106,7 @@ test('a replica that has missed a write is found to be stale', async () => {
   await run(shard.write().then(() => sleep(6_000)));
   shard.objects.reaches = (from, to) => from !== 3 && to !== 3;
   await run(shard.write());
-  const isStale = (id: number) => run(new Freshness().isStale(shard.route(), WORKER, id, 0));
+  const isStale = (id: number) => run(new Freshness().isStale(shard.route(), RUNTIME, id, 0));
   expect([await isStale(2), await isStale(3)]).toEqual([false, true]);
 });
 
@@ -159,7 +159,7 @@ test('doctor names a corrupt page, also after the replica has hibernated', async
   const { regions } = await withFailingReads([1], 'SQLITE_CORRUPT');
   regions.objects.get(1)!.onQuery = undefined;
   await regions.coolDown(1);
-  const shard = new ShardMembers(routeTo(regions.objects.env(), 'default', 'main', [1, 2, 3]), WORKER);
+  const shard = new ShardMembers(routeTo(regions.objects.env(), 'default', 'main', [1, 2, 3]), RUNTIME);
   const members = await run(shard.show(Infinity));
   const group = { members, ...(await run(shard.locate(members))) };
   expect(() => describeGroup(group, undefined)).toThrow('replica 1: its database has a corrupt page');

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
-import type { Refusal } from '../../../../durable-objects/replica/driver/rejection.ts';
+import type { Rejection } from '../../../../durable-objects/replica/driver/rejection.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { Group } from '../../../support/replica-group.ts';
 
@@ -24,7 +24,7 @@ function tally(work: readonly Promise<unknown>[]): Map<string, number> {
   for (const each of work) {
     each.then(
       (outcome) => count((outcome as { type: string } | undefined)?.type ?? 'done'),
-      (refusal: Refusal) => count(refusal.status),
+      (refusal: Rejection) => count(refusal.status),
     );
   }
   return counts;
@@ -100,7 +100,7 @@ describe('queues are bounded', { timeout: 60_000 }, () => {
 
   it('reads beyond their number are refused; those that wait are let go when the leader steps down', async () => {
     const { group, leader } = await alone();
-    const reads = Array.from({ length: 20_100 }, () => leader.reading.readable({ type: 'linearizable' }, 0));
+    const reads = Array.from({ length: 20_100 }, () => leader.readBarrier.readable({ type: 'linearizable' }, 0));
     const counts = tally(reads);
     await group.pass(1);
     expect(counts.get('overloaded')).toBe(100);
@@ -111,7 +111,7 @@ describe('queues are bounded', { timeout: 60_000 }, () => {
   it('waits for a revision to come are refused beyond their number, and end by themselves', async () => {
     const group = new Group([1]);
     const leader = await group.elect();
-    const counts = tally(Array.from({ length: 20_100 }, () => leader.reading.reached(1_000)));
+    const counts = tally(Array.from({ length: 20_100 }, () => leader.readBarrier.reached(1_000)));
     await group.pass(1);
     expect(counts.get('overloaded')).toBe(100);
     await group.until(() => counts.get('waiting') === 0);
@@ -123,7 +123,9 @@ describe('queues are bounded', { timeout: 60_000 }, () => {
     group.stop(leader.status().id);
     group.start(others[0]!);
     const lonely = group.driver(others[0]!);
-    const counts = tally(Array.from({ length: 10_100 }, () => lonely.reading.readable({ type: 'linearizable' }, 0)));
+    const counts = tally(
+      Array.from({ length: 10_100 }, () => lonely.readBarrier.readable({ type: 'linearizable' }, 0)),
+    );
     await group.pass(1);
     expect(counts.get('overloaded')).toBe(100);
     await group.until(() => counts.get('waiting') === 0);
@@ -137,7 +139,7 @@ describe('a proposal that cannot be stored', () => {
     const leader = await group.elect();
     const before = leader.status().lastIndex;
     const refused = async (payload: Uint8Array) =>
-      leader.propose(payload, 0).catch((refusal: Refusal) => refusal.status);
+      leader.propose(payload, 0).catch((refusal: Rejection) => refusal.status);
     expect(await refused(group.proposal('/registry/a/x', 13 << 20))).toBe('tooLarge');
     expect(await refused(new Uint8Array([1, 2, 3]))).toBe('malformed');
     expect(await refused(new Uint8Array(0))).toBe('malformed');

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { PAIRS } from '../../../../durable-objects/replica/driver/reports.ts';
 import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
 import { encodeProposal, proposalId } from '../../../../src/protocol/commands.ts';
-import { decodeAnswer, decodeProposeAnswer } from '../../../../src/protocol/messages.ts';
+import { decodeProposeResponse, decodeResponse } from '../../../../src/protocol/messages.ts';
 import { encodeConditional, encodeProposalHead } from '../../../../src/protocol/nearby.ts';
 import { Group, putBatch } from './group.ts';
 
@@ -19,7 +19,7 @@ async function spreadGroup() {
   await group.put(KEY);
   const start = (id: number, operation: string, body: Uint8Array) =>
     DRIVER_OPERATIONS.get(operation)!(driver(id), body, 0).then(
-      (response) => decodeProposeAnswer(decodeAnswer(response).payload),
+      (response) => decodeProposeResponse(decodeResponse(response).payload),
       (refusal) => refusal.status,
     );
   const serve = async (...request: Parameters<typeof start>) =>

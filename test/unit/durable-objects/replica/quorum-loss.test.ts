@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Client } from '../../../../src/keyspace/client/client.ts';
 import { purgeRemoved } from '../../../../src/keyspace/routing/purge.ts';
-import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { EPOCH_KEY } from '../../../../src/protocol/epoch.ts';
 import { CompactedError, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
 import { run, sleep } from './support/objects.ts';
@@ -152,7 +152,7 @@ describe('old members that return as a majority', () => {
     shard.setUnreachable(false, 1, 2);
     const route = shard.route();
     route.memory.leader = 1;
-    await run(put(new Client(route, WORKER), '/registry/a/9999'));
+    await run(put(new Client(route, RUNTIME), '/registry/a/9999'));
     await run(sleep(5_000));
     expect(await run(shard.keys())).toEqual([...shard.written, '/registry/a/9999']);
     expect(shard.objects.get(1)!.isPurged).toBe(true);

@@ -3,7 +3,7 @@ import { describe, expect, it, vi } from 'vitest';
 import { ReadServer } from '../../../../durable-objects/replica/driver/read-server.ts';
 import { resumedPage } from '../../../../src/keyspace/shared/resumed-page.ts';
 import type { ListRequest } from '../../../../src/protocol/keyspace.ts';
-import { decodeAnswer, decodeList, decodeListAnswer, encodeList } from '../../../../src/protocol/messages.ts';
+import { decodeList, decodeListResponse, decodeResponse, encodeList } from '../../../../src/protocol/messages.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { byLabels, CountedStore, PODS, put, times } from '../../../support/counted-store.ts';
 
@@ -20,7 +20,7 @@ function serverOf(store: CountedStore, onYield: () => unknown, memory = new Memo
 }
 
 const list = async (server: ReadServer, body: Uint8Array) =>
-  decodeListAnswer(decodeAnswer(await server.list(decodeList(body))).payload);
+  decodeListResponse(decodeResponse(await server.list(decodeList(body))).payload);
 
 describe('a list of the changes since a revision', () => {
   const selector = byLabels({ a: ['b'] });

@@ -1,18 +1,18 @@
 import { expect, it } from 'vitest';
 import { decodeFrame } from '../../../../durable-objects/raft/codec.ts';
 import type { RawNode } from '../../../../durable-objects/raft/node.ts';
-import { Reads } from '../../../../durable-objects/replica/driver/read-index-queue.ts';
+import { ReadIndexQueue } from '../../../../durable-objects/replica/driver/read-index-queue.ts';
 import { Reader } from '../../../../src/protocol/bytes.ts';
 import { Group } from './group.ts';
 
 it('answers a read no sooner than the index that was confirmed for it is applied', async () => {
-  const reads = new Reads({ readIndex: () => ({ ok: true }) } as unknown as RawNode, 0);
+  const reads = new ReadIndexQueue({ readIndex: () => ({ ok: true }) } as unknown as RawNode, 0);
   const answered: number[] = [];
   for (const read of [1, 2]) {
     void reads.add().then(() => answered.push(read));
     reads.ask(0);
   }
-  const settle = async (confirmed: Parameters<Reads['settle']>[0], applied: number) => {
+  const settle = async (confirmed: Parameters<ReadIndexQueue['settle']>[0], applied: number) => {
     reads.settle(confirmed, [], applied);
     await new Promise((resolve) => setImmediate(resolve));
     return answered;
@@ -37,7 +37,9 @@ it('does not confirm a read with a response from before a restart', async () => 
   const results: string[] = [];
   const read = () => {
     const { driver } = group.members.get(follower)!;
-    void driver.reading.linearizable().then(() => results.push(driver.state.get('/registry/new') ? 'fresh' : 'stale'));
+    void driver.readBarrier
+      .linearizable()
+      .then(() => results.push(driver.state.get('/registry/new') ? 'fresh' : 'stale'));
     return group.pass(50);
   };
   const held: Uint8Array[] = [];

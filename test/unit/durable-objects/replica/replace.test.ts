@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Refusal } from '../../../../durable-objects/replica/driver/rejection.ts';
+import { Rejection } from '../../../../durable-objects/replica/driver/rejection.ts';
 import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
 import { serveMembers } from '../../../../durable-objects/replica/operations/serve-members.ts';
 import { IdentityStore } from '../../../../durable-objects/replica/sql/identity.ts';
@@ -7,7 +7,7 @@ import { migrate } from '../../../../durable-objects/replica/sql/sql.ts';
 import { MembershipError, ShardMembers } from '../../../../src/keyspace/admin/members.ts';
 import { type Route, routeTo } from '../../../../src/keyspace/routing/route.ts';
 import type { JoinRequest } from '../../../../src/protocol/join.ts';
-import { answerWriter, encodeFailure } from '../../../../src/protocol/messages.ts';
+import { encodeFailure, responseWriter } from '../../../../src/protocol/messages.ts';
 import { Group, type Member } from '../../../support/replica-group.ts';
 import { migrations } from '../../../support/sqlite.ts';
 
@@ -27,7 +27,7 @@ function routeOf(group: Group, places: number): Route {
       try {
         return (await DRIVER_OPERATIONS.get(operation)!(driver, body, 0)).slice();
       } catch (error) {
-        if (error instanceof Refusal) return encodeFailure(error.status, driver.leader);
+        if (error instanceof Rejection) return encodeFailure(error.status, driver.leader);
         throw error;
       }
     },
@@ -44,7 +44,7 @@ function join(group: Group, request: JoinRequest): Uint8Array {
   );
   if (identity?.state === 'started' && group.member(request.id).driver === undefined) group.start(request.id);
   if (identity?.state === 'retired') group.stop(request.id);
-  return answerWriter(0)
+  return responseWriter(0)
     .raw(new TextEncoder().encode(JSON.stringify(identity ?? null)))
     .finish();
 }

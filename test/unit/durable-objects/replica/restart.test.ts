@@ -2,7 +2,7 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { IdentityStore } from '../../../../durable-objects/replica/sql/identity.ts';
 import { migrate } from '../../../../durable-objects/replica/sql/sql.ts';
 import { Replica } from '../../../../durable-objects/replica.ts';
-import { decodeAnswer } from '../../../../src/protocol/messages.ts';
+import { decodeResponse } from '../../../../src/protocol/messages.ts';
 import { CALL_HEADER } from '../../../../src/protocol/version.ts';
 import { emptySql, migrations } from '../../../support/sqlite.ts';
 
@@ -42,7 +42,7 @@ it('a replica whose disk is full when it starts tries again until it can', async
   const context = { ...platform, setWebSocketAutoResponse: () => undefined, waitUntil: () => undefined };
   const config = { tenant: { uid: 't', name: 't', replicas: [1] }, compactionIntervalSeconds: 60 };
   const replica = new Replica(context as never, { GUNWALE_CONFIG: JSON.stringify(config) } as never);
-  const status = async () => decodeAnswer(await replica.call('status', new Uint8Array(0))).status;
+  const status = async () => decodeResponse(await replica.call('status', new Uint8Array(0))).status;
   expect(await status()).toBe('unavailable');
   await vi.advanceTimersByTimeAsync(10_000);
   expect(await status()).toBe('unavailable');
@@ -58,5 +58,5 @@ it('a replica rejects calls and connections of a newer protocol version, and nam
     const request = new Request(`http://replica/t/main/1/${operation}`, { headers: { [CALL_HEADER]: '2' } });
     responses.push(await (await replica.fetch(request)).bytes());
   }
-  expect(responses.map(decodeAnswer)).toMatchObject(Array(3).fill({ status: 'unsupportedVersion', revision: 1 }));
+  expect(responses.map(decodeResponse)).toMatchObject(Array(3).fill({ status: 'unsupportedVersion', revision: 1 }));
 });

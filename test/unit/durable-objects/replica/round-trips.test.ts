@@ -4,7 +4,7 @@ import { LayoutStore } from '../../../../src/keyspace/admin/layout-store.ts';
 import { ShardMembers } from '../../../../src/keyspace/admin/members.ts';
 import { Client } from '../../../../src/keyspace/client/client.ts';
 import { routeTo } from '../../../../src/keyspace/routing/route.ts';
-import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';
@@ -150,7 +150,7 @@ it("reads at a follower keep the leader's connections open", async () => {
 it('a follower that has been replaced leads to its successor', async () => {
   const { regions, ok } = await start();
   const route = routeTo(regions.objects.env(), 'default', 'main', [1, 2, 3], { placement: at('wnam enam weur') });
-  const members = new ShardMembers(route, WORKER, new LayoutStore(new Client(route, WORKER)));
+  const members = new ShardMembers(route, RUNTIME, new LayoutStore(new Client(route, RUNTIME)));
   const { voters } = (await run(members.replace(3, Date.now() + 60_000))).members;
   regions.calls.length = 0;
   await run(ok(3, 'GET', MAPS).then(() => sleep(500)));

@@ -5,7 +5,7 @@ import { Group } from './group.ts';
 
 /** Removes all but `voters` while a read arrives with each frame, so that a round is open when the change is applied. */
 async function shrinkUnderReads(group: Group, leader: Driver, voters: number[]): Promise<void> {
-  group.transit = async () => void leader.reading.linearizable().catch(() => undefined);
+  group.transit = async () => void leader.readBarrier.linearizable().catch(() => undefined);
   expect(() => serveMembers(leader, { action: 'reconfigure', voters })).toThrow('unavailable');
   await group.pass(1_000);
   group.transit = undefined;
@@ -20,8 +20,8 @@ async function started(ids: number[]): Promise<{ group: Group; leader: Driver }>
   return { group, leader };
 }
 
-function read(group: Group, { reading }: Driver): Promise<string> {
-  const outcome = reading.linearizable().then(() => 'confirmed', String);
+function read(group: Group, { readBarrier }: Driver): Promise<string> {
+  const outcome = readBarrier.linearizable().then(() => 'confirmed', String);
   return Promise.race([outcome, group.pass(200).then(() => 'still waiting')]);
 }
 
@@ -32,7 +32,7 @@ it.each([[[1, 2, 3]], [[1, 2, 3, 4, 5]]])(
     await shrinkUnderReads(group, leader, [leader.leader]);
     await group.put('/b');
     expect(await read(group, leader)).toBe('confirmed');
-    expect(leader.reading.pending).toBe(false);
+    expect(leader.readBarrier.pending).toBe(false);
   },
 );
 
@@ -52,7 +52,7 @@ it('elects a voter while requests keep arriving at a leader that has removed its
   const { driver: other } = group.members.get(3 - id)!;
   leader.membership.change({ steps: [{ type: 'remove', id }] });
   for (let n = 0; n < 300; n++) {
-    leader.reading.readable({ type: 'linearizable' }, 0).catch(() => undefined);
+    leader.readBarrier.readable({ type: 'linearizable' }, 0).catch(() => undefined);
     await group.pass(20);
   }
   expect(other.status()).toMatchObject({ role: 'leader', term: term + 1 });

@@ -104,7 +104,7 @@ describe('a replica that sleeps', () => {
     for (let wakes = 0; wakes < 10; wakes++) {
       await bench.until(bench.now + 20_000);
       bench.load();
-      await bench.driver.reading.readable({ type: 'linearizable' }, 0);
+      await bench.driver.readBarrier.readable({ type: 'linearizable' }, 0);
     }
     expect(bench.driver.state.scalars.compacted).toBeLessThan(revision);
     await bench.until(bench.now + 10_000);
@@ -118,13 +118,13 @@ describe('a replica that sleeps', () => {
 describe('a replica that is woken and knows no leader', () => {
   it('starts an election at once when it is the first of its group', () => {
     const bench = new Bench(1, [1, 2, 3]);
-    bench.driver.reading.readable({ type: 'linearizable' }, 0).catch(() => undefined);
+    bench.driver.readBarrier.readable({ type: 'linearizable' }, 0).catch(() => undefined);
     expect(bench.driver.status().role).not.toBe('follower');
   });
 
   it('starts one a moment later when it is another, long before its election timeout', async () => {
     const bench = new Bench(3, [1, 2, 3]);
-    bench.driver.reading.readable({ type: 'linearizable' }, 0).catch(() => undefined);
+    bench.driver.readBarrier.readable({ type: 'linearizable' }, 0).catch(() => undefined);
     expect(bench.driver.status().role).toBe('follower');
     await bench.until(bench.now + 100);
     expect(bench.sent).toContain('pre-vote to 1');

@@ -3,7 +3,7 @@ import type { ClusterObject } from '../../../../src/apiserver/tenants/cluster-re
 import { ShardMembers } from '../../../../src/keyspace/admin/members.ts';
 import { ShardMove } from '../../../../src/keyspace/admin/move.ts';
 import { shardRoute } from '../../../../src/keyspace/routing/tenant-routes.ts';
-import { WORKER } from '../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { clusterKey } from '../../../../src/management/lifecycle/objects.ts';
 import { startRun } from '../../../../src/management/lifecycle/supersession.ts';
 import { operationInProgress } from '../../../../src/management/operation-state.ts';
@@ -43,7 +43,7 @@ async function start(resource: string) {
     cluster,
     route,
     newRun: () => startRun({ deployment, cluster, tenant }),
-    voters: async (shard: string) => (await run(new ShardMove(route(shard), WORKER).show())).voters.length,
+    voters: async (shard: string) => (await run(new ShardMove(route(shard), RUNTIME).show())).voters.length,
     async place(): Promise<StepResult> {
       const result = await run(reconcilePlacement(this.newRun()));
       return result.pending === undefined ? result : this.place();
@@ -53,7 +53,7 @@ async function start(resource: string) {
 
 test('a shard that was created at the former placement follows, even if the status calls the cluster reconciled', async () => {
   const a = await start('leases');
-  const main = new ShardMove(a.route('main'), WORKER);
+  const main = new ShardMove(a.route('main'), RUNTIME);
   await run(main.begin(ONE, THREE));
   await run(main.finish((await run(main.advance(Date.now() + 30_000))).members));
   const conditions = ['Ready', 'Reconciled'].map((type) => ({ type, status: 'True', observedGeneration: 1 }));
@@ -67,9 +67,9 @@ test.each(['main', 'leases'])('a late run changes neither the target nor the mem
   const late = a.newRun();
   await run(late.run.begin('move'));
   await a.place();
-  const move = new ShardMove(a.route(shard), WORKER, { run: { fence: late.run, main: a.tenant.keyspace() } });
+  const move = new ShardMove(a.route(shard), RUNTIME, { run: { fence: late.run, main: a.tenant.keyspace() } });
   await expect(run(move.begin(ONE, ONE))).rejects.toThrow(SupersededError);
-  const members = new ShardMembers(a.route(shard), WORKER, undefined, late.run);
+  const members = new ShardMembers(a.route(shard), RUNTIME, undefined, late.run);
   const { leader } = await run(members.show(Date.now() + 5_000));
   await expect(run(members.ask({ action: 'reconfigure', voters: [leader] }))).rejects.toThrow('does not fit');
   expect([(await run(move.layout()))?.placement, await a.voters(shard)]).toEqual([THREE, 3]);

@@ -4,7 +4,7 @@ import { ShardMembers } from '../../../../../src/keyspace/admin/members.ts';
 import { ShardRecovery } from '../../../../../src/keyspace/admin/recovery.ts';
 import { Client } from '../../../../../src/keyspace/client/client.ts';
 import { type Route, routeTo } from '../../../../../src/keyspace/routing/route.ts';
-import { WORKER } from '../../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../../src/keyspace/shared/dependencies.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import type { Members } from '../../../../../src/protocol/members.ts';
 import { run } from './objects.ts';
@@ -45,7 +45,7 @@ export class RepairedShard extends TenantShard {
 
   members(env?: Bindings): ShardMembers {
     const route = this.route(env);
-    return new ShardMembers(route, WORKER, new LayoutStore(new Client(route, WORKER)));
+    return new ShardMembers(route, RUNTIME, new LayoutStore(new Client(route, RUNTIME)));
   }
 
   async replace(id: number, env?: Bindings): Promise<Members> {
@@ -74,7 +74,7 @@ export class RepairedShard extends TenantShard {
   }
 
   recovery(env?: Bindings): ShardRecovery {
-    return new ShardRecovery(this.route(env), WORKER);
+    return new ShardRecovery(this.route(env), RUNTIME);
   }
 
   /** What the command does. */

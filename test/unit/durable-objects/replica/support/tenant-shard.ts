@@ -2,7 +2,7 @@ import { ShardMove } from '../../../../../src/keyspace/admin/move.ts';
 import { Client } from '../../../../../src/keyspace/client/client.ts';
 import { type Route, routeTo } from '../../../../../src/keyspace/routing/route.ts';
 import type { ShardRef } from '../../../../../src/keyspace/routing/tenant-routes.ts';
-import { WORKER } from '../../../../../src/keyspace/shared/dependencies.ts';
+import { RUNTIME } from '../../../../../src/keyspace/shared/dependencies.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
 import { PLAIN_META } from '../../../../../src/protocol/keyspace.ts';
 import type { Members } from '../../../../../src/protocol/members.ts';
@@ -34,7 +34,7 @@ export class TenantShard {
   }
 
   client(reads?: 'passive'): Client {
-    return new Client(this.route(), WORKER, reads);
+    return new Client(this.route(), RUNTIME, reads);
   }
 
   async write(bytes = 1, ttlSeconds?: number): Promise<void> {
@@ -56,7 +56,7 @@ export class TenantShard {
   }
 
   async move(locations: string, env?: Bindings, replaceThrough?: number): Promise<Members> {
-    const move = new ShardMove(this.route(env), WORKER);
+    const move = new ShardMove(this.route(env), RUNTIME);
     await move.begin(this.ref.placement, at(locations), replaceThrough);
     const { members, pending } = await move.advance(Date.now() + 30_000);
     if (pending !== undefined) throw new Error(`still ${pending}`);
