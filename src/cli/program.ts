@@ -24,7 +24,7 @@ const DEV_USAGE =
 export function createProgram(): Command {
   const program = emptyProgram();
   addLocalCommands(program);
-  addDeploy(program.command('deploy').description('create or upgrade a cluster on Cloudflare'));
+  addDeploy(program.command('deploy').description('create or upgrade a deployment on Cloudflare'));
   declareDestroy(program);
   declareClientCommands(program);
   declareRootKeyRotate(program.command('root-key').description("manage the deployment's root key"));

@@ -1,4 +1,4 @@
-/** A large cluster on the edge rig. See test/README.md#benchmarks. */
+/** A large cluster on the edge rig. See test/bench/README.md. */
 
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';

@@ -1,4 +1,4 @@
-// Many clusters of three replicas on one deployment. See test/README.md#benchmarks.
+// Many clusters of three replicas on one deployment. See test/bench/README.md.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * A cluster deployed on a model of Cloudflare; see test/README.md#edge-rig. Each rule is implemented in platform/ or
+ * A cluster deployed on a model of Cloudflare; see test/edge/README.md. Each rule is implemented in platform/ or
  * runtime/, beside the address of the page that documents it. rules.edge.ts and limit-rules.edge.ts show each firing.
  *
  * Cloudflare does not publish how it counts call depth. Here a Worker request and an alarm have depth 1, an object has

@@ -1,6 +1,6 @@
 /** Packs and installs the package. Needs the npm registry or a warm cache. */
 
-import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
@@ -8,6 +8,7 @@ import { openDataFolder } from '../../../src/local/data-folder.ts';
 import { parseOptions } from '../../../src/local/options.ts';
 import { clusterKeys } from '../../../src/local/pki/certificates.ts';
 import { brokenLinks } from '../../support/markdown.ts';
+import { RELEASE_0_3_0, releaseFolder } from '../../support/release.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { copyCheckout } from './checkout.ts';
 import { exercise, npm } from './installation.ts';
@@ -44,19 +45,23 @@ test('every link of a shipped page resolves inside the package', () => {
   expect(brokenLinks(paths)).toEqual([]);
 });
 
-test('every path that resolves without `exports` resolves to the same file with it', async () => {
+test('every released path that resolves without `exports` resolves to the same file with it', async () => {
   const project = temporaryFolder();
   const installed = join(project, 'node_modules/gunwale');
   mkdirSync(installed, { recursive: true });
   await outputOf(launch(['tar', '-xzf', join(checkout, packed.filename), '--strip-components=1'], installed));
-  const spellings = packed.files.flatMap(({ path }) =>
+  // `exports` is frozen, so a file that came later needs no alias. A release's bundles are not in git.
+  const release = releaseFolder(RELEASE_0_3_0);
+  const released = packed.files.filter(({ path }) => path.startsWith('build/') || existsSync(join(release, path)));
+  const spellings = released.flatMap(({ path }) =>
     [path, path.replace(/\.\w+$/, ''), path.replace(/\.ts$/, '.js')].map((each) => `gunwale/${each}`),
   );
   const specifiers = [...new Set([...spellings, 'gunwale/src/deployment', 'gunwale/durable-objects/tunnel'])];
   const withExports = await resolutions(project, specifiers);
   writeFileSync(join(installed, 'package.json'), '{"name":"gunwale","type":"module"}');
   const without = await resolutions(project, specifiers);
-  expect(without.size).toBeGreaterThan(3 * packed.files.length);
+  expect(released.length).toBeGreaterThan(1_000);
+  expect(without.size).toBeGreaterThan(3 * released.length);
   expect([...without].filter((line) => !withExports.has(line))).toEqual([]);
 });
 
