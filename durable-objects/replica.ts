@@ -60,7 +60,7 @@ import { WriteCount } from './replica/sql/write-count.ts';
 
 /** How long a peer may take for one chunk of its state. */
 const STATE_TIMEOUT_MS = 5_000;
-/** How long a replica whose disk failed rests before it tries again. */
+/** How long a replica waits to restart after a failure. */
 const RETRY_MS = 3_000;
 
 interface Running {
@@ -82,8 +82,8 @@ const ownRejection = (error: unknown): Uint8Array | Promise<never> =>
   error instanceof Rejection ? encodeFailure(error.status, 0) : Promise.reject(error);
 
 /**
- * One replica of one shard. It comes to life on whatever address is first called, and stays nothing until a `join` gives
- * it an identity: without one it writes nothing, votes never and answers "not a replica".
+ * One replica of one shard. Any call to its address creates the object, so until a `join` gives it an identity it
+ * writes nothing, never votes, and responds with `notReplica`. Otherwise a replica that lost its disk could vote twice.
  */
 export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   readonly #sockets: WatchSockets;
@@ -109,11 +109,11 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   #dormant: { timerAt: number | undefined } | undefined = { timerAt: undefined };
   /** Open connections for calls. */
   #callers = 0;
-  /** Something on disk is corrupt: nothing is answered and no message taken in until it is repaired. */
+  /** A corrupt row is known: calls and Raft frames are rejected until it is repaired. */
   #damaged = false;
-  /** Not to be started: its disk has just failed. */
+  /** Set between a failure and the restart. */
   #isResting = false;
-  readonly #fault = new LastError(this.ctx.storage.kv);
+  readonly #lastError = new LastError(this.ctx.storage.kv);
 
   readonly #lifecycleOperations = dispatchTable<undefined, LifecycleOperation>(
     { join: (_, request) => this.#join(request), purge: (_, request) => this.#purge(request) },
@@ -146,7 +146,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#startIfMember(identity);
   }
 
-  /** What comes from other processes: `http://replica/TENANT/SHARD/ID/OPERATION`. */
+  /** The HTTP entry point: `http://replica/TENANT/SHARD/ID/OPERATION`. */
   override async fetch(request: Request): Promise<Response> {
     const rejection = this.#admit(request.headers.get(CALL_HEADER));
     if (rejection !== undefined) return new Response(rejection);
@@ -171,7 +171,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     return supported ? undefined : encodeFailure('unsupportedVersion', 0, PROTOCOL_VERSION);
   }
 
-  /** Opens a connection for many calls. Who dialled it closes it when idle, since it keeps this object in memory. */
+  /** Opens a connection for many calls. The caller closes it when idle, because it keeps this object in memory. */
   #serveCalls(): Response {
     const { 0: client, 1: server } = new WebSocketPair();
     this.#callers++;
@@ -188,8 +188,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   /**
-   * Serves an operation; the answer is encoded, refusals included. `?suspect=ID` names a leader that the caller could not
-   * reach, `raft?from=ID` the peer that the frame comes from. A peer's group tag precedes either.
+   * Serves an operation, and encodes its response or rejection. `?suspect=ID` names a leader that the caller could not
+   * reach, and `?from=ID` the calling peer. A peer's group tag precedes either.
    */
   async #serve(operation: string, body: Uint8Array): Promise<Uint8Array> {
     const [name = '', query] = operation.split('?');
@@ -203,7 +203,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     if (lifecycle !== undefined) return lifecycle(undefined, body, 0).catch(ownRejection);
     const running = this.#running;
     if (running === undefined)
-      return this.#isResting ? encodeFailure('unavailable', 0, this.#fault.recent) : encodeFailure('notReplica', 0);
+      return this.#isResting ? encodeFailure('unavailable', 0, this.#lastError.recent) : encodeFailure('notReplica', 0);
     const peer = query === undefined ? 0 : Number(query.slice(query.indexOf('=') + 1));
     const isPeer = name === OPERATIONS.raft.name || name === OPERATIONS.state.name;
     return (
@@ -234,7 +234,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
       }
       if (error instanceof RangeError) return encodeFailure('malformed', driver.leader);
       if (faultCodeOf(error) === 0) throw error;
-      this.#fault.note(error);
+      this.#lastError.note(error);
       // A lone replica goes on serving what it can read.
       if (log.members.length > 1) this.#fail(error, life);
       else logPlatformError(`storage of ${this.ctx.id.name}`, error);
@@ -266,8 +266,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.ctx.waitUntil(this.#notifier.onAlarm());
     const driver = this.#running?.driver;
     if (driver === undefined) return;
-    // A quiescent driver schedules its housekeeping again at the end of a turn.
-    if (kind === 'immediate') driver.turn();
+    // A quiescent driver schedules its housekeeping alarm again at the end of `processReady`.
+    if (kind === 'immediate') driver.processReady();
     else this.ctx.waitUntil(driver.wake().catch((error) => this.#alarmFailed(error)));
   }
 
@@ -278,12 +278,12 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   #stats(running: Running): ReplicaStats {
     const stats = statsOf({ ...running, writeCount: this.#writeCount }, this.#bytes(), this.#dormant !== undefined);
-    const fault = this.#fault.lasting || undefined;
+    const fault = this.#lastError.lasting || undefined;
     const uptimeMs = Date.now() - this.#startedAt;
     return { ...stats, codeVersion: codeVersionOf(this.env), uptimeMs, fault, usage: this.#usage.read() };
   }
 
-  /** The driver's status, since when this object is in memory, and what keeps it there: all 0 when quiet. */
+  /** The driver's status, the object's start time, and what keeps it in memory (all 0 when idle). */
   #status({ driver, transport }: Running): object {
     const armed = this.#timer.isArmed ? 1 : 0;
     const pending = {
@@ -359,7 +359,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.#start(identity);
   }
 
-  /** Ends the driver: what waits is given up, and nothing that it still tries has an effect. */
+  /** Stops the driver. Its waiters are rejected, and `life` disables whatever it still attempts. */
   #stop(): void {
     const running = this.#running;
     if (running === undefined) return;
@@ -372,8 +372,8 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   /**
-   * The disk failed, or what is on it contradicts itself. Memory may be ahead of the disk now, so the replica steps down
-   * without another word and is built anew from disk later; what it has acknowledged is there.
+   * After a storage error or a broken invariant, memory may be ahead of the disk. So the replica stops without sending
+   * anything, and later restarts from the disk, which has all that it acknowledged.
    */
   #fail(error: unknown, life = this.#running?.life): void {
     if (life?.over || this.#tombstone !== undefined) return;
@@ -383,7 +383,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     }
     console.error('the replica stops and will try again', error);
     this.#stop();
-    this.#fault.note(error);
+    this.#lastError.note(error);
     this.#isResting = true;
     setTimeout(() => this.#retry(), RETRY_MS);
   }
@@ -397,7 +397,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     }
   }
 
-  /** Builds everything anew from disk, once what is corrupt there is noted durably. */
+  /** Records the damage durably, then aborts the object. The next instance repairs it. */
   #failDamaged(error: DamagedError): void {
     console.error(error);
     if (this.#damaged) return;
@@ -407,7 +407,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     this.ctx.waitUntil(storage.sync().finally(() => this.ctx.abort(String(error))));
   }
 
-  /** Whatever the disk refuses, also before the driver runs, is tried again. */
+  /** A storage error during the start is retried like any other. */
   #start(identity: Identity): void {
     const { sql } = this.ctx.storage;
     try {

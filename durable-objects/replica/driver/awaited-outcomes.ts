@@ -3,7 +3,7 @@ import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
 import { Rejection } from './rejection.ts';
 
-/** The leader may have refused the proposal, so that it never arrives. */
+/** The leader may have rejected the proposal, so that it never arrives. */
 const WAIT_MS = 1_500;
 const MAX_WAITING = 4_096;
 
@@ -13,7 +13,7 @@ interface Waiter {
   reject: (reason: Rejection) => void;
 }
 
-/** Workers that have sent a proposal to the leader, and wait for its outcome at this follower too. */
+/** Workers that sent a proposal to the leader and wait at this follower too. Every wait is bounded in time. */
 export class AwaitedOutcomes {
   /** By proposal id, oldest first. */
   readonly #waiting = new Map<string, Waiter>();

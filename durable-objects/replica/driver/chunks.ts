@@ -1,9 +1,9 @@
 /**
- * The state of a replica on its way to another one, in chunks that are bounded whatever the state's size:
+ * The wire format of a state transfer. A chunk's size is bounded, whatever the size of the state:
  *
  *     version u8 | checksum f64 | head (JSON) | rows
  *
- * A row is JSON with bytes after it. Unknown members are carried along, so a sender may be newer than the receiver.
+ * A row is JSON followed by bytes. Unknown properties are tolerated, so the sender may be newer than the receiver.
  */
 
 import { Reader, Writer } from '../../../src/protocol/bytes.ts';
@@ -17,7 +17,7 @@ import type { Skips } from '../sql/write-count.ts';
 
 const FORMAT = 1;
 
-/** What a state is: the numbers of the state machine after applying the log up to `index`, and the members then. */
+/** Describes a state: the state machine's scalars and the membership after the log is applied up to `index`. */
 export interface StateHead {
   index: Index;
   term: Term;
@@ -30,9 +30,9 @@ export interface StateHead {
 }
 
 /**
- * How far a transfer has come: versions up to a revision and `offset` bytes of the next one's record, then so many of
- * the rows that follow the versions. Versions never change, so a transfer may go on from another replica, or later, as
- * long as history reaches back to where it stopped: what was swept away meanwhile may have ended a record.
+ * A transfer's progress: the versions up to `revision`, `offset` bytes of the next record, and `rest` of the rows after
+ * the versions. Versions never change, so a transfer can resume later or from another replica, unless history was
+ * compacted past this position: a swept version may have deleted a record.
  */
 export interface Position {
   revision: Revision;
@@ -43,12 +43,12 @@ export interface Position {
 export const START: Readonly<Position> = { revision: 0, offset: 0, rest: 0 };
 
 export interface StateRequest {
-  /** The stream to go on with; 0, or one that the sender has let go: it begins one of its present state. */
+  /** The stream to continue. For 0 or an expired one, the sender opens a stream of its current state. */
   stream: number;
   from: Position;
 }
 
-/** A version, of whose record the bytes from `offset` on are in `version.record`; `length` is that of the whole. */
+/** A slice of a version: `version.record` has the bytes from `offset` on, and `length` is the whole record's. */
 export interface VersionRow {
   type: 'version';
   version: Version;
@@ -59,7 +59,7 @@ export interface VersionRow {
 export type StateRow = VersionRow | { type: 'work'; row: WorkRow } | { type: 'answer'; answered: Answered };
 
 export interface StateChunk {
-  /** Names one reading of one replica's state: a random number above 0. */
+  /** Identifies one snapshot of one replica's state: a random number above 0. */
   stream: number;
   head: StateHead;
   from: Position;
@@ -68,12 +68,11 @@ export interface StateChunk {
   rows: StateRow[];
 }
 
-/** Encodes a request for a chunk. */
 export function encodeStateRequest(request: StateRequest): Uint8Array {
   return jsonBytes(request);
 }
 
-/** Reverses {@link encodeStateRequest}. Throws RangeError on anything else. */
+/** Throws RangeError if the request is malformed. */
 export function decodeStateRequest(bytes: Uint8Array): StateRequest {
   const { stream, from } = (parse(new TextDecoder().decode(bytes)) ?? {}) as StateRequest;
   for (const number of [stream, from?.revision, from?.offset, from?.rest]) {
@@ -82,7 +81,6 @@ export function decodeStateRequest(bytes: Uint8Array): StateRequest {
   return { stream, from };
 }
 
-/** Encodes a row, for {@link encodeChunk}. */
 export function encodeRow(row: StateRow): Uint8Array {
   if (row.type !== 'version') return new Writer(128).string(JSON.stringify(row)).bytes(new Uint8Array(0)).finish();
   const { record, ...meta } = row.version;
@@ -90,7 +88,6 @@ export function encodeRow(row: StateRow): Uint8Array {
   return new Writer(record.length + text.length + 16).string(text).bytes(record).finish();
 }
 
-/** Encodes a chunk of encoded rows. */
 export function encodeChunk(chunk: Omit<StateChunk, 'rows'>, rows: readonly Uint8Array[]): Uint8Array {
   const size = rows.reduce((sum, row) => sum + row.length, 1024);
   const body = new Writer(size).string(JSON.stringify(chunk));
@@ -99,7 +96,7 @@ export function encodeChunk(chunk: Omit<StateChunk, 'rows'>, rows: readonly Uint
   return new Writer(bytes.length + 16).u8(FORMAT).f64(checksum(bytes)).raw(bytes).finish();
 }
 
-/** Reverses {@link encodeChunk}. Throws RangeError when the bytes are not as they were sent, or of a newer format. */
+/** Throws RangeError if the chunk is corrupt or of a newer format. */
 export function decodeChunk(bytes: Uint8Array): StateChunk {
   const reader = new Reader(bytes);
   if (reader.u8() !== FORMAT) throw new RangeError('chunk of an unknown format');

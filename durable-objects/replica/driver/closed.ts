@@ -1,6 +1,6 @@
 /**
- * A group that was founded for a rebuild is closed until it has the cluster's settings. Running isolates still hold the
- * lost ones, and would serve it as an empty cluster.
+ * A group that was bootstrapped for a rebuild is closed until it has the cluster's settings. Running isolates still
+ * cache the lost ones, and would serve it as an empty cluster.
  */
 import { proposalOperations } from '../../../src/protocol/commands.ts';
 import type { Group } from '../../../src/protocol/group.ts';

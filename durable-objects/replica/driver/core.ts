@@ -10,16 +10,16 @@ export interface Core {
   readonly transfer: StateTransfer;
   now(): number;
   random(): number;
-  /** Made anew when another replica's state takes the place of this one's. */
+  /** Replaced when a state transfer is installed. */
   state(): StateMachine;
-  /** Waits a moment for a leader where none is known, the suspect aside: one that a caller could not reach. */
+  /** Waits briefly if no leader is known, or only `suspect`, a leader that the caller could not reach. */
   findLeader(suspect: number): Promise<void>;
-  /** Puts a command into the log of a leader. */
+  /** Appends a command to the log. Only for a leader. */
   propose(kind: number, payload: Uint8Array, now: number): void;
-  /** Somebody asks for something: the replica stays awake. */
+  /** Records activity, which postpones quiescence. */
   touch(now: number): void;
-  /** A turn of the core in the next macrotask: all that arrives before it shares it. */
+  /** Processes the Raft core's `Ready` in the next macrotask, so that all input until then forms one batch. */
   scheduleStep(): void;
-  /** Sets the timer anew: a part has another deadline. */
+  /** Sets the timer again. Call it when a deadline has changed. */
   arm(): void;
 }

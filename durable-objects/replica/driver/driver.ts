@@ -1,13 +1,3 @@
-/**
- * Drives one replica: the Raft core, its log, the state machine and the watchers.
- *
- * What it relies on of the platform: JavaScript runs to the end of a synchronous stretch, so all that decides or writes is
- * one (nothing of another request comes between); whatever is sent, messages and answers alike, is held back until the
- * writes before it are on disk (the output gate); an object may end at any `await`, so what memory alone knows is lost
- * with its callers' answers and with nothing that was acknowledged; an alarm comes at least once, and never again after
- * six failures, so waking is idempotent and any request does what a lost alarm would have done.
- */
-
 import { encodeEntry, type Format } from '../../../src/protocol/commands.ts';
 import type { ProposalHead } from '../../../src/protocol/nearby.ts';
 import type { RetentionLimits } from '../../keyspace/retention.ts';
@@ -43,15 +33,23 @@ import { StateTransfer, type TransferOwner } from './transfer.ts';
 import { WriteBack } from './write-back.ts';
 
 const NO_DATA = new Uint8Array(0);
-/** A leader that nobody asked anything for so long falls silent. */
+/** A leader quiesces after this long without requests. */
 const QUIET_MS = 3_000;
 /** Between regions a read would otherwise wait for the rest of the last round, and then for its own. */
 const READ_ROUND_SPACING_MS = 10;
 /** Heartbeats and their responses are billed; four fit the shortest election timeout. The sizes bound memory. */
 const RAFT_SETTINGS = { heartbeatIntervalMs: 250, maxInflightBytes: 2 << 20, maxApplyBytes: 1 << 20 };
 
+/**
+ * Drives the Raft core, the log, the state machine and the watchers. Nothing is acknowledged before it is durable, and
+ * no request sees a half-processed `Ready`. That rests on four properties of the platform:
+ * - Synchronous code is never interleaved, so each decision and its writes contain no `await`.
+ * - The output gate holds every message and response until the writes before it are on disk.
+ * - An object may end at any `await`. That loses memory and pending responses, but nothing acknowledged.
+ * - An alarm may repeat, and is dropped after six failures. So waking is idempotent, and any request does its work.
+ */
 export class Driver {
-  /** Both are made anew when another replica's state takes the place of this one's. */
+  /** Both are replaced when a state transfer is installed. */
   state: StateMachine;
   hub: Hub;
   readonly #host: Host;
@@ -83,16 +81,13 @@ export class Driver {
   #busy = false;
   #stopped = false;
   #asleep = false;
-  #soon = false;
+  #isStepScheduled = false;
   /** A resumed replica that has exchanged no message may have been deposed, or fenced by a recovery. */
   #hasJustResumed: boolean;
   #activeAt: number;
-  #triedRestAt = Number.NEGATIVE_INFINITY;
+  #triedQuiesceAt = Number.NEGATIVE_INFINITY;
 
-  /**
-   * `limits`: how much history is kept, see {@link Retention}. `staging`: where another replica's state can be built;
-   * without one this replica takes in none.
-   */
+  /** `limits` bound the retained history. Without `staging` this replica accepts no state transfer. */
   constructor(host: Host, log: RaftLog, storage: Storage, sink: HubSink, limits?: RetentionLimits, staging?: Staging) {
     this.#host = host;
     this.group = host.group;
@@ -189,7 +184,7 @@ export class Driver {
 
   /** After a crash: applies the entries that are stored as committed, which needs no quorum. */
   applyCommitted(): void {
-    if (this.#node.applied < this.#node.commit) this.turn();
+    if (this.#node.applied < this.#node.commit) this.processReady();
   }
 
   /** Waits for the replay. Without a quorum it gives up, and the state stays stale. */
@@ -208,13 +203,12 @@ export class Driver {
     }
   }
 
-  /** The log entry at an index; undefined when it is not stored. */
   entry(index: number): Entry | undefined {
     if (index < this.#log.firstIndex() || index > this.#log.lastIndex()) return undefined;
     return this.#log.entries(index, index + 1, Number.POSITIVE_INFINITY)[0];
   }
 
-  /** What goes to peers with every frame of messages. */
+  /** Sent to peers with every Raft frame. */
   report(): Report {
     const { confirmed } = this.#reports;
     return {
@@ -229,7 +223,7 @@ export class Driver {
     };
   }
 
-  /** Takes in a peer's report. A replica whose state is not that of the others stops. */
+  /** Processes a peer's report. Fails this replica if its state differs from the majority's or the leader's. */
   heard(peer: number, report: Report): void {
     this.#node.setElectionTimeout(this.roundTrips.timeouts.election);
     this.#node.setReadRoundSpacing(this.#isSpread ? READ_ROUND_SPACING_MS : Number.POSITIVE_INFINITY);
@@ -252,7 +246,7 @@ export class Driver {
     return { ...this.#node.status(), ...log, highestId, scalars: this.state.scalars, watchers: this.hub.size };
   }
 
-  /** Takes in messages of a peer; resolves when what they caused is written and its answers are with the host. */
+  /** Steps a peer's messages. Resolves once their effects are written and the responses are passed to the host. */
   async step(messages: readonly Message[]): Promise<void> {
     const now = this.#host.now();
     for (const message of messages) {
@@ -261,7 +255,7 @@ export class Driver {
       this.#node.step(message, now);
     }
     this.#hasJustResumed &&= messages.length === 0;
-    this.turn();
+    this.processReady();
     await this.#running;
   }
 
@@ -270,15 +264,15 @@ export class Driver {
     this.#node.reportUnreachable(peer);
     this.#preferred.unreachable(peer);
     this.pairing.unreachable(peer);
-    if (peer === this.#node.leader) this.readBarrier.rejectQuestions();
+    if (peer === this.#node.leader) this.readBarrier.rejectReads();
   }
 
-  /** Lets time pass. For `stalledMs` of it this replica did not run. */
+  /** Runs everything that is due. `stalledMs` is how long the process was stalled since the last tick. */
   tick(stalledMs = 0): void {
     const now = this.#host.now();
     if (stalledMs > 0) this.#node.reportStall(stalledMs, now);
     // First, because a heartbeat that is due at the same time would prevent it.
-    if (now >= this.#quietAt()) this.#rest(now);
+    if (now >= this.#quietAt()) this.#tryQuiesce(now);
     this.#node.tick(now);
     this.#indexBuilder.tick(now);
     this.readBarrier.tick(now);
@@ -293,7 +287,7 @@ export class Driver {
     if (this.#node.isLeader) this.#housekeeping.raiseLevel(level, now);
     if (this.#search.orphaned(now)) this.#host.orphaned();
     this.#search.tick(now);
-    this.turn();
+    this.processReady();
   }
 
   /** Proposes a batch as the Worker encoded it. */
@@ -307,9 +301,8 @@ export class Driver {
   }
 
   /**
-   * Passes a call on to the leader, for a Worker that could not reach it; undefined when this replica follows nobody or
-   * another, or forwards too many. Resolves with the leader's encoded answer. Refuses with `unknown` when there is none:
-   * the leader may have taken the proposal, whose id keeps it from committing twice.
+   * Forwards a call for a Worker that could not reach the leader. Undefined unless this replica follows `suspect` and
+   * has capacity. Rejects with `unknown` without a response: the leader may have appended the proposal.
    */
   forward(suspect: number, payload: Uint8Array, operation: string): Promise<Uint8Array> | undefined {
     if (!this.#search.follows(suspect) || this.#forwarder.isFull) return undefined;
@@ -321,7 +314,7 @@ export class Driver {
     while (this.#busy && !this.#stopped) await this.#running;
     if (this.#stopped) throw new Rejection('unavailable');
     const done = this.#housekeeping.sweep(index);
-    this.turn();
+    this.processReady();
     return done;
   }
 
@@ -336,7 +329,7 @@ export class Driver {
     await this.#findLeader(0);
     if (this.#node.isLeader) await this.readBarrier.linearizable();
     this.#keepHouse(this.#host.now());
-    this.turn();
+    this.processReady();
   }
 
   /** For a caller that suspects the controllers' object, or the Telemetry object, to be lost. */
@@ -344,8 +337,8 @@ export class Driver {
     this.#host.notifyLoops(checksTelemetry);
   }
 
-  /** Carries out what the core wants, until it wants nothing more. One at a time: the one under way takes all in. */
-  turn(): void {
+  /** Processes `Ready`s until none is left. Only one loop runs at a time, and it picks up later input. */
+  processReady(): void {
     if (this.#busy) return;
     this.#running = this.#run().catch((error) => this.#host.fail(error));
   }
@@ -356,8 +349,8 @@ export class Driver {
     this.readBarrier.ask(this.#host.now());
     let yielded = false;
     while (!yielded && this.#node.hasReady()) {
-      // Messages that rest on nothing unwritten go first. A leader's entries leave before it writes them itself: it counts
-      // itself only afterwards, so the two may overlap, and the output gate lets go what was sent a macrotask before.
+      // These messages depend on no unwritten state. A leader sends entries before it writes them, which is safe
+      // because it counts itself only afterwards. It yields first, or the output gate would hold them for that write.
       const ready = this.#node.ready();
       this.#host.send(ready.messages);
       if (this.#hasJustResumed && ready.messages.some(({ type }) => type === 'read-index')) {
@@ -366,35 +359,34 @@ export class Driver {
       }
       yielded = ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader;
       if (yielded) await this.#host.yieldTask();
-      this.#carryOut(ready);
+      this.#handleReady(ready);
       this.readBarrier.ask(this.#host.now());
     }
     this.#busy = false;
     this.#arm();
     // Under load there is always more. One endless run would never set the timer, nor release the frames that await it.
-    if (yielded && this.#node.hasReady()) this.turn();
+    if (yielded && this.#node.hasReady()) this.processReady();
   }
 
-  /** A turn in the next macrotask: all that arrives before it shares it. */
+  /** See {@link Core.scheduleStep}. */
   #scheduleStep(): void {
-    if (this.#soon || this.#busy) return;
-    this.#soon = true;
+    if (this.#isStepScheduled || this.#busy) return;
+    this.#isStepScheduled = true;
     this.#host
       .yieldTask()
       .then(() => {
-        this.#soon = false;
-        this.turn();
+        this.#isStepScheduled = false;
+        this.processReady();
       })
       .catch((error) => this.#host.fail(error));
   }
 
   /**
-   * Persist, apply, acknowledge, in one synchronous stretch: no other event sees half of it (input gates are not needed).
-   * The transaction is whole or not there after a crash. It need not be on disk when the core is told that it is: the
-   * output gate holds back whatever is sent from here on until it is, and if it never gets there the object ends with all
-   * that it would have said.
+   * Persists, applies and advances synchronously, so that no other event sees part of it. The transaction need not be
+   * on disk when the core is told so: the output gate holds all later output until it is, and if the write fails, the
+   * object ends and that output is never sent.
    */
-  #carryOut(ready: Ready): void {
+  #handleReady(ready: Ready): void {
     if (ready.hardState !== undefined) this.#log.noteHardState(ready.hardState);
     if (ready.mustSync) {
       this.#host.transaction(() => {
@@ -462,7 +454,7 @@ export class Driver {
     };
   }
 
-  /** Takes another replica's state for its own. Watchers go on elsewhere; what waits here is given up. */
+  /** Installs a transferred state. Watches move to other replicas, and pending proposals are rejected. */
   #replace(head: StateHead, install: () => Storage): void {
     this.#host.orphaned();
     this.#host.transaction(() => {
@@ -478,10 +470,10 @@ export class Driver {
     this.#proposer.giveUp();
     this.#node.restore(head, this.#host.now());
     this.readBarrier.applied(this.#host.now());
-    this.turn();
+    this.processReady();
   }
 
-  /** Gives up all that waits, and does nothing from now on. What was proposed may still commit, through other replicas. */
+  /** Rejects all waiters and stops for good. Pending proposals may still commit through other replicas. */
   stop(): void {
     this.#stopped = true;
     this.#busy = true;
@@ -494,8 +486,8 @@ export class Driver {
   }
 
   /**
-   * Applies entries; a membership that they bring is written at once, together with how far they are applied. Returns
-   * their size, with that of the stored records that they replace.
+   * Applies entries. A new membership is written at once, together with the applied index, so that they agree after a
+   * restart. Returns the size of the entries plus that of the stored records that they replace.
    */
   #apply(entries: readonly Entry[], membership: Members | undefined): number {
     if (entries.length === 0) return 0;
@@ -532,7 +524,7 @@ export class Driver {
     return entries.reduce((sum, { data }) => sum + data.length, replacedBytes);
   }
 
-  /** Waits a moment for a leader where none is known, the suspect aside. */
+  /** See {@link Core.findLeader}. */
   async #findLeader(suspect: number): Promise<void> {
     if (this.#stopped) throw new Rejection('unavailable');
     const now = this.#host.now();
@@ -544,7 +536,7 @@ export class Driver {
     if (this.#stopped) throw new Rejection('unavailable');
   }
 
-  /** Makes an entry as all members read it. */
+  /** Encodes an entry at the feature level in force, which every member reads. */
   #encode(kind: number, payload: Uint8Array): Uint8Array {
     return encodeEntry(kind, this.#logTime(), payload, this.state.scalars.level);
   }
@@ -553,19 +545,19 @@ export class Driver {
     return Math.max(this.#host.now(), this.state.scalars.time);
   }
 
-  /** When a leader that nobody asks anything should try to fall silent; it may have to wait for a follower that is away. */
+  /** When an idle leader next tries to quiesce. An attempt can fail while a follower is behind. */
   #quietAt(): number {
-    return Math.max(this.#activeAt, this.#triedRestAt) + QUIET_MS;
+    return Math.max(this.#activeAt, this.#triedQuiesceAt) + QUIET_MS;
   }
 
-  #rest(now: number): void {
-    this.#triedRestAt = now;
+  #tryQuiesce(now: number): void {
+    this.#triedQuiesceAt = now;
     this.#keepHouse(now);
     const waiting = this.#proposer.pending || this.readBarrier.pending;
     if (!waiting) this.#node.quiesce();
   }
 
-  /** Sets the timer for whatever comes first; sleeps when nothing will. */
+  /** Sets the timer to the earliest deadline. Without one, prepares for hibernation. */
   #arm(): void {
     const now = this.#host.now();
     let next = earliest(this.#node.nextDeadline(), this.#writeBack.deadline(now));

@@ -3,12 +3,12 @@ import type { Host } from './host.ts';
 import { Rejection } from './rejection.ts';
 
 const MAX_BYTES = 4 << 20;
-/** What a call counts as at least, which bounds their number. */
+/** The minimum charge per call, which bounds their number. */
 const CALL_BYTES = 64 << 10;
 /** A list's response passes through here too. */
 const LIST_BYTES = 512 << 10;
 
-/** Passes calls on to the leader. When that is only overloaded, every Worker's retry arrives here. */
+/** Forwards calls to the leader, up to a limit: if the leader is only overloaded, every Worker's retry arrives here. */
 export class Forwarder {
   readonly #host: Pick<Host, 'forward' | 'memory'>;
   #bytes = 0;

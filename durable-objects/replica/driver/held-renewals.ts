@@ -44,7 +44,7 @@ export class HeldRenewals {
     const [put, other] = command.operations;
     if (!isBusy || this.#held.length >= MAX_HELD || payload.length > MAX_BYTES) return undefined;
     if (put?.type !== 'put' || other !== undefined || !put.key.startsWith(LEASES_PREFIX)) return undefined;
-    // A replica of an earlier release forgets a rider's id. This condition keeps it from applying a retry.
+    // A replica of an earlier release does not store a rider's id. This condition keeps it from applying a retry.
     if (!command.conditions.some(({ type, key }) => type === 'revision' && key === put.key)) return undefined;
     const previous = state.get(put.key)?.proposal;
     const period = previous ? stampOf(command.proposal) - stampOf(previous) : 0;

@@ -7,7 +7,7 @@ import type { Message } from '../../raft/types.ts';
 import type { ResumeStore } from '../sql/resume-store.ts';
 import type { WriteCount } from '../sql/write-count.ts';
 
-/** What the driver needs of the Durable Object. */
+/** All that the driver needs of the platform, so that tests can supply the clock, randomness and network. */
 export interface Host {
   id: number;
   group: Group | undefined;
@@ -19,19 +19,17 @@ export interface Host {
   /** Gets the time of the applied log, which `now` must not stay far behind. */
   followLog(time: number): void;
   random(): number;
-  /** Passes messages on to their receivers. */
   send(messages: readonly Message[]): void;
-  /** Calls the members that no call is under way to, which measures the round trips and meets any fence. */
+  /** Calls each member that has no call in flight, to measure round trips and to learn of a fence. */
   greetPeers(): void;
   /** Resolves in a later macrotask, so that what was sent leaves before the next write. */
   yieldTask(): Promise<void>;
-  /** Runs writes as one transaction. */
   transaction(write: () => void): void;
-  /** Asks for the driver's `tick` at a time; undefined: no timer is needed. */
+  /** Schedules the driver's `tick`. Undefined cancels the timer. */
   setTimer(at: number | undefined): void;
-  /** The replica falls silent: what must survive sleep is to be kept, and it wants to be woken at `alarm`. */
+  /** The driver is idle: save what must survive hibernation, and wake it at `alarm`. */
   sleep(alarm: number | undefined): void;
-  /** No leader has been known for a while: watchers would hear nothing here, so they should go on elsewhere. */
+  /** Ends the watches, which would get no events here, so that they resume on another replica. */
   orphaned(): void;
   /** The leader wrote outbox rows, or found some when it took over. */
   notifyLoops(checksTelemetry?: boolean): void;
@@ -47,17 +45,14 @@ export interface Host {
   format: Format;
   /** The approximate size of one chunk of a state transfer. */
   chunkBytes: number;
-  /** Asks a peer's state transfer for a chunk of state; rejects when it does not answer in time. */
+  /** Fetches a chunk of a peer's state. Rejects on a timeout. */
   fetchState(peer: number, request: Uint8Array): Promise<Uint8Array>;
-  /**
-   * Passes a call on to the leader, for a Worker that cannot reach it; resolves with the leader's answer, rejects when
-   * there is none in time.
-   */
+  /** Forwards a call to the leader, and resolves with its encoded response. Rejects on a timeout. */
   forward(leader: number, body: Uint8Array, timeoutMs: number, operation: string): Promise<Uint8Array>;
-  /** The core's assumptions are broken: build everything anew from disk. */
+  /** Memory can no longer be trusted: stops the driver, and restarts it from disk. */
   fail(error: unknown): void;
   /** The space left below the storage quota. */
   freeBytes(state: StateMachine): number;
-  /** Throws a refusal if the storage quota does not permit a proposal. */
+  /** Throws a rejection if the storage quota does not permit a proposal. */
   checkQuota(state: StateMachine, proposal: Uint8Array): void;
 }

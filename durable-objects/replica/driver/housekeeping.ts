@@ -12,11 +12,11 @@ import { SPARE_LIMIT } from '../sql/spare-rows.ts';
 import type { Core } from './core.ts';
 
 const INTERVAL_MS = 5_000;
-/** How soon compaction is looked at again while a new leader does not know yet what a living member holds. */
-const MEETING_MS = 100;
-/** How soon expiry is proposed again where the proposal was lost. */
+/** The retry interval of compaction while a new leader still probes a responsive member's log. */
+const PROBING_MS = 100;
+/** The retry interval of an expiry proposal, which may be lost. */
 const EXPIRY_MS = 1_000;
-/** Records that expire by one entry. */
+/** The most records that one entry expires. */
 const EXPIRE_BATCH = 500;
 /** Entries that must have become superfluous before a compaction is proposed for the log's sake alone. */
 const LOG_SLACK = 5_000;
@@ -33,7 +33,7 @@ export class Housekeeping {
   readonly #freeBytes: () => number;
   #dueAt: number;
   #askedExpiry = 0;
-  #meetingSince: number | undefined;
+  #probingSince: number | undefined;
   #raisedAt = Number.NEGATIVE_INFINITY;
 
   constructor(core: Core, limits: RetentionLimits | undefined, freeBytes: () => number) {
@@ -46,8 +46,8 @@ export class Housekeeping {
   }
 
   /**
-   * The history on disk is another's, or was made before a restart, so only upper bounds of its times are known. The stamp of
-   * a proposal gives one for the older half: a group that is evicted between writes would otherwise never compact.
+   * For history from a state transfer or from before a restart, of whose times only upper bounds are known. A
+   * proposal's stamp bounds the older half: a group that is evicted between writes would otherwise never compact.
    */
   inherited(): void {
     const state = this.#core.state();
@@ -58,7 +58,6 @@ export class Housekeeping {
     this.#retention.note(time, revision, 0);
   }
 
-  /** Notes that history has grown by so many bytes. */
   grown(bytes: number): void {
     const { time, revision, compacted } = this.#core.state().scalars;
     this.#retention.forget(compacted);
@@ -72,7 +71,7 @@ export class Housekeeping {
     return Math.min(this.#dueAt, Math.max(nextExpiry, this.#askedExpiry + EXPIRY_MS));
   }
 
-  /** When a leader that sleeps must be woken. */
+  /** When a hibernating leader must wake. */
   get alarm(): number | undefined {
     const { nextExpiry } = this.#core.state();
     const { due } = this.#retention;
@@ -94,8 +93,8 @@ export class Housekeeping {
       const due = this.#core.state().due(time, EXPIRE_BATCH);
       if (due.length > 0) this.#core.propose(KIND.expire, encodeExpire(due), now);
     }
-    if (this.#isMeeting(now)) {
-      this.#dueAt = now + MEETING_MS;
+    if (this.#isProbing(now)) {
+      this.#dueAt = now + PROBING_MS;
       return;
     }
     const { compacted, logFloor } = this.#core.state().scalars;
@@ -156,22 +155,22 @@ export class Housekeeping {
   }
 
   /**
-   * Whether a member that lives has not yet told what it holds of the log, as right after an election: the log would be
-   * kept for it. Not for longer than an interval.
+   * Whether a responsive member is still being probed, as after an election. Its match index is unknown, so a
+   * compaction now would free no log. True for one interval at most.
    */
-  #isMeeting(now: number): boolean {
+  #isProbing(now: number): boolean {
     const { peers } = this.#core.node.status();
     const unknown = peers.some(({ state, recentlyActive }) => state === 'probe' && recentlyActive);
-    this.#meetingSince = unknown ? (this.#meetingSince ?? now) : undefined;
-    return now - (this.#meetingSince ?? Number.NEGATIVE_INFINITY) < INTERVAL_MS;
+    this.#probingSince = unknown ? (this.#probingSince ?? now) : undefined;
+    return now - (this.#probingSince ?? Number.NEGATIVE_INFINITY) < INTERVAL_MS;
   }
 
-  /** Index up to which no member needs the log: each holds it, or is so far behind that it is given the state. */
+  /** The index up to which no member needs the log: each has it, or is so far behind that it gets a state transfer. */
   #unneeded(): number {
     const { node, log, transfer } = this.#core;
     const { peers, applied } = node.status();
     transfer.note(peers);
-    // The log counts against the quota, which a member that is away must not use up.
+    // The log counts against the quota, which a member that is down must not use up.
     const present = peers.filter(({ state, recentlyActive }) => recentlyActive || state !== 'probe');
     const awaited = present.length < peers.length && this.#freeBytes() < log.bytes ? present : peers;
     const everywhere = awaited.reduce((least, { match }) => Math.min(least, match), applied);

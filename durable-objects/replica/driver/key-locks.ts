@@ -1,6 +1,6 @@
-/** How long a turn lasts, and how long a read waits for one, at most. */
+/** The longest that a lock is held, and that a read waits for one. */
 const LOCK_MS = 1_000;
-/** Reads that may wait for their turn on one key; more go ahead without one. */
+/** Reads that may queue for one key. Further ones proceed without the lock. */
 const MAX_WAITING = 1_000;
 
 interface Queue {
@@ -9,21 +9,20 @@ interface Queue {
 }
 
 /**
- * Turns on keys: reads for a change without a version of its own are let through one after another, each once the one
- * before has proposed, so that concurrent changes of one record are not all but one in vain. Advisory: the condition of
- * the proposal still decides, and a turn that nobody gives back ends by itself.
+ * Advisory locks that serialize read-modify-write of a key, or all but one of its concurrent updates would conflict.
+ * Safety never depends on them: the proposal's condition decides, and a lock that is not released expires.
  */
 export class KeyLocks {
   readonly #queues = new Map<string, Queue>();
 
-  /** When {@link settle} has something to do; `undefined` while nobody holds a turn. */
+  /** When {@link settle} is due. Undefined while no lock is held. */
   get deadline(): number | undefined {
     let first: number | undefined;
     for (const { heldUntil } of this.#queues.values()) if (first === undefined || heldUntil < first) first = heldUntil;
     return first;
   }
 
-  /** Resolves when it is this read's turn on the key. */
+  /** Resolves when the lock is acquired, or the wait has timed out. */
   take(key: string, now: number): Promise<void> {
     const queue = this.#queues.get(key);
     if (queue === undefined) {
@@ -36,7 +35,7 @@ export class KeyLocks {
     });
   }
 
-  /** The holder is done: the next read's turn. */
+  /** Passes the lock to the next waiter. */
   release(key: string, now: number): void {
     const queue = this.#queues.get(key);
     if (queue === undefined) return;
@@ -49,7 +48,7 @@ export class KeyLocks {
     next.resolve();
   }
 
-  /** Ends the turns and the waits whose time is over. */
+  /** Expires locks and waits. */
   settle(now: number): void {
     for (const [key, queue] of this.#queues) {
       if (queue.heldUntil <= now) this.release(key, now);
@@ -57,7 +56,7 @@ export class KeyLocks {
     }
   }
 
-  /** Lets everybody go: this replica does not lead any more. */
+  /** For a replica that no longer leads. */
   releaseAll(): void {
     for (const { waiting } of this.#queues.values()) for (const { resolve } of waiting) resolve();
     this.#queues.clear();

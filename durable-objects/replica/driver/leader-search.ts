@@ -5,12 +5,12 @@ import type { RoundTrips } from './round-trips.ts';
 
 /** How long a replica without a leader keeps its watchers. */
 const ORPHANED_MS = 3_000;
-/** How much longer each further replica of a group waits before it campaigns, so that those woken together do not compete. */
+/** Each lower rank delays its campaign by this much more, so that replicas that wake together do not compete. */
 const CAMPAIGN_STEP_MS = 40;
-/** Operations that may wait for an election; more are refused as `overloaded`. */
+/** Operations that may wait for an election. Further ones are rejected as `overloaded`. */
 const MAX_WAITS = 10_000;
 
-/** Operations that wait for a leader, and the elections that are held because of them. */
+/** Starts elections for waiting operations. A quiescent group runs no timer, so it would never miss its leader. */
 export class LeaderSearch {
   readonly #node: RawNode;
   readonly #roundTrips: RoundTrips;
@@ -19,10 +19,10 @@ export class LeaderSearch {
   #waits: { resolve: () => void; deadline: number }[] = [];
   #leaderlessSince: number | undefined;
   #campaignedAt = Number.NEGATIVE_INFINITY;
-  /** When to start the election that somebody waits for. */
+  /** When to start the election that an operation waits for. */
   #campaignAt: number | undefined;
 
-  /** `campaigned` is called when an election was started: the core has something to send. */
+  /** `campaigned` is called after an election starts, because the core then has messages to send. */
   constructor(node: RawNode, roundTrips: RoundTrips, prefers: (id: number) => boolean, campaigned: () => void) {
     this.#roundTrips = roundTrips;
     this.#prefers = prefers;
@@ -30,15 +30,15 @@ export class LeaderSearch {
     this.#campaigned = campaigned;
   }
 
-  /** When {@link tick} is due; undefined while nobody waits. */
+  /** When {@link tick} is due. Undefined while nothing waits. */
   get deadline(): number | undefined {
     const wait = this.#waits[0]?.deadline;
     return wait === undefined ? this.#campaignAt : Math.min(wait, this.#campaignAt ?? wait);
   }
 
   /**
-   * Undefined when a leader is known, the suspect aside (one that a caller could not reach: a replica that fell silent
-   * with it would never notice). Else starts an election where one is due; resolves with a leader, or after a timeout.
+   * Undefined if a leader is known, unless it is the `suspect` that the caller could not reach and is silent here too.
+   * Otherwise schedules an election, and resolves once there is a leader or the wait has timed out.
    */
   find(suspect: number, now: number): Promise<void> | undefined {
     const node = this.#node;
@@ -72,19 +72,18 @@ export class LeaderSearch {
     return suspect !== 0 && node.leader === suspect && !node.isLeader && node.hearsLeader;
   }
 
-  /** A leader is known, or none is looked for any more. */
+  /** Releases all waiters, because a leader is known or the driver has stopped. */
   end(): void {
     this.#campaignAt = undefined;
     for (const { resolve } of this.#waits.splice(0)) resolve();
   }
 
-  /** Lets time pass. */
   tick(now: number): void {
     while ((this.#waits[0]?.deadline ?? now + 1) <= now) this.#waits.shift()?.resolve();
     this.#campaignIfDue(now);
   }
 
-  /** Whether there has been no leader for so long that watchers should look for another replica; begins anew then. */
+  /** Whether there has been no leader for so long that watches should move. True once per period. */
   orphaned(now: number): boolean {
     if (this.#node.leader !== 0) this.#leaderlessSince = undefined;
     else this.#leaderlessSince ??= now;

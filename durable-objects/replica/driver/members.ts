@@ -2,7 +2,7 @@ import type { MembershipChange, ProposeResult } from '../../raft/types.ts';
 import type { Core } from './core.ts';
 import { Rejection } from './rejection.ts';
 
-/** Changes of who belongs to the group and who leads it; only a leader takes them. */
+/** Proposes changes of membership and leadership, and turns the Raft core's results into rejections. */
 export class Membership {
   readonly #core: Core;
 
@@ -10,10 +10,7 @@ export class Membership {
     this.#core = core;
   }
 
-  /**
-   * Proposes a change; the driver's status shows when it is in force. Refuses with `notLeader`, `unavailable` while
-   * another is under way, `malformed` when it makes no sense.
-   */
+  /** Rejects with `notLeader`, with `unavailable` during another change, or with `malformed` if it is invalid. */
   change(change: MembershipChange): void {
     const now = this.#core.now();
     this.#core.touch(now);
@@ -28,12 +25,12 @@ export class Membership {
     this.#core.scheduleStep();
   }
 
-  /** Refuses with `unavailable` as long as those who left may still be needed. */
+  /** Rejects with `unavailable` while removed members may still be needed. */
   requireSettled(): void {
     if (!this.#core.node.isMembershipSettled) throw new Rejection('unavailable');
   }
 
-  /** Begins to hand leadership to a voter; refuses with `notLeader` or `malformed`. */
+  /** Starts a transfer of leadership to a voter. Rejects with `notLeader` or `malformed`. */
   transfer(to: number): void {
     const now = this.#core.now();
     this.#core.touch(now);

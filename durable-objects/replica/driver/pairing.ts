@@ -1,7 +1,10 @@
 import type { Core } from './core.ts';
 import { PAIRS, type Report } from './reports.ts';
 
-/** Decides where the pair rules of the Raft core (`raft/pairs.ts`) apply. They save round trips, and cost messages. */
+/**
+ * Decides where the pair rules (`raft/pairs.ts`) apply: only across locations, where the round trip that they save is
+ * worth their messages, and only while no member reports a release without them.
+ */
 export class Pairing {
   readonly #core: Pick<Core, 'node' | 'log'>;
   readonly #isSpread: () => boolean;

@@ -24,7 +24,10 @@ interface Probation {
   index: number;
 }
 
-/** Moves leadership away from a replica that is slow to reach a quorum, and back to a healthy first location. */
+/**
+ * Moves leadership away from a replica that is slow to reach a quorum, and back to a healthy first location. The target
+ * must first keep up through a probation, or an unstable replica would keep interrupting writes.
+ */
 export class PreferredLeader {
   readonly #node: RawNode;
   readonly #prefers: (id: number) => boolean;

@@ -4,7 +4,7 @@ import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
 import { Rejection } from './rejection.ts';
 
-/** Proposals that may wait for their commit at once; more are refused as `overloaded`, and never get into the log. */
+/** Proposals that may await their commit. Further ones are rejected as `overloaded` before they enter the log. */
 const MAX_PROPOSALS = 4_096;
 
 interface Proposal {
@@ -15,7 +15,10 @@ interface Proposal {
   reject: (reason: Rejection) => void;
 }
 
-/** Entries that this replica put into its log as leader, until they are applied. */
+/**
+ * The entries that this leader has appended, until they are applied. A waiter gets an outcome only if both index and
+ * term match, because another leader may have put a different entry at that index.
+ */
 export class Proposals {
   readonly #waiting = new Map<number, Proposal>();
 
@@ -32,7 +35,7 @@ export class Proposals {
     return [...this.#waiting.values()].flatMap(({ keys }) => keys);
   }
 
-  /** Resolves with what becomes of the entry at an index; refused as `notLeader` when another took its place. */
+  /** Resolves with the entry's outcome. Rejects with `notLeader` if another entry replaced it. */
   add(index: number, term: number, keys: readonly string[] = []): Promise<Outcome> {
     // An index repeats when this replica leads again after its log was truncated. Another replica may hold the old entry.
     this.#waiting.get(index)?.reject(new Rejection('unknown'));
@@ -41,7 +44,6 @@ export class Proposals {
     });
   }
 
-  /** An entry has been applied. */
   applied({ index, term }: Entry, outcome: Outcome | undefined): void {
     const proposal = this.#waiting.get(index);
     if (proposal === undefined) return;
@@ -50,17 +52,14 @@ export class Proposals {
     else proposal.reject(new Rejection('notLeader'));
   }
 
-  /** Nothing more is heard of any: they may commit yet, through other replicas. */
+  /** Rejects all as `unknown`, because they may still commit through other replicas. */
   giveUp(): void {
     for (const { reject } of this.#waiting.values()) reject(new Rejection('unknown'));
     this.#waiting.clear();
   }
 }
 
-/**
- * The keys of a batch's conditions, and the level it needs. Refuses a payload that cannot be decoded: it must not get into the
- * log, where it would stop every replica.
- */
+/** Decodes a batch, and rejects one that is malformed or too large. In the log it would stop every replica. */
 export function inspectBatch(
   entry: Uint8Array,
   format: Format,

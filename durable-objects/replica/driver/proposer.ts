@@ -29,7 +29,10 @@ export interface ProposerParts {
 /** Leaves room for riders below the limit of an entry. */
 const MAX_CARRIER_BYTES = 256 << 10;
 
-/** Takes the Worker's proposals into the log, and reports their outcomes. */
+/**
+ * Appends the Worker's proposals and reports their outcomes. If `propose` rejects with anything but `unknown`, that
+ * attempt was not applied, which the Worker relies on when it retries or reports an error.
+ */
 export class Proposer {
   readonly #core: Core;
   readonly #host: Pick<Host, 'group' | 'memory' | 'checkQuota'>;
@@ -60,7 +63,6 @@ export class Proposer {
     first!.settle(this.#appendHeld(first!, others));
   }
 
-  /** Refuses with `notLeader`, `overloaded` or `malformed` when the batch is certainly not in the log. */
   async propose(payload: Uint8Array, suspect: number): Promise<Outcome> {
     const { format, readBarrier, pairing } = this.#parts;
     await this.#core.findLeader(suspect);
@@ -83,7 +85,7 @@ export class Proposer {
     }
   }
 
-  /** On a follower: the outcome of a proposal that is on its way to the leader. A refusal says nothing about it. */
+  /** On a follower: the outcome of a proposal that is on its way to the leader. A rejection says nothing about it. */
   async outcomeOf(head: ProposalHead): Promise<Outcome> {
     const state = this.#core.state();
     if (state.mayHaveDecided(head.id)) throw new Rejection('unavailable');
@@ -110,7 +112,7 @@ export class Proposer {
     this.awaited.expire();
   }
 
-  /** Throws a refusal unless every member reads the level. */
+  /** Throws a rejection unless every member reads the level. */
   #encodeAt(level: number, batch: Uint8Array): Uint8Array {
     if (this.#parts.commonLevel() >= level) return encodeEntry(KIND.batch, this.#parts.logTime(), batch, level);
     // A resumed leader has no reports until it calls its peers.
@@ -132,7 +134,7 @@ export class Proposer {
     return this.#appendWith(entry, writtenKeys(command), others);
   }
 
-  /** A renewal gets an entry of its own if it cannot ride, or if the batch that it rode with is not carried out. */
+  /** A renewal gets an entry of its own if it cannot ride, or if the batch that it rode with fails. */
   #appendWith(entry: Uint8Array, keys: string[], renewals: Renewal[]): Promise<Outcome> {
     if (renewals.length === 0) return this.#append(entry, keys);
     const { node, log } = this.#core;

@@ -3,6 +3,7 @@ import { elapsedSince } from '../../../src/util/elapsed.ts';
 import type { Ready } from '../../raft/types.ts';
 import type { Core } from './core.ts';
 import { KeyLocks } from './key-locks.ts';
+import { earliest } from './leader-alarm.ts';
 import { PendingWrites } from './pending-writes.ts';
 import { ReadIndexQueue, RevisionWaits } from './read-index-queue.ts';
 import { Rejection } from './rejection.ts';
@@ -11,14 +12,17 @@ const FUTURE_WAIT_MS = 3_000;
 /** A replica that has no proof this recent of being current asks a quorum, even for a relaxed read. */
 const MAX_STALE_MS = 30_000;
 
-/** When the state may be read, and whose turn it is to read what is to be changed. */
+/**
+ * Delays each read until the applied state is as fresh as its consistency requires. Without it, a deposed leader or a
+ * lagging follower would serve stale data. It also holds the key locks.
+ */
 export class ReadBarrier {
   readonly #core: Core;
   readonly #reads: ReadIndexQueue;
   readonly #waits = new RevisionWaits();
-  readonly #turns = new KeyLocks();
+  readonly #locks = new KeyLocks();
   readonly pendingWrites = new PendingWrites();
-  /** Whether a leader's own commit has shown how far this replica had answered before it was restarted. */
+  /** Whether this instance has caught up with a leader's commit. Before, it may lag what it served before a restart. */
   #current = false;
   /** When the last read arrived that a quorum has confirmed. */
   #confirmedAt = -Infinity;
@@ -28,18 +32,17 @@ export class ReadBarrier {
     this.#reads = new ReadIndexQueue(core.node, core.random());
   }
 
-  /** Whether anybody waits for something to be applied. */
+  /** Whether any read is waiting. */
   get pending(): boolean {
     return this.#reads.pending || this.#waits.pending;
   }
 
-  /** When {@link tick} is due; undefined while nobody waits. */
+  /** When {@link tick} is due. Undefined while nothing waits. */
   get deadline(): number | undefined {
-    const [wait, turn] = [this.#waits.deadline, this.#turns.deadline];
-    return wait === undefined || turn === undefined ? (wait ?? turn) : Math.min(wait, turn);
+    return earliest(this.#waits.deadline, this.#locks.deadline);
   }
 
-  /** Resolves when the state may be read as fresh as asked; refuses otherwise. */
+  /** Resolves when the state is fresh enough for `consistency`, or throws a rejection. */
   async readable(consistency: Consistency, suspect: number): Promise<void> {
     const { node, log } = this.#core;
     this.#core.touch(this.#core.now());
@@ -77,7 +80,7 @@ export class ReadBarrier {
     return read;
   }
 
-  /** Resolves when a revision is applied; refuses with `future` after 3 s. */
+  /** Resolves when a revision is applied. Rejects with `future` after 3 s. */
   async reached(revision: Revision): Promise<void> {
     if (revision <= this.#core.state().scalars.revision) return;
     const wait = this.#waits.add(revision, this.#core.now() + FUTURE_WAIT_MS);
@@ -85,54 +88,51 @@ export class ReadBarrier {
     await wait;
   }
 
-  /** Resolves when it is this read's turn on the key. */
   async lock(key: string): Promise<void> {
-    const turn = this.#turns.take(key, this.#core.now());
+    const acquired = this.#locks.take(key, this.#core.now());
     this.#core.arm();
-    await turn;
+    await acquired;
   }
 
-  /** A read shows that the holder of the key's turn is done. */
+  /** Call it when the lock's holder has proposed, or has read the key again. */
   unlock(key: string): void {
-    this.#turns.release(key, this.#core.now());
+    this.#locks.release(key, this.#core.now());
   }
 
-  /** Lets time pass. */
   tick(now: number): void {
     this.applied(now);
-    this.#turns.settle(now);
+    this.#locks.settle(now);
   }
 
-  /** The state has come further, or time has. */
+  /** Settles the waits for a revision. Call it when the revision or the time has advanced. */
   applied(now: number): void {
     this.#waits.settle(this.#core.state().scalars.revision, now);
   }
 
-  /** Puts the reads that have arrived to the core. */
+  /** Submits the queued reads to the Raft core. */
   ask(now: number): void {
     this.#reads.ask(now);
   }
 
-  /** A turn of the core has been carried out: lets the reads go that it answered. */
+  /** Call it after each `Ready`. Releases the reads that are confirmed and applied. */
   settle({ readStates, droppedReads, softState }: Ready): void {
     const { node, log } = this.#core;
     this.#current ||= node.leader !== 0 && log.term(node.commit) === node.term && node.applied === node.commit;
     this.#reads.settle(readStates, droppedReads, this.#core.state().scalars.applied);
     if (softState !== undefined) this.#reads.rejectBeyond(node.commit);
     if (node.isLeader) return;
-    this.#turns.releaseAll();
+    this.#locks.releaseAll();
     this.pendingWrites.releaseAll();
   }
 
-  /** The leader was not reached: what was asked of it may be lost. */
-  rejectQuestions(): void {
+  /** The leader is unreachable, so read-index requests may be lost. */
+  rejectReads(): void {
     this.#reads.rejectAll();
   }
 
-  /** Gives up all that waits. */
   stop(): void {
     this.#reads.rejectAll();
     this.#waits.rejectAll();
-    this.#turns.releaseAll();
+    this.#locks.releaseAll();
   }
 }

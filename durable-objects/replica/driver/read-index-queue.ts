@@ -8,10 +8,13 @@ interface Waiter {
   reject: (reason: Rejection) => void;
 }
 
-/** Reads that may wait at once, of both kinds. */
+/** The limit of each of the two queues. */
 const MAX_READS = 20_000;
 
-/** Reads on their way through ReadIndex: all that arrive before a turn of the core share one question to it. */
+/**
+ * Linearizable reads in the ReadIndex protocol. A batch is closed before its request is made: a read that joined a
+ * request in flight could miss a write that was acknowledged in between.
+ */
 export class ReadIndexQueue {
   readonly #node: RawNode;
   #arrived: Waiter[] = [];
@@ -33,7 +36,7 @@ export class ReadIndexQueue {
     return this.#count > 0;
   }
 
-  /** Resolves when the state machine may answer a linearizable read that arrived now. Run a turn of the core after it. */
+  /** Resolves when a linearizable read that arrives now may be served. The caller must schedule a step. */
   add(): Promise<void> {
     if (this.#count >= MAX_READS) return Promise.reject(new Rejection('overloaded'));
     this.#count++;
@@ -42,20 +45,20 @@ export class ReadIndexQueue {
     });
   }
 
-  /** Puts what has arrived to the core. */
+  /** Submits the queued reads to the Raft core as one request. */
   ask(now: number): void {
     if (this.#arrived.length === 0) return;
     const waiters = this.#arrived;
     this.#arrived = [];
     const context = ++this.#lastContext;
     if (this.#node.readIndex(context, now).ok) this.#asked.set(context, waiters);
-    else this.#refuse(waiters);
+    else this.#reject(waiters);
   }
 
-  /** Takes the core's answers in and lets go what is applied. */
+  /** Records the core's confirmations, and releases the reads whose index is applied. */
   settle(confirmed: readonly ReadState[], dropped: readonly number[], applied: number): void {
     for (const { context, index } of confirmed) this.#confirmed.push({ index, waiters: this.#take(context) });
-    for (const context of dropped) this.#refuse(this.#take(context));
+    for (const context of dropped) this.#reject(this.#take(context));
     if (this.#confirmed.length === 0) return;
     this.#confirmed = this.#confirmed.filter(({ index, waiters }) => {
       if (index > applied) return true;
@@ -67,15 +70,14 @@ export class ReadIndexQueue {
 
   /** The leader has changed. The next one may drop the entries after `commit`, and never reach their indexes. */
   rejectBeyond(commit: number): void {
-    for (const { index, waiters } of this.#confirmed) if (index > commit) this.#refuse(waiters);
+    for (const { index, waiters } of this.#confirmed) if (index > commit) this.#reject(waiters);
     this.#confirmed = this.#confirmed.filter(({ index }) => index <= commit);
   }
 
-  /** Gives up every read that waits: a message may have been lost. */
   rejectAll(): void {
-    for (const context of [...this.#asked.keys()]) this.#refuse(this.#take(context));
-    for (const { waiters } of this.#confirmed.splice(0)) this.#refuse(waiters);
-    this.#refuse(this.#arrived.splice(0));
+    for (const context of [...this.#asked.keys()]) this.#reject(this.#take(context));
+    for (const { waiters } of this.#confirmed.splice(0)) this.#reject(waiters);
+    this.#reject(this.#arrived.splice(0));
   }
 
   #take(context: number): Waiter[] {
@@ -84,7 +86,7 @@ export class ReadIndexQueue {
     return waiters;
   }
 
-  #refuse(waiters: Waiter[]): void {
+  #reject(waiters: Waiter[]): void {
     this.#count -= waiters.length;
     for (const { reject } of waiters) reject(new Rejection('unavailable'));
   }
@@ -98,12 +100,12 @@ export class RevisionWaits {
     return this.#waits.length > 0;
   }
 
-  /** When the first wait ends in vain. */
+  /** When the oldest wait times out. */
   get deadline(): number | undefined {
     return this.#waits[0]?.deadline;
   }
 
-  /** Resolves once `revision` is applied; refused as `future` when {@link settle} sees the deadline pass. */
+  /** Resolves once `revision` is applied. Rejects with `future` when {@link settle} sees the deadline pass. */
   add(revision: Revision, deadline: number): Promise<void> {
     if (this.#waits.length >= MAX_READS) return Promise.reject(new Rejection('overloaded'));
     return new Promise((resolve, reject) => {
@@ -111,7 +113,6 @@ export class RevisionWaits {
     });
   }
 
-  /** Gives up all of them. */
   rejectAll(): void {
     for (const { waiter } of this.#waits.splice(0)) waiter.reject(new Rejection('unavailable'));
   }

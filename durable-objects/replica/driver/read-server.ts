@@ -35,7 +35,10 @@ export interface ReadSource {
   pin?(reader: number, revision: Revision, isFinished: boolean): void;
 }
 
-/** Builds the responses to reads under the isolate's memory budget, yielding to other requests. */
+/**
+ * Builds the responses to reads under the isolate's memory budget. A long read yields to other requests, and checks
+ * after each wait that its revision still exists, or compaction could leave gaps in a page.
+ */
 export class ReadServer {
   readonly #host: Pick<Host, 'memory' | 'yieldTask'>;
   readonly #source: ReadSource;
@@ -125,7 +128,7 @@ export class ReadServer {
   async #withMemory<T>(bytes: number, build: () => T): Promise<T> {
     const { memory } = this.#host;
     if (bytes <= SMALL_BYTES) return build();
-    const { release } = await memory.reserve(COPIES * bytes, { kind: 'storage', waitMs: MEMORY_WAIT_MS }).catch(refuse);
+    const { release } = await memory.reserve(COPIES * bytes, { kind: 'storage', waitMs: MEMORY_WAIT_MS }).catch(reject);
     this.#host.yieldTask().then(release, release);
     return build();
   }
@@ -148,6 +151,6 @@ function implicitPin(query: Pick<ListQuery, 'prefix' | 'selector' | 'term'>, rev
   return query.prefix === REGISTRY_PREFIX && (query.selector ?? query.term) === undefined ? -revision : undefined;
 }
 
-function refuse(error: unknown): never {
+function reject(error: unknown): never {
   throw error instanceof MemoryExhaustedError ? new Rejection('overloaded') : error;
 }

@@ -1,7 +1,7 @@
 import type { Revision } from '../../../src/protocol/keyspace.ts';
 import type { Status } from '../../../src/protocol/messages.ts';
 
-/** Why a replica does not serve an operation; becomes the status of its answer. */
+/** Why a replica does not serve an operation. It becomes the status of the response. */
 export class Rejection extends Error {
   readonly status: Exclude<Status, 'ok'>;
   readonly revision: Revision;

@@ -7,7 +7,7 @@ export interface Report {
   level: number;
   /** Its newest digest of the state. */
   checkpoint: Checkpoint | undefined;
-  /** The newest digest that it knows a majority to have. Only the leader hears of all. */
+  /** The newest digest that it knows a majority to have. Only the leader gets every member's reports. */
   confirmed: Checkpoint | undefined;
   /** The sender's measure of the round trip to the receiver. Followers make too few calls to measure it themselves. */
   roundTripMs?: number | undefined;
@@ -19,7 +19,7 @@ export interface Report {
   pairs?: number | undefined;
   /** From a follower whose leader is slow: its own round trip to a quorum. */
   quorumMs?: number | undefined;
-  /** Whether it remembers the outcomes of a batch's riders. */
+  /** Whether it stores the outcomes of a batch's riders. */
   riders?: true | undefined;
 }
 
@@ -28,7 +28,7 @@ export const PAIRS = { unsupported: 0, supported: 1, active: 2 } as const;
 
 const NONE: Checkpoint = { index: 0, digest: 0 };
 
-/** Checkpoints of a peer that are remembered. */
+/** How many checkpoints are kept per peer. */
 const KEPT = 64;
 
 /** Encodes a report. Later versions may only add to its end. */
@@ -76,20 +76,23 @@ interface Peer {
   riders?: true | undefined;
   /** Its digests by index, oldest first. */
   digests: Map<number, number>;
-  /** Those that this replica has not compared, since it had not come as far. */
+  /** Its checkpoints that are not compared yet, because this replica has not reached them. */
   ahead: Checkpoint[];
-  /** Whether its state was another at the last comparison. */
+  /** Whether its digest differed at the last comparison. */
   differs: boolean;
 }
 
-/** What a comparison of states came to, where they are not alike. */
+/** The result of a comparison of digests that differ. */
 export type Verdict =
-  /** A majority has another state than this replica. */
+  /** A majority agrees on a different digest. */
   | { type: 'outvoted'; index: number }
-  /** A peer has another state, and it is open who is right. */
+  /** A peer's digest differs, and no majority has outvoted this replica. */
   | { type: 'disputed'; peer: number };
 
-/** What peers reported since this replica was started: their feature levels, and whether their states are like its own. */
+/**
+ * The peers' reports since this replica started. Their digests reveal a diverged state, which would otherwise be served
+ * unnoticed. Their feature levels keep a leader from writing an entry that a member cannot read.
+ */
 export class Reports {
   readonly #peers = new Map<number, Peer>();
   #confirmed: Checkpoint | undefined;
@@ -99,7 +102,7 @@ export class Reports {
     return this.#confirmed;
   }
 
-  /** Takes in a report and compares states at equal indexes; `members` are all of the group, this replica included. */
+  /** Records a report, and compares digests at equal indexes. `members` includes this replica. */
   heard(id: number, report: Report, own: Checkpoints, members: readonly number[]): Verdict | undefined {
     const peer = this.#peer(id);
     peer.level = report.level;

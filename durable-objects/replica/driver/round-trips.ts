@@ -17,7 +17,10 @@ export interface Timeouts {
   call: number;
 }
 
-/** Smoothed round trips to a replica's peers, their disk writes included, and the timeouts that follow from them. */
+/**
+ * Smoothed round trips to the peers, their disk writes included. The timeouts follow the slowest member, because fixed
+ * ones would cause needless elections between distant regions.
+ */
 export class RoundTrips {
   readonly #members: () => readonly number[];
   readonly #smoothed = new Map<number, number>();

@@ -5,8 +5,8 @@ import { type Changes, FIRST_SCALARS, type Storage, type Version, type WorkRow }
 import type { Staging } from '../sql/staging.ts';
 import { type Position, START, type StateChunk, type StateHead, type StateRequest, type VersionRow } from './chunks.ts';
 
-/** Answers that are written as one row of the store. */
-const ANSWERS_AT_ONCE = 10_000;
+/** The most outcomes in one row of the store. */
+const OUTCOMES_PER_ROW = 10_000;
 
 type Draft = Omit<Changes, 'terms'> & {
   versions: Version[];
@@ -14,20 +14,23 @@ type Draft = Omit<Changes, 'terms'> & {
   terms: Map<string, Map<string, boolean>>;
 };
 
-/** Takes a state in, chunk by chunk, and builds live keys, terms and expiries anew from its versions. */
+/**
+ * Receives a state into staging, and derives live keys, terms and expiries from its versions. It resumes only if the
+ * sender's history continues the staged one, because a gap could hide a deletion.
+ */
 export class StateSink {
   readonly #staging: Staging;
   readonly #transaction: (write: () => void) => void;
   #staged: Storage;
-  /** The stream that the position is one in. It is staged in the place of the applied index, to be known after a restart. */
+  /** The stream of the position. It is staged in the field `applied`, so that it survives a restart. */
   #stream: number;
   #position: Position;
   /** The highest compaction point of the senders so far. The staged history below it has gaps. */
   #compacted: number;
-  /** The slices so far of the record that the position is in the middle of. */
+  /** The slices of a partly received record. */
   #slices: Uint8Array[] = [];
   #work: WorkRow[] = [];
-  #answers: Answered[] = [];
+  #outcomes: Answered[] = [];
 
   constructor(staging: Staging, transaction: (write: () => void) => void) {
     this.#staging = staging;
@@ -39,18 +42,17 @@ export class StateSink {
     this.#position = { ...START, revision };
   }
 
-  /** What to ask for next. */
   get request(): StateRequest {
     return { stream: this.#stream, from: this.#position };
   }
 
-  /** Takes in the chunk that was asked for. Returns the head once all is there, for {@link install}. */
+  /** Stages the requested chunk. After the last one, returns the head for {@link install}. */
   take(chunk: StateChunk): StateHead | undefined {
     const { stream, head, from, next, last } = chunk;
     if (stream !== this.#stream) {
       const staged = this.#position.revision;
       const { revision, compacted } = head.scalars;
-      // What was staged is of no use when the sender is behind it, or has swept away what came after it.
+      // The staged versions are useless if the sender is behind them, or has compacted what follows them.
       if (staged > 0 && (revision < staged || compacted < this.#compacted || compacted > staged)) {
         this.discard();
         return undefined;
@@ -65,11 +67,11 @@ export class StateSink {
     return last ? head : undefined;
   }
 
-  /** Completes the state and puts it in the live one's place, within a transaction of the caller's. */
+  /** Completes the staged state and replaces the live one. Call it in a transaction. */
   install(head: StateHead): Storage {
     this.#staged.write({ ...draft({ ...head.scalars }), work: this.#work });
-    for (let at = 0; at < this.#answers.length; at += ANSWERS_AT_ONCE) {
-      this.#staged.write({ ...draft({ ...head.scalars }), answers: this.#answers.slice(at, at + ANSWERS_AT_ONCE) });
+    for (let at = 0; at < this.#outcomes.length; at += OUTCOMES_PER_ROW) {
+      this.#staged.write({ ...draft({ ...head.scalars }), answers: this.#outcomes.slice(at, at + OUTCOMES_PER_ROW) });
     }
     return this.#staging.install();
   }
@@ -81,12 +83,12 @@ export class StateSink {
     this.#restart(0);
   }
 
-  /** Another state than before: versions stay what they were, what follows them does not. */
+  /** Switches streams. The staged versions stay valid, but the outbox and the outcomes do not. */
   #restart(stream: number): void {
     this.#stream = stream;
     this.#position = { ...this.#position, rest: 0 };
     this.#work = [];
-    this.#answers = [];
+    this.#outcomes = [];
   }
 
   #write({ rows, next }: StateChunk): void {
@@ -94,7 +96,7 @@ export class StateSink {
     const changes = draft({ ...FIRST_SCALARS, ...progress });
     for (const row of rows) {
       if (row.type === 'work') this.#work.push(row.row);
-      else if (row.type === 'answer') this.#answers.push(row.answered);
+      else if (row.type === 'answer') this.#outcomes.push(row.answered);
       else this.#addSlice(changes, row);
     }
     this.#staged.write(changes);

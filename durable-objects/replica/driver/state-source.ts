@@ -3,35 +3,30 @@ import { EVERYTHING, type Storage, type Version } from '../../keyspace/storage.t
 import type { Index, NodeId } from '../../raft/types.ts';
 import { encodeChunk, encodeRow, type Position, type StateHead, type StateRequest } from './chunks.ts';
 
-/** Bytes of rows in a chunk, more or less. */
+/** The approximate size of a chunk's rows. */
 export const CHUNK_BYTES: number = 512 << 10;
-/** A transfer of which nothing was asked for so long is over. */
+/** A stream expires after this long without a request. */
 const IDLE_MS = 60_000;
 
 interface Stream {
   id: number;
   head: StateHead;
-  /** Encoded rows that follow the versions: all of them as of the head, since they do change. */
+  /** The encoded rows that follow the versions. They are mutable, so they are copied when the stream opens. */
   rest: Uint8Array[];
   usedAt: number;
 }
 
-/** What a source reads. */
 export interface SourceHost {
   now(): number;
   random(): number;
-  /**
-   * What the state is now, with everything that is applied written to the storage, from which nothing is swept away
-   * before {@link StateSource.pinned} is asked again.
-   */
+  /** Flushes the applied state and describes it. Nothing is swept until {@link StateSource.pinned} is read again. */
   head(): StateHead;
   storage(): Storage;
 }
 
 /**
- * Hands the state at one applied index to other replicas while writes go on. Versions never change and are not swept
- * away while {@link pinned}, so those up to the head's revision are that state, whenever they are read; what follows them
- * is copied at the beginning.
+ * Serves the state at one applied index while writes continue. Versions never change and are not swept while
+ * {@link pinned}, so those up to the head's revision are a consistent snapshot whenever they are read.
  */
 export class StateSource {
   readonly #host: SourceHost;
@@ -43,7 +38,7 @@ export class StateSource {
     this.#chunkBytes = chunkBytes;
   }
 
-  /** Answers a replica's request with the chunk that comes next, encoded. */
+  /** Returns the next encoded chunk. */
   serve(to: NodeId, { stream: id, from }: StateRequest): Uint8Array {
     const known = this.#streams.get(to);
     const stream = known !== undefined && known.id === id ? known : this.#open(to);
@@ -53,19 +48,19 @@ export class StateSource {
     return encodeChunk({ stream: stream.id, head: stream.head, from: start, next, last }, rows);
   }
 
-  /** The lowest index of a state under way: log entries after it are needed. Infinity if there is none. */
+  /** The lowest index of a state in transfer, after which the log is needed. Infinity if there is none. */
   get floor(): Index {
     this.#forgetIdle();
     return Math.min(Number.POSITIVE_INFINITY, ...[...this.#streams.values()].map(({ head }) => head.index));
   }
 
-  /** Whether history must stay as it is. */
+  /** Whether history must not be swept. */
   get pinned(): boolean {
     this.#forgetIdle();
     return this.#streams.size > 0;
   }
 
-  /** The replica holds the log up to `match`: its transfer may be over. */
+  /** Closes a replica's stream once its log has reached the stream's head. */
   reached(to: NodeId, match: Index): void {
     if (match >= (this.#streams.get(to)?.head.index ?? Number.POSITIVE_INFINITY)) this.#streams.delete(to);
   }
@@ -112,7 +107,7 @@ function rowOf(version: Version, slice: Uint8Array, offset: number): Uint8Array 
   return encodeRow({ type: 'version', version: { ...version, record: slice }, offset, length: version.record.length });
 }
 
-/** The outbox, and the answers that no version carries. */
+/** The outbox, and the outcomes that no version carries. */
 function* restOf(storage: Storage): Iterable<Uint8Array> {
   const { compacted } = storage.scalars();
   const isCarried = (id: string, { first, made }: { first: number; made: number }) =>

@@ -3,7 +3,7 @@ import { LAYOUT_KEY, type Layout } from '../../../src/protocol/layout.ts';
 import { decodeRecord } from '../../../src/protocol/records.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 
-/** A replica's cached copy of its shard's {@link Layout}. */
+/** Caches the shard's {@link Layout} until its record changes. A stale one would move leaders to the wrong place. */
 export class StoredLayout {
   readonly #state: () => StateMachine;
   #cached: { layout: Layout | undefined } | undefined;

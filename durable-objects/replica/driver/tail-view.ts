@@ -78,7 +78,7 @@ export class TailView {
     return { index, term: log.term(index)! };
   }
 
-  /** A state machine that has applied the log up to `end` at least. Refuses if that entry is gone or replaced. */
+  /** A state machine that has applied the log up to `end` at least. Rejects if that entry is gone or replaced. */
   #stateAt(end: LogPosition | undefined): StateMachine {
     const base = this.#source.state();
     if (base === undefined) throw new Rejection('unavailable');

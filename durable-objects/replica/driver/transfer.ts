@@ -6,7 +6,7 @@ import { decodeChunk, decodeStateRequest, encodeStateRequest, type StateHead } f
 import { StateSink } from './state-sink.ts';
 import { StateSource } from './state-source.ts';
 
-/** Calls in a row that may fail before a transfer is given up, until the leader announces it again. */
+/** Consecutive failures after which a transfer stops, until the leader announces it again. */
 const MAX_FAILURES = 3;
 
 export interface TransferHost {
@@ -14,24 +14,27 @@ export interface TransferHost {
   random(): number;
   chunkBytes: number;
   transaction(write: () => void): void;
-  /** Asks a peer for the next chunk of its state; rejects when it does not answer in time. */
+  /** Fetches a chunk of a peer's state. Rejects on a timeout. */
   fetchState(peer: NodeId, request: Uint8Array): Promise<Uint8Array>;
 }
 
 /** What a transfer needs of the driver. */
 export interface TransferOwner {
   node: RawNode;
-  /** The state now, all of it written; nothing of it is swept away before the next write. */
+  /** Flushes the applied state and describes it. Nothing is swept before the next flush. */
   head(): StateHead;
   storage(): Storage;
-  /** Resolves when no turn of the core is under way. */
+  /** Resolves when no `Ready` is being processed. */
   idle(): Promise<void>;
   /** Replaces the state: `install` is to run in the transaction that empties the log. */
   replace(head: StateHead, install: () => Storage): void;
   fail(error: unknown): void;
 }
 
-/** Both ends of the transfer of a replica's state to one that the leader's log does not reach back to. */
+/**
+ * Both ends of a state transfer, for a replica that is behind the start of the leader's log. A state is installed only
+ * between two `Ready`s, and only if Raft still wants it: the replica may have caught up meanwhile.
+ */
 export class StateTransfer {
   readonly #host: TransferHost;
   readonly #owner: TransferOwner;
@@ -48,27 +51,27 @@ export class StateTransfer {
     this.#source = new StateSource(source, host.chunkBytes);
   }
 
-  /** Answers a peer's request for a chunk. Throws RangeError when it cannot be read. */
+  /** Serves a peer's request for a chunk. Throws RangeError if it is malformed. */
   serve(peer: NodeId, request: Uint8Array): Uint8Array {
     return this.#source.serve(peer, decodeStateRequest(request));
   }
 
-  /** Log entries up to here are not needed by any state under way. */
+  /** No transfer in progress needs the log up to this index. */
   get floor(): Index {
     return this.#source.floor;
   }
 
-  /** Whether history must stay as it is. */
+  /** Whether history must not be swept. */
   get pinned(): boolean {
     return this.#source.pinned;
   }
 
-  /** A leader knows how far its peers have come: those that hold the log after their state need it no more. */
+  /** On a leader: closes the streams of the peers that have caught up. */
   note(peers: readonly { id: NodeId; match: Index }[]): void {
     for (const { id, match } of peers) this.#source.reached(id, match);
   }
 
-  /** Fetches the state of a peer and puts it in place of the own one, unless that is under way. */
+  /** Fetches and installs a peer's state, unless a transfer is in progress. */
   receive(from: NodeId): void {
     if (this.#receiving || this.#staging === undefined) return;
     this.#receiving = true;
@@ -107,7 +110,7 @@ export class StateTransfer {
   }
 }
 
-/** Undefined for a chunk that is damaged: it is asked for again. */
+/** Undefined for a corrupt chunk, which is then requested again. */
 function readChunk(bytes: Uint8Array) {
   try {
     return decodeChunk(bytes);

@@ -6,7 +6,7 @@ import type { Message } from '../../raft/types.ts';
 import { decodeReport, encodeReport, type Report } from './reports.ts';
 import type { RoundTrips } from './round-trips.ts';
 
-/** Calls to one peer that may be under way; what comes meanwhile goes with the next. */
+/** Calls in flight per peer. Further messages wait for the next call. */
 const MAX_CALLS = 3;
 /** Over a connection, one more call per this much round trip, so that a write does not queue behind distant responses. */
 const CALL_SPACING_MS = 10;
@@ -15,53 +15,48 @@ const MAX_WAITING = 512;
 /** Bytes of entries in one call. */
 const MAX_CALL_BYTES = 1 << 20;
 
-/** How long those wait who need not know at once; what comes meanwhile goes with it. */
+/** How long messages that are not urgent wait to form a batch. */
 const LATER_MS = 25;
 
-/** Of the envelope around messages; what is in a report may grow without it. */
+/** The version of the envelope around messages. Adding to a report does not change it. */
 const FRAME_VERSION = 2;
 
 interface Peer {
   waiting: Message[];
-  /** Whether what waits must go with the next call, whenever that may be. */
+  /** Whether the waiting messages are sent as soon as a call is free. */
   hurried: boolean;
-  /** Milliseconds that its calls take, smoothed; it was asked last at `askedAt`, and has answered if that is undefined. */
+  /** The smoothed duration of its calls in ms. `askedAt` is the start of the first call since its last response. */
   latency: number;
   askedAt: number | undefined;
-  /** Calls under way. */
+  /** Calls in flight. */
   calls: number;
-  /** Calls of the peer's that are being served: they carry what is sent to it meanwhile. */
+  /** The peer's calls that are being served. Their responses carry the messages that are sent to it meanwhile. */
   serving: number;
-  /** What the last frame began with: it rarely changes from one frame to the next. */
+  /** The last frame's envelope, cached because it rarely changes. */
   envelope?: { report: Report; bytes: Uint8Array };
 }
 
 export interface TransportHost {
-  /**
-   * Posts a frame to a peer's `raft` operation and resolves with the frame that answers it. Rejects after
-   * `timeoutMs`.
-   */
+  /** Calls a peer's `raft` operation, and resolves with the response's frame. Rejects after `timeoutMs`. */
   post(peer: number, frame: Uint8Array, timeoutMs: number): Promise<Uint8Array>;
   /** Whether frames to a peer travel over an open connection. */
   isConnected(peer: number): boolean;
   roundTrips: RoundTrips;
-  /** What this replica tells about itself with every frame. */
   report(): Report;
   heard(peer: number, report: Report): void;
-  /** Takes in messages; resolves when their effects are written. */
+  /** Steps messages, and resolves once their effects are written. */
   step(messages: readonly Message[]): Promise<void>;
   unreachable(peer: number): void;
   now(): number;
-  /** Runs something once after so many milliseconds. */
   schedule(ms: number, run: () => void): void;
-  /**
-   * How many others must know of something at once for it to be decided, where the rest may be told a little later; undefined
-   * where all are to be told at once.
-   */
+  /** How many peers must get a message at once for a quorum. The rest get it in a batch. Undefined: all at once. */
   enough(): number | undefined;
 }
 
-/** Raft messages between replicas: frames in calls, whose answers carry messages back. */
+/**
+ * Carries Raft messages in calls and their responses. Calls and queues are bounded per peer, so that a slow peer cannot
+ * exhaust memory. Dropping messages is safe, because Raft sends them again.
+ */
 export class Transport {
   readonly #host: TransportHost;
   readonly #peers = new Map<number, Peer>();
@@ -71,14 +66,14 @@ export class Transport {
     this.#host = host;
   }
 
-  /** Calls under way, of this replica's and of its peers'. */
+  /** Calls in flight, in both directions. */
   get calls(): number {
     let calls = 0;
     for (const peer of this.#peers.values()) calls += peer.calls + peer.serving;
     return calls + (this.#later ? 1 : 0);
   }
 
-  /** Sends messages, each to its receiver; lost ones are reported, never repeated. */
+  /** A failed call is reported as `unreachable`, and never retried. */
   send(messages: readonly Message[]): void {
     if (messages.length === 0) return;
     const enough = this.#host.enough();
@@ -103,7 +98,7 @@ export class Transport {
     this.#pump(id);
   }
 
-  /** As many of some peers as it takes: those that answer, and of them the quickest. */
+  /** The `enough` fastest peers. The wait for an outstanding response counts as latency. */
   #quickest(ids: ReadonlySet<number>, enough = ids.size): Iterable<number> {
     if (ids.size <= enough) return ids;
     const now = this.#host.now();
@@ -114,7 +109,7 @@ export class Transport {
     return [...ids].sort((a, b) => cost(a) - cost(b)).slice(0, enough);
   }
 
-  /** Lets what need not be told at once go in a while. */
+  /** Schedules the messages that are not urgent. */
   #pumpLater(): void {
     if (this.#later || !this.#isLeftOver()) return;
     this.#later = true;
@@ -132,7 +127,7 @@ export class Transport {
     return false;
   }
 
-  /** Serves a peer's call: takes its messages in and answers with those that wait for it. */
+  /** Serves a peer's call: steps its messages, and responds with those that wait for it. */
   async serve(from: number, frame: Uint8Array): Promise<Uint8Array> {
     const messages = this.#open(from, frame);
     const peer = this.#peer(from);
@@ -221,11 +216,11 @@ const isSameReport = (a: Report, b: Report): boolean =>
   a.quorumMs === b.quorumMs &&
   a.roundTripMs === b.roundTripMs;
 
-/** Whether a leader says the same to all, and needs a majority to answer. */
+/** Whether a leader sends the message to all, and needs responses only from a majority. */
 const isForMany = (message: Message): boolean =>
   message.type === 'append' || (message.type === 'heartbeat' && !message.quiesce);
 
-/** Takes what one call may carry. */
+/** Dequeues the messages for one call. */
 function take(peer: Peer): Message[] {
   let bytes = 0;
   let count = 0;

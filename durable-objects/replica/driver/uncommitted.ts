@@ -9,7 +9,7 @@ const OWN_BYTES = 32 << 10;
 /** A budget of its own, whose leases also free what an aborted object held. */
 const shared = new WeakMap<MemoryBudget, MemoryBudget>();
 
-/** Counts a proposal of a leader that already holds `held` bytes. Refuses as `overloaded`. */
+/** Reserves memory for a proposal of a leader that already holds `held` bytes. Rejects as `overloaded`. */
 export function reserveUncommitted(isolate: MemoryBudget, held: number, bytes: number): Reservation | undefined {
   if (held + bytes <= OWN_BYTES) return undefined;
   if (!shared.has(isolate)) shared.set(isolate, new MemoryBudget(SHARED_BYTES));

@@ -76,7 +76,7 @@ export class WriteBack {
     this.#charge();
   }
 
-  /** Another replica's state has taken the place of this one's. */
+  /** Call it after a state transfer is installed. */
   inherited(): void {
     this.#deferral.interrupt();
   }

@@ -5,7 +5,10 @@ import { elapsedSince } from '../../../src/util/elapsed.ts';
 /** An immediate alarm that has not fired after this long is set once more, in case it was lost. */
 const OVERDUE_MS = 1_000;
 
-/** The object's one alarm, shared by scheduled housekeeping and by calls that need a new chain of invocations. */
+/**
+ * The object's one alarm, shared by housekeeping and by calls that need a new chain of invocations. A scheduled alarm
+ * never replaces an immediate one, which would stall those calls.
+ */
 export class Alarm {
   readonly #ctx: DurableObjectState;
   #pending: 'immediate' | 'scheduled' | undefined;

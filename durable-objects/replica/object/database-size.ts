@@ -4,7 +4,7 @@ const SMALL_BYTES = 2 << 20;
 const STEP = 1.25;
 const FLOOR_BYTES = 1 << 20;
 
-/** What a managed tenant's replica decides by the size of its database. */
+/** Decides from a managed tenant's database size when compaction may wait, and when the size is reported. */
 export class DatabaseSize {
   readonly #bytes: () => number;
   #step: number;

@@ -1,16 +1,16 @@
-/** A timer that fires so much later than it was set for was held up together with the whole process. */
+/** A timer that fires this late shows that the whole process was stalled. */
 const LATE_MS = 200;
-/** How long a follower then listens before it takes anybody for silent, and how often in a row at most. */
+/** How long a follower then listens before it ticks, and how many times in a row at most. */
 const LISTEN_MS = 250;
 const LISTENS = 4;
 
 /**
- * One timer, at or before the time asked for. When it fires late the process has stood still, without processor time or
- * busy with one thing, and what peers said meanwhile is still to be read: only then is time let pass. A leader reads what
- * is there and goes on at once, since the others wait to hear from it.
+ * A replica's one timer. After a stall of the process, the peers' messages are still unread, and an immediate tick
+ * would start a needless election. So a follower listens first. A leader only yields once, because its heartbeat is
+ * due.
  *
- * On Cloudflare `Date.now()` in a timer callback is the scheduled time, however late the callback runs. So lateness is read
- * after an I/O operation, which advances the clock.
+ * On Cloudflare `Date.now()` in a timer callback is the scheduled time, however late the callback runs. So lateness is
+ * read after an I/O operation, which advances the clock.
  */
 export class PatientTimer {
   readonly #fire: (stalledMs: number) => void;
@@ -19,12 +19,12 @@ export class PatientTimer {
   readonly #now: () => number;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #at = Number.POSITIVE_INFINITY;
-  /** Listening lasts until then. */
+  /** The end of the listening period. */
   #notBefore = Number.NEGATIVE_INFINITY;
   #listened = 0;
   #stalledMs = 0;
 
-  /** `fire` lets time pass; `leads`: whether the replica is the leader; `io`: any cheap I/O, which never rejects. */
+  /** `fire` ticks the driver. `io` is any cheap I/O that never rejects. */
   constructor(
     fire: (stalledMs: number) => void,
     leads: () => boolean,
@@ -41,7 +41,7 @@ export class PatientTimer {
     return this.#at < Number.POSITIVE_INFINITY;
   }
 
-  /** Sets it to a time of its clock if that is earlier; undefined stops it. */
+  /** Only moves the timer earlier. Undefined cancels it. */
   set(wanted: number | undefined): void {
     const at = wanted === undefined ? Number.POSITIVE_INFINITY : Math.max(wanted, this.#notBefore);
     if (wanted !== undefined && at >= this.#at) return;

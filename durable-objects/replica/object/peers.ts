@@ -31,7 +31,10 @@ interface Peer {
   overload: { error: unknown; at: number } | undefined;
 }
 
-/** All calls from one replica to the others of its group: bounded in depth, logged on failure, paused on overload. */
+/**
+ * All calls from one replica to the others of its group: bounded in depth, logged on failure, paused on overload. Every
+ * response is checked for a fence, or a replica that a recovery left behind would keep serving.
+ */
 export class Peers {
   readonly #env: Bindings;
   readonly #identity: Identity;

@@ -37,7 +37,7 @@ export class StorageQuota {
     this.#databaseSize = databaseSize;
   }
 
-  /** Throws the refusal `noSpace` if the proposal would grow a database that has reached `quota` bytes. */
+  /** Throws the rejection `noSpace` if the proposal would grow a database that has reached `quota` bytes. */
   check(state: Pick<StateMachine, 'get'>, proposal: Uint8Array, quota: number): void {
     const since = this.#since;
     since.bytes += proposal.length;

@@ -20,7 +20,7 @@ import { Rejection } from '../driver/rejection.ts';
 import { blob, firstRow, type Sql } from '../sql/sql.ts';
 import { SendBacklog } from './send-backlog.ts';
 
-/** What of a watch survives the replica's sleep, in its socket's attachment (at most 16 KiB). */
+/** The part of a watch that survives hibernation, in its socket's attachment (at most 16 KiB). */
 interface Attachment extends WatcherState {
   /** Absent: kept in SQL. */
   spec?: Uint8Array;
@@ -36,7 +36,10 @@ const OPEN = 1;
 /** Measured heap of an idle watch with a selector of its own. */
 const watchBytes = (spec: Uint8Array): number => 1_200 + 8 * spec.length;
 
-/** The watch sockets of a replica: accepted for hibernation, known to the hub by an id. */
+/**
+ * Connects watch sockets to the hub. Each cursor is saved in its socket's attachment before the replica can hibernate,
+ * or the next instance would send events twice.
+ */
 export class WatchSockets implements HubSink {
   readonly #ctx: DurableObjectState;
   readonly #sql: Sql;
@@ -55,7 +58,7 @@ export class WatchSockets implements HubSink {
     this.#sql = ctx.storage.sql;
   }
 
-  /** Timers that run for the hub. */
+  /** The number of pending timers. */
   get timers(): number {
     return this.#pumps;
   }
@@ -64,7 +67,7 @@ export class WatchSockets implements HubSink {
     return this.#backlog.isFull;
   }
 
-  /** Binds the driver and takes up the sockets that outlived a sleep. */
+  /** Binds the driver, and restores the watches that outlived a hibernation. */
   start(driver: Driver): void {
     this.#driver = driver;
     for (const socket of this.#ctx.getWebSockets()) {
@@ -73,7 +76,6 @@ export class WatchSockets implements HubSink {
     }
   }
 
-  /** Answers an upgrade request. */
   accept(): Response {
     const { 0: client, 1: server } = new WebSocketPair();
     this.#ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING, PONG));
@@ -82,8 +84,8 @@ export class WatchSockets implements HubSink {
   }
 
   /**
-   * The first message of a socket is its spec, the others are control messages. A replica that sleeps already is not told
-   * to keep its cursors again before it is evicted, so what moved is kept at once.
+   * A socket's first message is its spec, and the others are control messages. A driver that is already asleep will not
+   * call `save` again before eviction, so moved cursors are saved here.
    */
   async message(socket: WebSocket, data: ArrayBuffer | string): Promise<void> {
     const driver = this.#driver;
@@ -100,7 +102,7 @@ export class WatchSockets implements HubSink {
     if (driver.asleep) this.save();
   }
 
-  /** Forgets a socket that is gone, and completes the closing handshake, which the Worker's request waits for. */
+  /** Removes a closed socket, and completes the closing handshake, which the Worker's request waits for. */
   gone(socket: WebSocket): void {
     const id = this.#ids.get(socket) ?? (socket.deserializeAttachment() as Attachment | null)?.id;
     closeQuietly(socket, 1000, '');
@@ -133,7 +135,7 @@ export class WatchSockets implements HubSink {
     setTimeout(() => this.#pump(), this.#pumpAt - now);
   }
 
-  /** Keeps the cursors that moved, so that the watches go on after a sleep. */
+  /** Saves the cursors that moved, so that the watches continue after hibernation. */
   save(): void {
     for (const watcher of this.#driver?.hub.takeChanged() ?? []) this.#attach(watcher);
     // Eviction follows without notice.
@@ -155,7 +157,7 @@ export class WatchSockets implements HubSink {
     if (this.#driver?.asleep) this.save();
   }
 
-  /** Ends every watch so that its Worker goes on elsewhere. */
+  /** Ends every watch, so that its Worker resumes it on another replica. */
   dismiss(): void {
     for (const id of [...this.#sockets.keys()]) {
       this.#driver?.hub.close(id);
@@ -183,8 +185,8 @@ export class WatchSockets implements HubSink {
       driver.hub.open(id, spec.prefix, spec.selector, cursor);
     } catch (error) {
       if (!(error instanceof Rejection)) logPlatformError('starting a watch', error);
-      const refusal = error instanceof Rejection ? error : new Rejection('unavailable');
-      this.#close(id, WATCH_CLOSE + STATUSES.indexOf(refusal.status), String(refusal.revision));
+      const rejection = error instanceof Rejection ? error : new Rejection('unavailable');
+      this.#close(id, WATCH_CLOSE + STATUSES.indexOf(rejection.status), String(rejection.revision));
     }
   }
 
@@ -232,8 +234,8 @@ export class WatchSockets implements HubSink {
     try {
       this.#sql.exec('DELETE FROM watches WHERE id = ?', id);
     } catch (error) {
+      // A failing disk is often why all watches end, so it must not keep the others from ending.
       logPlatformError('deleting a stored watch', error);
-      // A failing disk, often the very reason why all watches end: the others must end all the same.
     }
   }
 }
@@ -246,7 +248,7 @@ function closeQuietly(socket: WebSocket, code: number, reason: string): void {
   }
 }
 
-/** Where a watch begins, once the replica is as fresh as it must be. */
+/** A watch's first cursor. Waits until the replica is fresh enough. */
 async function startOf(driver: Driver, { start }: WatchSpec): Promise<Cursor> {
   const resumed = start.type === 'after' || start.type === 'state';
   await driver.readBarrier.readable(resumed ? { type: 'linearizable' } : start.consistency, 0);

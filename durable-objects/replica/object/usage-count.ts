@@ -36,7 +36,7 @@ export class UsageCount {
     this.#changes = this.#readChanges();
   }
 
-  /** Counts the rows that are read through the result in this turn. They are much of what a rarely used cluster costs. */
+  /** Counts the rows read through the result until the next microtask. Loading is much of an idle cluster's cost. */
   loading(sql: SqlStorage): Sql {
     let cursors: { rowsRead?: number }[] | undefined = [];
     queueMicrotask(() => {

@@ -25,7 +25,7 @@ export type ReportOperation = 'counts' | 'standing' | 'stats';
 /** All others, so a new operation needs a handler in `operations.ts` unless it is named above. */
 export type DriverOperation = Exclude<keyof Table, LifecycleOperation | GroupOperation | ReportOperation>;
 
-/** By the name on the wire. */
+/** Keyed by wire name. Both codecs come from `OPERATIONS`, so a handler cannot disagree with its callers. */
 export function dispatchTable<Context, Keys extends keyof Table>(
   handlers: Handlers<Context, Keys>,
   leaderOf: (context: Context) => number,

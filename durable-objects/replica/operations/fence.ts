@@ -1,4 +1,4 @@
-/** Keeps replicas of different groups apart, and ends those that a recovery has left behind. */
+/** Prevents a split brain: keeps different groups apart, and ends the replicas that a recovery left behind. */
 
 import { type GroupTag, isFenced, isForeign, isRelated, tagOf } from '../../../src/protocol/group.ts';
 import type { Forwarding, Identity } from '../../../src/protocol/join.ts';
@@ -31,7 +31,7 @@ export function successorIn(response: Uint8Array, { id, group }: Identity): Forw
 
 /** Whether the group that wants to purge a replica is its own, or has succeeded it. */
 export function mayPurge(identity: Identity | undefined, { group, voters }: Forwarding): boolean {
-  // One that never started has no data, whichever founders it had agreed to.
+  // A replica that never started has no data, whichever list of first members it adopted.
   const own = identity?.state === 'prepared' ? undefined : identity?.group;
   return isRelated(own, group) && !voters.some((id) => isFenced(own?.recovery, id, tagOf(group)));
 }

@@ -11,7 +11,7 @@ import type { Handlers } from './dispatch.ts';
 /** A follower's response would be a second copy of larger records in the Worker. */
 const MAX_OUTCOME_BYTES = 256 << 10;
 
-/** Refuses at once what the leader would serve as fast, or what this follower is behind for. */
+/** Rejects at once what the leader would serve as fast, or what this follower is behind for. */
 async function readable(driver: Driver, consistency: Consistency): Promise<void> {
   const isBehind = 'revision' in consistency && consistency.revision > driver.state.scalars.revision;
   if (isBehind || !driver.pairing.followsActive) throw new Rejection('notLeader');

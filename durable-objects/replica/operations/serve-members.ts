@@ -4,10 +4,13 @@ import { decodeRecord } from '../../../src/protocol/records.ts';
 import type { Driver } from '../driver/driver.ts';
 import { Rejection } from '../driver/rejection.ts';
 
-/** A replica without a vote that lacks no more entries than this may get one: it holds the others up but for a moment. */
+/** A learner may be promoted once it lags by at most this many entries, so that it delays commits only briefly. */
 const CLOSE = 64;
 
-/** Carries out a change of membership, as far as it is due, and tells what the membership is. */
+/**
+ * Takes the next step of a membership change, and returns the membership. It rejects the request of a superseded
+ * management run, which could undo its successor's change.
+ */
 export function serveMembers(driver: Driver, request: MembersRequest): Members {
   if (request.run !== undefined && request.run < lastRun(driver)) throw new Rejection('malformed');
   if (request.action === 'add') add(driver, request.id);
@@ -83,7 +86,7 @@ function replace(driver: Driver, id: number, old: number): void {
   });
 }
 
-/** Takes the next step, and refuses as `unavailable` until the replicas that left are no longer needed. */
+/** Takes the next step, and rejects as `unavailable` until the removed replicas are no longer needed. */
 function reconfigure(driver: Driver, wanted: number[]): void {
   const { id: self, membership, lastIndex, peers } = driver.status();
   const { voters, learners, votersOutgoing } = membership;

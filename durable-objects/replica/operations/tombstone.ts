@@ -16,7 +16,7 @@ export function nextTombstone(present: Tombstone | undefined, request: Tombstone
   return { highestId, forwarding: stays ? old : next };
 }
 
-/** Replaces all storage by a tombstone. Nothing is awaited in between, so no request finds an empty disk to found. */
+/** Replaces all storage by a tombstone. Nothing is awaited in between, so no request can bootstrap the empty disk. */
 export async function purgeStorage(storage: DurableObjectStorage, request: PurgeRequest): Promise<void> {
   const identity = new IdentityStore(storage.sql);
   const deletions = identity.read()?.tombstone === undefined ? [storage.deleteAlarm(), storage.deleteAll()] : [];

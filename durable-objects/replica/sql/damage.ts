@@ -1,12 +1,12 @@
 import type { Sql } from './sql.ts';
 
 /**
- * Where a corrupt row is: `versions` and `log` by revision or index; `live`, `raft` and `scalars` as a whole (id 0).
- * `packs`: by `through`. `state`: the whole state differs from that of the others; the id is a log index by which it did.
+ * Where a corrupt row is. The id is a revision for `versions`, an index for `log`, `through` for `packs`, and 0 for
+ * `live`, `raft` and `scalars`. `state`: the whole state had diverged from the majority's by the log index `id`.
  */
 export type Place = 'versions' | 'log' | 'packs' | 'live' | 'raft' | 'scalars' | 'state';
 
-/** A row of the disk is not what was written: it must not be served. */
+/** A stored row differs from what was written, and must not be served. */
 export class DamagedError extends Error {
   readonly place: Place;
   readonly id: number;
@@ -19,7 +19,7 @@ export class DamagedError extends Error {
   }
 }
 
-/** Notes a corrupt row, so that nothing is served before it is repaired, over restarts too. */
+/** Records a corrupt row durably, so that even after a restart nothing is served until it is repaired. */
 export function noteDamage(sql: Sql, { place, id, message }: DamagedError): void {
   sql.exec('INSERT OR IGNORE INTO damage (place, id, detail) VALUES (?, ?, ?)', place, id, message);
 }
@@ -30,12 +30,11 @@ export function damage(sql: Sql): { place: Place; id: number }[] {
   return Array.from(rows, ([place, id]) => ({ place: place as Place, id: id as number }));
 }
 
-/** Forgets a corrupt row that has been repaired. */
 export function forgetDamage(sql: Sql, place: Place, id: number): void {
   sql.exec('DELETE FROM damage WHERE place = ? AND id = ?', place, id);
 }
 
-/** Throws DamagedError when a checksum is stored and differs; a database from before there were any has NULL. */
+/** Throws DamagedError if the stored checksum differs. Rows written before checksums existed store NULL, and pass. */
 export function verify(place: Place, id: number, stored: unknown, found: number): void {
   if (stored !== null && stored !== found) throw new DamagedError(place, id, `checksum ${found}, stored ${stored}`);
 }

@@ -6,13 +6,12 @@ import { firstRow, type Sql } from './sql.ts';
 const PURGED = 'purged';
 
 /**
- * Who a replica is, in its one identity row. The row is made by the step `prepare` of a join and bears a token that no
- * other life of this disk has; the replica takes part in its group only after a `start` that names this token.
+ * A replica's identity row. The join step `prepare` creates it with a random token, and the replica takes part in its
+ * group only after a `start` that names this token.
  *
- * Why in steps: an empty disk cannot tell whether it is new or was lost. A lost disk may have voted and acknowledged, so
- * the same id must never come back without it. First members therefore start only once each of them has durably agreed
- * to one list of tokens: were one lost after that, its new token is on nobody's list, and no second list can be agreed to
- * while any of the others has its disk.
+ * An id must never return without its disk, which may have voted and acknowledged entries, but an empty disk cannot
+ * tell whether it is new or was lost. So the first members start only once each has durably adopted one list of tokens.
+ * A disk lost after that gets a token that is on no list, and the others reject a second list.
  */
 export class IdentityStore {
   readonly #sql: Sql;
@@ -38,7 +37,7 @@ export class IdentityStore {
     ];
     const identity = { tenant, shard, id: Number(id), token: token ?? '', state: (state ?? 'started') as JoinState };
     if (identity.state === 'retired' && token === PURGED) return { ...identity, tombstone: this.#tombstone() };
-    const first = typeof founders === 'string' ? parseFounders(founders) : undefined;
+    const first = typeof founders === 'string' ? (JSON.parse(founders) as Founders) : undefined;
     // The column exists once migration 6 has run.
     const stored = typeof row[7] === 'string' ? (JSON.parse(row[7]) as Group) : undefined;
     const group = first ? { ...bootstrappedGroup(first), ...stored } : stored;
@@ -62,7 +61,7 @@ export class IdentityStore {
     return JSON.parse(firstRow(this.#sql, 'SELECT tombstone FROM identity')![0] as string) as Tombstone;
   }
 
-  /** Carries out one step, in a transaction of the caller's; answers with what the disk then says. */
+  /** Runs one step of a join in the caller's transaction. Returns the identity that is stored afterwards. */
   join(request: JoinRequest, migrate: () => void, newToken: () => string): Identity | undefined {
     const present = this.read();
     if (request.step === 'peek') return present;
@@ -93,7 +92,7 @@ export class IdentityStore {
     this.#sql.exec('UPDATE identity SET founders = ?', JSON.stringify(asked));
   }
 
-  /** A first member starts with the list it agreed to, one that joins later without any. */
+  /** A first member starts with the list that it adopted. A later member starts without a list. */
   #start({ founders, state }: Identity, asked: JoinRequest & { step: 'start' }, migrate: () => void): void {
     if (state !== 'prepared' || !sameFounders(founders, asked.founders)) return;
     this.#sql.exec("UPDATE identity SET state = 'started'");
@@ -106,11 +105,7 @@ export class IdentityStore {
 
 type Founders = NonNullable<Identity['founders']>;
 
-function parseFounders(text: string): Founders {
-  return JSON.parse(text) as Founders;
-}
-
-/** A majority that holds one of two such lists proves that nobody has started with the other. */
+/** If two lists share a majority, a majority that has adopted one proves that no member has started with the other. */
 function sharesMajority(a: Founders, b: Founders): boolean {
   const ids = Object.keys(a).map(Number);
   return ids.filter((id) => a[id] === b[id]).length * 2 > ids.length;

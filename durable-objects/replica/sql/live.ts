@@ -1,4 +1,4 @@
-/** Writes what a replica derives from its versions for lists: the live keys and the label index. */
+/** Maintains the live keys and the label index. Both derive from the versions, so they can be rebuilt if corrupt. */
 
 import { isBefore } from '../../../src/protocol/key-order.ts';
 import type { RecordMeta, Revision } from '../../../src/protocol/keyspace.ts';

@@ -4,7 +4,7 @@ import type { Entry } from '../../raft/types.ts';
 const MAX_BYTES = 1 << 20;
 const ENTRY_OVERHEAD = 200;
 
-/** The newest log entries, without gaps: what a follower that lags a little needs. */
+/** The newest log entries, for followers that lag a little. It must have no gaps, because lookups are by offset. */
 export class LogCache {
   readonly #account: CacheAccount | undefined;
   readonly #entries: Entry[] = [];

@@ -6,5 +6,5 @@ import indexes from '../../../migrations/0005_indexes.sql';
 import group from '../../../migrations/0006_group.sql';
 import packs from '../../../migrations/0007_packs.sql';
 
-/** The migrations of a replica's SQLite, in order; a number once given is never used again. */
+/** The migrations of a replica's SQLite. A database records their positions, so only append to this list. */
 export const MIGRATIONS: readonly string[] = [first, answers, raft, checksums, indexes, group, packs];

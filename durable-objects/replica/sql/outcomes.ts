@@ -8,22 +8,22 @@ function bytesOf(text: string): Uint8Array {
   return bytes;
 }
 
-/** The column `proposal` of a version: id, then the number of versions that it made as a varint. */
+/** The column `proposal` of a version: the proposal's id, then the number of versions that it made as a varint. */
 export function proposalBytes(id: string, made: number): Uint8Array {
   return new Writer(16).raw(bytesOf(id)).varint(made).finish();
 }
 
-/** Rows of the time before outcomes were remembered have no number: 0. */
+/** `made` is 0 in rows written before outcomes were stored. */
 export function readProposal(bytes: Uint8Array): { id: string; made: number } {
   if (bytes.length < PROPOSAL_ID_LENGTH) return { id: '', made: 0 };
   const reader = new Reader(bytes);
   return { id: latin1(reader.raw(PROPOSAL_ID_LENGTH)), made: reader.done ? 0 : reader.varint() };
 }
 
-/** Answers to proposals in one value. */
-export function outcomesBytes(answers: readonly Answered[]): Uint8Array {
-  const writer = new Writer(answers.length * 24);
-  for (const { id, answer } of answers) {
+/** Encodes the outcomes of proposals as one row of the `answers` table. */
+export function outcomesBytes(outcomes: readonly Answered[]): Uint8Array {
+  const writer = new Writer(outcomes.length * 24);
+  for (const { id, answer } of outcomes) {
     writer.raw(bytesOf(id)).u8(answer.type === 'done' ? 0 : 1);
     if (answer.type === 'done') writer.f64(answer.first).varint(answer.made);
     else writer.f64(answer.revision).varint(answer.failed);
@@ -31,7 +31,6 @@ export function outcomesBytes(answers: readonly Answered[]): Uint8Array {
   return writer.finish();
 }
 
-/** Reverses {@link outcomesBytes}. */
 export function* readOutcomes(bytes: Uint8Array): Iterable<Answered> {
   const reader = new Reader(bytes);
   while (!reader.done) {

@@ -18,7 +18,7 @@ import { decodeVersion, encodeVersion } from './version-codec.ts';
 /** Reading one version loads its whole pack. */
 const PACK_BYTES = 64 << 10;
 const MAX_RECORD_BYTES = 4 << 10;
-/** A pack and its answers cost about four rows themselves. */
+/** A pack and the outcomes of its proposals cost about four rows themselves. */
 const MIN_SAVED_ROWS = 8;
 const LEASES = rangeOf(LEASES_PREFIX);
 const NEXT = 'SELECT last, first FROM packs WHERE last > ? ORDER BY last LIMIT 1';

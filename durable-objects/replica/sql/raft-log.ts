@@ -14,7 +14,7 @@ const STATE = 'term, vote, committed, membership, highest_id, before_index, befo
 const WRITE_STATE = `INSERT OR REPLACE INTO raft (one, ${STATE}, checksum) VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?)`;
 const NEW_STATE: [number, number, number, string, number, number, number] = [0, 0, 0, '', 0, 0, 0];
 
-/** What is kept of the log for a member that is away; one that needs more is given the state. */
+/** How much log is retained for a member that is down. One that needs more gets a state transfer. */
 export interface LogLimits {
   entries: number;
   bytes: number;
@@ -22,16 +22,19 @@ export interface LogLimits {
 
 const LOG_LIMITS: LogLimits = { entries: 20_000, bytes: 64 << 20 };
 
-/** The Raft log, term, vote and membership in a replica's SQLite, with the newest entries in memory. */
+/**
+ * The Raft log, term, vote and membership in SQLite. The log has no gaps and every row is verified when read: a missing
+ * or corrupt entry throws, because applying or replicating it would make replicas diverge.
+ */
 export class RaftLog implements LogStorage {
   readonly #sql: Sql;
   readonly #limits: LogLimits;
   #hardState: HardState;
-  /** What of it is on disk. */
+  /** The hard state as last written. */
   #stored: HardState;
   #highestId: number;
   #membership!: Membership;
-  /** What follows from the membership: its text on disk, and all members, each once. */
+  /** Derived from the membership: its stored text, and the distinct member ids. */
   #membershipText = '';
   #members: readonly number[] = [];
   #before: { index: number; term: number };
@@ -46,7 +49,7 @@ export class RaftLog implements LogStorage {
   /** Bytes of all entries' data. */
   #bytes: number;
 
-  /** `voters` are the first members of a new group; what is stored wins. */
+  /** `voters` are the first members of a new group. A stored membership overrides them. */
   constructor(sql: Sql, voters: readonly number[], limits = LOG_LIMITS, memory?: MemoryBudget) {
     this.cache = new LogCache(memory);
     this.#sql = sql;
@@ -57,7 +60,7 @@ export class RaftLog implements LogStorage {
     this.#stored = { term, vote, commit };
     this.#hardState = this.#stored;
     this.#before = { index, term: beforeTerm };
-    this.#know(row === undefined ? firstMembership(voters) : (JSON.parse(text) as Membership));
+    this.#cacheMembership(row === undefined ? firstMembership(voters) : (JSON.parse(text) as Membership));
     this.#highestId = Math.max(highest, highestOf(this.#membership));
     this.#last = Number(firstRow(sql, 'SELECT max(entry) FROM log')?.[0] ?? this.#before.index);
     this.#lastChange = this.#last;
@@ -72,12 +75,12 @@ export class RaftLog implements LogStorage {
     return this.#membership;
   }
 
-  /** All replicas that are members of some kind. */
+  /** Voters, outgoing voters and learners. */
   get members(): readonly number[] {
     return this.#members;
   }
 
-  #know(membership: Membership): void {
+  #cacheMembership(membership: Membership): void {
     const { voters, learners, votersOutgoing } = membership;
     this.#membership = membership;
     this.#membershipText = JSON.stringify(membership);
@@ -94,7 +97,7 @@ export class RaftLog implements LogStorage {
     return this.#bytes;
   }
 
-  /** Whether it holds more bytes than are kept for a member that is away. */
+  /** Whether the log is larger than what is retained for a member that is down. */
   get overfull(): boolean {
     return this.#bytes > this.#limits.bytes;
   }
@@ -152,16 +155,16 @@ export class RaftLog implements LogStorage {
     this.cache.append(entries);
   }
 
-  /** Takes note of what {@link writeHardState} is to write. */
+  /** Buffers the hard state for {@link writeHardState}. */
   noteHardState(hardState: HardState): void {
     this.#hardState = hardState;
   }
 
   /**
-   * Writes term, vote and commit index as last noted where that is owed. Called with the entries that were noted with them or
-   * before, so that the commit index on disk is never beyond the log there. That alone is worth a write only while it moves
-   * towards a change of membership: a replica that has acknowledged what came after the change must not forget after a restart
-   * that it was committed, or it would ask the old members for votes. Otherwise a leader tells it again.
+   * Writes the buffered hard state if it must be durable. Call it after appending the entries of the same `Ready`, so
+   * that the stored commit index never passes the stored log. A new commit index alone is written only until it covers
+   * the last membership change, or a restarted replica would ask the old members for votes. Otherwise the leader sends
+   * it again.
    */
   writeHardState(): void {
     const { term, vote, commit } = this.#hardState;
@@ -177,12 +180,12 @@ export class RaftLog implements LogStorage {
 
   /** Writes the membership, in the transaction that makes the entry applied. */
   setMembership(membership: Membership): void {
-    this.#know(membership);
+    this.#cacheMembership(membership);
     this.#highestId = Math.max(this.#highestId, highestOf(membership));
     this.#writeState(this.#stored);
   }
 
-  /** Starts over after a state that replaces the state machine's, within that transaction. */
+  /** Empties the log after a state transfer or a recovery. Call it in the transaction that replaces the state. */
   install({ index, term, membership }: SnapshotMetadata, highestId: number): void {
     this.#sql.exec('DELETE FROM log');
     this.#sql.exec('DELETE FROM log_parts');
@@ -192,13 +195,13 @@ export class RaftLog implements LogStorage {
     this.#bytes = 0;
     this.#before = { index, term };
     this.#last = index;
-    this.#know(membership);
+    this.#cacheMembership(membership);
     this.#highestId = Math.max(this.#highestId, highestId);
     this.#hardState = { ...this.#hardState, commit: index };
     this.#writeState(this.#hardState);
   }
 
-  /** Entries up to here are more than is kept for a member that is away, roughly. */
+  /** The approximate index up to which entries exceed the {@link LogLimits}. */
   get keptAfter(): number {
     const count = this.#last - this.#before.index;
     const share = this.overfull ? Math.floor((count * this.#limits.bytes) / this.#bytes) : count;
@@ -269,7 +272,7 @@ export class RaftLog implements LogStorage {
   }
 }
 
-/** The members of the group as this replica last knew them; none when that cannot be read. */
+/** The stored voters and learners. Empty if the row cannot be read. */
 export function storedMembers(sql: Sql): number[] {
   try {
     const { voters, learners } = JSON.parse(String(firstRow(sql, 'SELECT membership FROM raft')?.[0])) as Membership;
@@ -293,7 +296,6 @@ export function writeEntries(sql: Sql, entries: readonly Entry[], spares: readon
   }
 }
 
-/** Of all columns of an entry. */
 export function entryChecksum({ index, term, type, data }: Entry): number {
   return checksum(`${index} ${term} ${type}`, checksum(data));
 }

@@ -44,7 +44,7 @@ const PARTS_SIZE = 'SELECT total(length(record)) FROM version_parts WHERE revisi
 const CHANGES = `SELECT revision, key, previous, deleted FROM versions
   WHERE revision > ? AND revision <= ? AND key >= ? AND key < ? ORDER BY revision`;
 
-/** Reads records and history from a replica's SQLite. Throws DamagedError for a row with a wrong checksum. */
+/** Reads records and history. A wrong checksum throws DamagedError, so that a corrupt record is never served. */
 export class SqlReads {
   readonly #sql: Sql;
   readonly #packs: PackReader;
@@ -54,7 +54,7 @@ export class SqlReads {
     this.#packs = new PackReader(sql);
   }
 
-  /** Two lookups: SQLite compiles the join anew on every run. */
+  /** Two lookups, because SQLite would compile a join again on every run. */
   newest(key: string): Version | undefined {
     const row = firstRow(this.#sql, 'SELECT revision, checksum FROM live WHERE key = ?', key);
     if (row === undefined) return undefined;
@@ -236,7 +236,7 @@ function metaIn(start: unknown): Uint8Array | undefined {
 
 const missing = (revision: Revision): DamagedError => new DamagedError('versions', revision, 'the row is missing');
 
-/** Checks what the live index led to. */
+/** Checks that a live row points to an existing version of its key. */
 function liveVersion(version: Version | undefined, key: string, revision: Revision): Version {
   if (version === undefined) throw missing(revision);
   if (version.key !== key || version.deleted) throw new DamagedError('live', 0, `${key} is not at ${revision}`);

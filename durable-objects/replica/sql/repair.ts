@@ -1,6 +1,6 @@
 /**
- * Repairs corrupt rows from peers. Versions are the same on every replica, since all apply the same entries; a log entry
- * is taken only if it is, to the bit, what this replica once wrote, so that nothing that it acknowledged changes.
+ * Repairs corrupt rows from peers. Any peer's version will do, because all apply the same entries. A log entry is
+ * accepted only if it matches the checksum stored here: a peer's may differ, and this replica acknowledged its own.
  */
 
 import type { RowRequest } from '../../../src/protocol/operation-codecs.ts';
@@ -16,25 +16,22 @@ import { firstRow, type Sql } from './sql.ts';
 import { writeVersions } from './storage.ts';
 import { decodeVersion } from './version-codec.ts';
 
-/** An entry as peers send it; nothing when it is not there. */
+/** The response to a `row` call for a log entry. Empty if there is none. */
 export function encodeRow(entry: Entry | undefined): Uint8Array {
   return entry === undefined ? new Uint8Array(0) : encodeEntry(entry);
 }
 
-/** Asks the peers one after another until `accept` takes a row. Rejects never. */
+/** Asks one peer after another until `accept` takes a row. Never rejects. */
 export type AskPeers = (request: RowRequest, accept: (row: Uint8Array) => boolean) => Promise<boolean>;
 
-/**
- * Tries to repair all that is noted as corrupt; `transaction` runs writes as one. Resolves with what is left: rows that
- * no peer could give now, and what cannot be repaired row by row.
- */
+/** Tries to repair all recorded damage. Returns what no peer could supply now, or cannot be repaired row by row. */
 export async function repair(
   sql: Sql,
   ask: AskPeers,
   transaction: (write: () => void) => void,
 ): Promise<{ place: Place; id: number }[]> {
   for (const { place, id } of damage(sql)) {
-    const mended = (write: () => void) => {
+    const repaired = (write: () => void) => {
       transaction(() => {
         write();
         forgetDamage(sql, place, id);
@@ -42,16 +39,16 @@ export async function repair(
       return true;
     };
     if (place === 'live') await repairLive(sql, id, transaction);
-    else if (place === 'packs') mended(() => deletePacks(sql, id));
+    else if (place === 'packs') repaired(() => deletePacks(sql, id));
     else if (place === 'versions') {
       await ask({ place, id }, (row) => {
         const version = decodeVersion(row);
-        return version?.revision === id && mended(() => replaceVersion(sql, version));
+        return version?.revision === id && repaired(() => replaceVersion(sql, version));
       });
     } else if (place === 'log') {
       await ask({ place, id }, (row) => {
         const entry = row.length === 0 ? undefined : decodeEntry(row);
-        return entry !== undefined && wasWritten(sql, id, entry) && mended(() => replaceEntry(sql, entry));
+        return entry !== undefined && wasWritten(sql, id, entry) && repaired(() => replaceEntry(sql, entry));
       });
     }
   }

@@ -6,7 +6,7 @@ export function liveChecksum(key: string, revision: Revision): number {
   return checksum(`${revision} ${key}`);
 }
 
-/** Of all columns of a version; the record counts by its own checksum. */
+/** Covers every column of a version. The record is covered through its own checksum. */
 export function rowChecksum({
   revision,
   key,

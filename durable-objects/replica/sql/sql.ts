@@ -1,7 +1,7 @@
 import { ROW_PART_BYTES } from '../../../src/protocol/sizes.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
 
-/** What is used of a Durable Object's SQLite, so that the stores run over any SQLite in tests. */
+/** The part of a Durable Object's SQL API that the stores use, so that tests can supply any SQLite. */
 export interface Sql {
   exec(query: string, ...bindings: SqlValue[]): { raw(): Iterable<unknown[]> };
 }
@@ -17,8 +17,8 @@ const MAX_PARAMETERS = 100;
 const CHUNKS = [32, 14, 6, 3, 1];
 
 /**
- * An INSERT of any number of rows with `columns` values each, many per statement since the call costs more than the row.
- * `head` is everything before `VALUES`. The texts are made once, so that the runtime finds the compiled statements again.
+ * An INSERT of any number of rows with `columns` values each, many per statement because a call costs more than a row.
+ * `head` is everything before `VALUES`. The texts are built once, so that they hit the runtime's statement cache.
  */
 export function bulkInsert(head: string, columns: number): (sql: Sql, rows: readonly SqlValue[][]) => void {
   const row = `(${Array(columns).fill('?').join(',')})`;
@@ -79,19 +79,17 @@ export function exchangingRows(
   };
 }
 
-/** The first row of a query. */
 export function firstRow(sql: Sql, query: string, ...bindings: (string | number)[]): unknown[] | undefined {
   for (const row of sql.exec(query, ...bindings).raw()) return row;
   return undefined;
 }
 
-/** Bytes of a blob column. */
 export function blob(value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return value;
   return new Uint8Array(value as ArrayBuffer);
 }
 
-/** What of a value goes into its first row. */
+/** The part of a value that is stored in its main row. */
 export function firstPart(bytes: Uint8Array): Uint8Array {
   return bytes.length <= PART_BYTES ? bytes : bytes.subarray(0, PART_BYTES);
 }
@@ -103,7 +101,7 @@ export function* furtherParts(bytes: Uint8Array): Iterable<[number, Uint8Array]>
   }
 }
 
-/** Puts a value together; `query` selects the further parts in order. */
+/** Reassembles a split value. `query` selects the further parts in order. */
 export function joinParts(sql: Sql, first: Uint8Array, query: string, id: number): Uint8Array {
   if (first.length < PART_BYTES) return first;
   const parts = [first];

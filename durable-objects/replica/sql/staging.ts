@@ -2,13 +2,12 @@ import type { Storage } from '../../keyspace/storage.ts';
 import { firstRow, type Sql } from './sql.ts';
 import { SqlStorage } from './storage.ts';
 
-/** Where a state is built beside the live one. What a broken-off transfer has written is there again after a restart. */
+/** Holds an incoming state beside the live one, so that an interrupted transfer harms nothing and can resume. */
 export interface Staging {
-  /** The store to build in, empty at first. */
+  /** Opens the staged store, with whatever an earlier transfer wrote. */
   open(): Storage;
-  /** Drops it. */
   discard(): void;
-  /** Puts it in the place of the live store, within a transaction of the caller's; the new live store. */
+  /** Replaces the live store in the caller's transaction, and returns the new one. */
   install(): Storage;
 }
 
@@ -29,7 +28,7 @@ export const STATE_TABLES = [
 const STAGED = 'staged_';
 const NAMES = new RegExp(`\\b(${STATE_TABLES.join('|')})\\b`, 'g');
 
-/** Builds a state in tables of the same form beside the live ones; switching is a matter of their names. */
+/** Stages a state in copies of the state tables, and installs it by renaming them. */
 export class SqlStaging implements Staging {
   readonly #sql: Sql;
 

@@ -34,7 +34,10 @@ const SCALARS = 'applied, revision, compacted, policy, time, next_work, log_floo
 const WRITE_SCALARS = `INSERT OR REPLACE INTO scalars (one, indexed_to, ${SCALARS}, digest, checksum, swept)
   VALUES (1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)`;
 
-/** The state machine's store in a replica's SQLite (`migrations/`). */
+/**
+ * The state machine's store. A proposal's outcome is copied to `answers` before the version that carries it is swept:
+ * without the outcome, a retry would be applied twice. The schema is in `migrations/`.
+ */
 export class SqlStorage extends SqlReads implements Storage {
   readonly #sql: Sql;
   /** The compaction point for which only spare rows are left. */
@@ -55,7 +58,7 @@ export class SqlStorage extends SqlReads implements Storage {
     return scalars;
   }
 
-  /** The digest of the live records, from all of them: only for databases from before it was kept. */
+  /** Computes the digest from all live records, for a database written before it was stored. */
   #digest(): number {
     let digest = 0;
     for (const version of this.scan(EVERYTHING)) digest = plus(digest, shareOf(version));
@@ -83,7 +86,7 @@ export class SqlStorage extends SqlReads implements Storage {
     yield* this.#carried(Math.max(sweptRevision(this.#sql), from - 1), to);
   }
 
-  /** Answers that the versions of `after < revision <= to` carry. */
+  /** The outcomes that the versions of `after < revision <= to` carry. */
   *#carried(after: Revision, to: Revision): Iterable<Answered> {
     const query = `SELECT revision, proposal FROM versions
       WHERE revision > ? AND revision <= ? AND proposal IS NOT NULL ORDER BY revision`;
@@ -103,7 +106,7 @@ export class SqlStorage extends SqlReads implements Storage {
       ? allSpareVersions(this.#sql, swept, changes.obsolete)
       : spareVersions(this.#sql, swept, reusable, rows.length);
     const uncarried = skipped.filter(({ made }) => made > 0).map(answerOf);
-    this.#writeAnswers([...this.#carried(swept, to), ...changes.answers, ...uncarried], changes.scalars.time);
+    this.#writeOutcomes([...this.#carried(swept, to), ...changes.answers, ...uncarried], changes.scalars.time);
     writeLive(this.#sql, this, changes.live);
     if (isPruned) deleteParts(this.#sql, spares);
     writeVersions(this.#sql, rows, spares);
@@ -126,7 +129,7 @@ export class SqlStorage extends SqlReads implements Storage {
     const { count, more } = planDeletion(sizes, keepsSpares(scalars) && !dropSpares ? SPARE_LIMIT : undefined);
     const to = rows[count - 1]?.revision;
     if (to !== undefined) {
-      this.#writeAnswers([...this.#carried(swept, to)], time);
+      this.#writeOutcomes([...this.#carried(swept, to)], time);
       deleteDead(this.#sql, swept, to);
     }
     if (more) return true;
@@ -158,12 +161,12 @@ export class SqlStorage extends SqlReads implements Storage {
   }
 
   /**
-   * Keeps answers that no version carries (any more), all of them in one row: a row for each proposal would cost as much
-   * as a write. Rows go in the order in which they came, when the newest stamp in them is too old.
+   * Stores the outcomes that no version carries in one row, because a row per proposal would cost as much as its write.
+   * Rows are deleted oldest first, once their newest stamp has left the proposal window.
    */
-  #writeAnswers(answers: readonly Answered[], time: number): void {
+  #writeOutcomes(outcomes: readonly Answered[], time: number): void {
     const horizon = time - PROPOSAL_WINDOW_MS;
-    const kept = answers.filter(({ id }) => stampOf(id) >= horizon);
+    const kept = outcomes.filter(({ id }) => stampOf(id) >= horizon);
     if (kept.length === 0) return;
     const newest = kept.reduce((latest, { id }) => Math.max(latest, stampOf(id)), 0);
     this.#sql.exec('INSERT INTO answers (newest, data) VALUES (?, ?)', newest, outcomesBytes(kept));

@@ -1,10 +1,8 @@
-/** The binary form of a version. */
-
 import { Reader, Writer } from '../../../src/protocol/bytes.ts';
 import { checksum } from '../../keyspace/checksum.ts';
 import type { Version } from '../../keyspace/storage.ts';
 
-/** A version as peers send it, and packs hold it; nothing when it is not there. */
+/** A version as peers send it and packs hold it. Empty if there is none. */
 export function encodeVersion(version: Version | undefined): Uint8Array {
   if (version === undefined) return new Uint8Array(0);
   const { revision, key, previous, deleted, expires, proposal, made, record } = version;

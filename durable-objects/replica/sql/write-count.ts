@@ -34,7 +34,7 @@ export class WriteCount {
     if (to > through) this.#kv.put(KEY, { total: total + to - from, through: to } satisfies Skips);
   }
 
-  /** With another replica's state. */
+  /** Adopts the skips of a transferred state. */
   inherit(skips: Skips): void {
     if (skips.through > this.skips.through) this.#kv.put(KEY, skips);
   }
