@@ -1,5 +1,3 @@
-/** Makes one view of a tenant's shards. */
-
 import type { Revision } from '../protocol/keyspace.ts';
 import type { ConfirmationOptions } from './layers/policy-confirmation.ts';
 import { type OpenShard, ShardedKeyspace } from './layers/sharded.ts';
@@ -10,6 +8,7 @@ import { intercept, type LatestRevision, partsOf, type Replicas, type ShardView 
 
 type Combined = { parts: ShardView } & Pick<Replicas, 'outboxOf' | 'enforcePolicy'>;
 
+/** Makes one view of a tenant's shards. A tenant that has only `main` gets no layer. */
 export function combineShards(
   { shards, onRetired }: Pick<ShardedTenant, 'shards' | 'onRetired'>,
   open: OpenShard,

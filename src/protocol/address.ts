@@ -16,27 +16,27 @@ export function replicaName(tenant: string, shard: string, id: number): string {
   return `${tenant}/${shard}/${id}`;
 }
 
-/** Number of processes or locations that replica ids cycle through; 0 if there are none. */
+/** The number of *slots*, the processes or locations that replica ids cycle through; 0 if there are none. */
 export function slotCount(env: Bindings): number {
   return Number(env.GUNWALE_REPLICA_SLOTS ?? placementOf(env)?.replicas ?? 0);
 }
 
 /**
- * The place in an installation that a replica belongs to, by its id alone: with three places 1, 4, 7 … belong to the
- * first. So a replica that takes another's place needs no new configuration: each process owns a place, not an id.
+ * A replica's slot follows from its id: of three slots, the first has 1, 4, 7 and so on. A process owns a slot and not
+ * an id, so replacing a replica needs no new configuration.
  */
 export function slotOf(env: Bindings, id: number): number {
   const slots = slotCount(env);
   return slots > 0 ? ((id - 1) % slots) + 1 : id;
 }
 
-/** The lowest id above `highest` that belongs to a place; where there are no places, the next id. */
+/** The lowest id above `highest` in a slot. Without slots, the next id. */
 export function spareId(env: Bindings, highest: number, slot: number): number {
   const slots = slotCount(env);
   return slots > 0 ? highest + 1 + ((((slot - highest - 1) % slots) + slots) % slots) : highest + 1;
 }
 
-/** Whether this process owns a replica: all of them unless `GUNWALE_OWN_REPLICAS` lists some places. */
+/** Whether this process owns a replica: all of them unless `GUNWALE_OWN_REPLICAS` lists some slots. */
 export function ownsReplica(env: Bindings, id: number): boolean {
   return env.REPLICA !== undefined && ownedSlots(env)?.includes(slotOf(env, id)) !== false;
 }
@@ -45,7 +45,6 @@ function ownedSlots(env: Bindings): unknown[] | undefined {
   return env.GUNWALE_OWN_REPLICAS === undefined ? undefined : (JSON.parse(env.GUNWALE_OWN_REPLICAS) as unknown[]);
 }
 
-/** How to reach one replica. */
 export interface ReplicaLink extends Caller {
   /** Opens a WebSocket. */
   upgrade(operation: string, signal: AbortSignal): Promise<Response>;
@@ -84,14 +83,14 @@ export function linkTo(
       fetcher.fetch(url(operation), { headers: { ...headers, Upgrade: 'websocket' }, signal }),
     async call(operation, body, timeoutMs) {
       if (own !== undefined) return within(timeoutMs, (own as unknown as ReplicaCalls).call(operation, body, header));
-      // Not AbortSignal.timeout: its timer runs on after the answer, and keeps the caller's object in memory.
+      // Not AbortSignal.timeout: its timer runs on after the response, and keeps the caller's object in memory.
       const abort = new AbortController();
       const timer = setTimeout(() => abort.abort(), timeoutMs);
       try {
         const response = await fetcher.fetch(url(operation), { method: 'POST', headers, body, signal: abort.signal });
-        const answer = new Uint8Array(await response.arrayBuffer());
+        const bytes = new Uint8Array(await response.arrayBuffer());
         if (response.status !== 200) throw new Error(`replica ${id} answered with ${response.status}`);
-        return answer;
+        return bytes;
       } finally {
         clearTimeout(timer);
       }
@@ -99,7 +98,7 @@ export function linkTo(
   };
 }
 
-/** Calls to a replica over one connection. `link` is asked for whenever one is to be opened. */
+/** Calls to a replica over one connection. `link` is called for each new connection. */
 export function channelTo(link: () => ReplicaLink, keep: Keep): Channel {
   return new Channel({ dial: () => dialCalls(link()), keep });
 }

@@ -1,9 +1,7 @@
 /**
- * Calls of a replica's operations over one WebSocket, many at a time: a call by itself costs the runtime several times as
- * much as a message, and those that come together share one.
- *
- * A frame holds any number of calls (`id, operation, body`) or of answers (`id, 1, body`; `id, 0, flags` where the operation
- * threw).
+ * Multiplexes calls to a replica over one WebSocket, because a separate call costs several times as much as a message.
+ * A frame holds any number of calls (`id, operation, body`) or responses (`id, 1, body`, or `id, 0, flags` on an
+ * error).
  */
 import { settledElsewhere } from '../util/settled-elsewhere.ts';
 import { Reader } from './bytes.ts';
@@ -11,16 +9,15 @@ import { FrameSender, Frames } from './frames.ts';
 import { isOverloaded, isRetryable, logPlatformError } from './platform-errors.ts';
 import { within } from './within.ts';
 
-/** A connection that carries nothing for so long is closed: it keeps both ends in memory. A leader stays awake as long. */
+/** An idle connection keeps both ends in memory, so it is closed after this long. A leader stays awake as long. */
 const IDLE_MS = 3_000;
 const IDLE_CHECKS = 6;
-/** Another request takes over before the platform ends what one has left behind, after 30 s. */
+/** The platform cancels a request's background work after 30 s, so another request takes over before that. */
 const LIFE_MS = 20_000;
 
-/** Keeps the work of a request going when that has been answered: the runtime's `waitUntil`. */
+/** The runtime's `waitUntil`: keeps a request's work running after its response. */
 export type Keep = (work: Promise<void>) => void;
 
-/** Where a channel leads, and what keeps it up. */
 export interface ChannelEnds {
   /** Opens the socket; called in the request that carries the connection. */
   dial(): Promise<WebSocket>;
@@ -31,13 +28,13 @@ export interface ChannelEnds {
 }
 
 /**
- * The calls that all requests of an isolate make to one replica. The socket belongs to the request that found none open:
- * the others hand it their calls, and it hands them the answers.
+ * The calls of all of an isolate's requests to one replica. Only the request that opened a socket may use it, so that
+ * request carries the others' calls. A call is sent at most once: only its caller knows whether a retry is safe.
  */
 export class Channel {
   readonly #ends: ChannelEnds;
   #connection: Connection | undefined;
-  /** Is about to end, and carries the calls until its successor is open. */
+  /** The expiring connection, which carries the calls until its successor is open. */
   #ending: Connection | undefined;
 
   constructor(ends: ChannelEnds) {
@@ -56,17 +53,14 @@ export class Channel {
     this.#connect();
   }
 
-  /**
-   * Resolves with the answer; rejects when the replica cannot be reached, failed, or has not answered within `timeoutMs`.
-   * The error keeps the platform's `retryable` and `overloaded` flags.
-   */
+  /** Rejects if the replica is unreachable, throws or times out. The error keeps `retryable` and `overloaded`. */
   async call(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     if (this.#ending !== undefined && this.#connection?.isOpen) this.#leave(this.#ending);
     const connection = this.#ending ?? this.#connection ?? this.#connect();
     const { id, response } = connection.call(operation, body);
     try {
-      // A timer for each call costs the runtime a good part of the call, but it takes a request for hung that waits for nothing
-      // except for what another request is to settle.
+      // A timer per call is costly, but the runtime cancels a request as hung if it waits only for a promise that
+      // another request settles.
       return await within(timeoutMs, response);
     } catch (error) {
       connection.abandon(id);
@@ -75,7 +69,7 @@ export class Channel {
     }
   }
 
-  /** Closes the connection, if there is one, as soon as every call on it is answered. */
+  /** Closes the connection, if there is one, as soon as every call on it has its response. */
   rest(): void {
     for (const connection of [this.#ending, this.#connection]) if (connection !== undefined) this.#leave(connection);
   }
@@ -94,12 +88,12 @@ export class Channel {
   }
 }
 
-/** One socket, with the calls that wait for it or for their answers. */
+/** One socket, with the calls that wait for it or for their responses. */
 class Connection {
   readonly #waiting = new Map<number, PromiseWithResolvers<Uint8Array>>();
   readonly #calls = new Frames();
   #last = 0;
-  #news: (() => void) | undefined;
+  #wakeSender: (() => void) | undefined;
   #retired = false;
   #lost = false;
   isOpen = false;
@@ -107,16 +101,16 @@ class Connection {
   renewAt: number = Number.POSITIVE_INFINITY;
 
   call(operation: string, body: Uint8Array): { id: number; response: Promise<Uint8Array> } {
-    const answer = settledElsewhere<Uint8Array>();
+    const response = settledElsewhere<Uint8Array>();
     const id = ++this.#last;
-    this.#waiting.set(id, answer);
+    this.#waiting.set(id, response);
     this.#calls
       .open(ENVELOPE + operation.length + body.length)
       .varint(id)
       .string(operation)
       .bytes(body);
-    this.#tell();
-    return { id, response: answer.promise };
+    this.#notify();
+    return { id, response: response.promise };
   }
 
   /** Stops waiting for a response, which would otherwise hold the socket open for good. */
@@ -124,28 +118,28 @@ class Connection {
     this.#waiting.delete(id);
   }
 
-  /** Takes no more calls from now on; those under way are seen through. */
+  /** Closes the socket once the calls in flight have their responses. */
   retire(): void {
     this.#retired = true;
-    this.#tell();
+    this.#notify();
   }
 
-  /** Sends what there is to say until the connection is retired. `idle` is called when nobody has used it for a while. */
+  /** Sends the queued calls until the connection is retired. Calls `idle` when it is unused, expired or lost. */
   async carry(ends: ChannelEnds, idle: () => void): Promise<void> {
     const stop = this.#watchIdleness(ends, idle);
     let failure: unknown;
     try {
       const socket = await ends.dial();
       socket.binaryType = 'arraybuffer';
-      socket.addEventListener('message', ({ data }) => this.#answered(new Uint8Array(data as ArrayBuffer)));
+      socket.addEventListener('message', ({ data }) => this.#received(new Uint8Array(data as ArrayBuffer)));
       for (const end of ['close', 'error'] as const) socket.addEventListener(end, () => this.#lose());
       socket.accept();
       this.isOpen = true;
       while (!this.#lost && (!this.#retired || this.#waiting.size > 0)) {
-        const news = settledElsewhere();
-        this.#news = news.resolve;
+        const wakeUp = settledElsewhere();
+        this.#wakeSender = wakeUp.resolve;
         for (const frame of this.#calls.take()) socket.send(frame);
-        await news.promise;
+        await wakeUp.promise;
       }
       socket.close(1000, 'done');
     } catch (error) {
@@ -158,18 +152,18 @@ class Connection {
       reject(failure ?? flagged('the connection to the replica is lost', RETRYABLE));
   }
 
-  #tell(): void {
-    const news = this.#news;
-    this.#news = undefined;
-    news?.();
+  #notify(): void {
+    const wake = this.#wakeSender;
+    this.#wakeSender = undefined;
+    wake?.();
   }
 
   #lose(): void {
     this.#lost = true;
-    this.#tell();
+    this.#notify();
   }
 
-  #answered(frame: Uint8Array): void {
+  #received(frame: Uint8Array): void {
     const reader = new Reader(frame);
     while (!reader.done) {
       const id = reader.varint();
@@ -180,7 +174,7 @@ class Connection {
       if (succeeded) caller?.resolve(body);
       else caller?.reject(flagged('the replica failed', body[0]));
     }
-    if (this.#retired) this.#tell();
+    if (this.#retired) this.#notify();
   }
 
   #watchIdleness({ idleMs = IDLE_MS, lifeMs = LIFE_MS }: ChannelEnds, idle: () => void): () => void {
@@ -209,21 +203,21 @@ function flagged(message: string, flags = 0): Error {
   });
 }
 
-/** Most bytes of a call or an answer beside its operation and its body. */
+/** The most bytes of a call or response besides its operation and body. */
 const ENVELOPE = 24;
 
 /**
- * Answers the calls that come over a socket. Where `serve` rejects, the caller is told that it failed. `closed` is called
- * when no more can come.
+ * Serves the calls on a socket. If `serve` rejects, the caller gets an error. `closed` is called when the socket
+ * closes.
  */
 export function serveChannel(
   socket: WebSocket,
   serve: (operation: string, body: Uint8Array) => Promise<Uint8Array>,
   closed: () => void,
 ): void {
-  const answers = new FrameSender(socket);
-  const answer = (id: number, succeeded: 0 | 1, body: Uint8Array) =>
-    answers
+  const responses = new FrameSender(socket);
+  const respond = (id: number, succeeded: 0 | 1, body: Uint8Array) =>
+    responses
       .open(ENVELOPE + body.length)
       .varint(id)
       .u8(succeeded)
@@ -235,10 +229,10 @@ export function serveChannel(
       const id = reader.varint();
       const operation = reader.string();
       serve(operation, reader.bytes()).then(
-        (body) => answer(id, 1, body),
+        (body) => respond(id, 1, body),
         (error) => {
           logPlatformError('replica operation', error);
-          answer(id, 0, Uint8Array.of(flagsOf(error)));
+          respond(id, 0, Uint8Array.of(flagsOf(error)));
         },
       );
     }

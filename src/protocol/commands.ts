@@ -4,7 +4,7 @@
  *     level u8 | kind u8 | time f64 (ms, stamped by the leader, never falls) | payload
  *
  * The payload of a batch is made by the Worker and carried through unchanged. `level` is the version of the format:
- * before 2 the ids of proposals told no time, and are ignored.
+ * before 2 proposal ids had no timestamp, and are ignored.
  */
 
 import { latin1, Reader, Writer } from './bytes.ts';
@@ -17,9 +17,9 @@ export const COMMAND_LEVEL = 3;
 const COMPACTION_LEVEL = 3;
 /** The level of a new group: all code that is in use reads it. */
 export const BASE_LEVEL = 2;
-/** Bytes that name one proposal, so that a repeated one commits once: its stamp in seconds (u32), then random ones. */
+/** A proposal's id makes a retried proposal commit once. It is a timestamp in seconds (u32), then random bytes. */
 export const PROPOSAL_ID_LENGTH = 12;
-/** Log time in ms after its stamp for which a proposal's outcome is remembered; later it is refused. */
+/** For how many ms of log time after its stamp a proposal's outcome is kept. An older proposal is rejected. */
 export const PROPOSAL_WINDOW_MS = 300_000;
 /** How far ahead of log time a stamp may be. */
 export const PROPOSAL_AHEAD_MS = 60_000;
@@ -40,7 +40,7 @@ export type AppliedOperation =
 export interface BatchCommand {
   kind: 'batch';
   time: number;
-  /** Latin-1 text of the id's bytes; empty: not to be remembered. */
+  /** Latin-1 text of the id's bytes; empty if the outcome is not kept. */
   proposal: string;
   policyRevision: Revision | undefined;
   conditions: Condition[];
@@ -49,7 +49,7 @@ export interface BatchCommand {
   riders: string[] | undefined;
 }
 
-/** Records to delete because their time has come; those that changed since are left alone. */
+/** Deletes records whose TTL has passed, unless they have changed since. */
 export interface ExpireCommand {
   kind: 'expire';
   time: number;
@@ -122,19 +122,16 @@ export function encodeEntry(kind: number, time: number, payload: Uint8Array, lev
   return entry;
 }
 
-/** Encodes the payload of an expiry. */
 export function encodeExpire(items: ExpireCommand['items']): Uint8Array {
   const writer = new Writer(items.length * 64 + 8).varint(items.length);
   for (const item of items) writer.string(item.key).f64(item.revision);
   return writer.finish();
 }
 
-/** Encodes the payload of a compaction. */
 export function encodeCompact(revision: Revision, logFloor: number): Uint8Array {
   return new Writer(16).f64(revision).f64(logFloor).finish();
 }
 
-/** Encodes the payload of a rise of the level. */
 export function encodeLevel(level: number): Uint8Array {
   return new Writer(2).varint(level).finish();
 }
@@ -154,7 +151,6 @@ export function decodeCommand(entry: Uint8Array): Command {
   return { kind: 'expire', time, items };
 }
 
-/** The format of this code. */
 export const FORMAT: Format = { level: COMMAND_LEVEL, automaticLevel: BASE_LEVEL, decode: decodeCommand };
 
 /** The level that every member must know to apply a batch. */

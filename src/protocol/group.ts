@@ -1,4 +1,7 @@
-/** What tells a Raft group from another of the same name: one that was founded separately, or left behind by a recovery. */
+/**
+ * Distinguishes Raft groups of the same name: one that was bootstrapped separately, or left behind by a recovery. Their
+ * replicas must ignore each other, because their logs can differ at the same term and index.
+ */
 
 /** The last time that a group was rebuilt from one replica. */
 export interface Recovery {
@@ -15,7 +18,7 @@ export interface Group {
   /** Unknown to replicas that joined under an earlier release, and to those that they let in. */
   id?: string | undefined;
   recovery?: Recovery | undefined;
-  /** Founded for a rebuild from a backup: it serves no objects until it has settings. */
+  /** Bootstrapped for a rebuild from a backup: it serves no objects until it has settings. */
   rebuilt?: true;
 }
 
@@ -33,12 +36,12 @@ export const epochOf = (group: Group | undefined): number => group?.recovery?.ep
 export const tagOf = (group: Group | undefined): GroupTag | undefined =>
   group && { id: group.id, epoch: epochOf(group) };
 
-/** Every first member has agreed to the same tokens, also in a group that an earlier release founded. */
+/** Every first member has agreed to the same tokens, also in a group that an earlier release bootstrapped. */
 export const bootstrappedGroup = (founders: Record<number, string>): Group => ({
   id: Object.values(founders)[0]!.replace(/\W/g, '').slice(0, ID_LENGTH),
 });
 
-/** False for groups that were founded separately. */
+/** False for groups that were bootstrapped separately. */
 export const isRelated = (a: { id?: string | undefined } | undefined, b: typeof a): boolean =>
   a?.id === undefined || b?.id === undefined || a.id === b.id;
 

@@ -1,4 +1,4 @@
-/** How an empty object becomes a replica: rare, hence JSON. */
+/** The messages that turn an empty object into a replica. They are rare, so they use JSON. */
 import { parseJsonBytes } from '../util/json-bytes.ts';
 import type { Group } from './group.ts';
 
@@ -17,7 +17,7 @@ export interface Forwarding {
   group?: Group | undefined;
 }
 
-/** What a refusal says of the group's voters, if anything. */
+/** The voters that a rejection names, if any. */
 export function forwardingIn({ status, payload }: { status: string; payload: Uint8Array }): Forwarding | undefined {
   return status === 'ok' || payload.length === 0 ? undefined : parseJsonBytes<Forwarding>(payload);
 }
@@ -32,12 +32,14 @@ export interface Tombstone {
   forwarding?: Forwarding;
 }
 
-/** What the identity row of a replica's disk says. */
+/** The identity row of a replica's disk. */
 export interface Identity {
   tenant: string;
   shard: string;
   id: number;
-  /** Random, made with the row: it tells this disk from any other that the id may have had. */
+  /**
+   * Random. It distinguishes this disk from any other that the id has had, so a lost disk's votes are not cast again.
+   */
   token: string;
   state: JoinState;
   /** The tokens of all first members by id, once this one has agreed to them. Absent on a replica that joined later. */
@@ -71,5 +73,5 @@ export type JoinRequest = Named &
 /** Deletes a replica's data for good, in any state. The response is its {@link Tombstone}. */
 export type PurgeRequest = Named & Tombstone;
 
-/** What the disk says afterwards; null: still empty. */
+/** The identity after the step; null if the disk is still empty. */
 export type JoinResponse = Identity | null;

@@ -1,6 +1,6 @@
 /**
- * What the Worker may ask of a shard. The implementation (`client.ts`) talks to the Durable Objects; tests use the
- * in-memory twin in `test/support/memory-keyspace.ts`.
+ * The Worker's interface to storage. `src/keyspace/client/client.ts` implements it over the Durable Objects, and
+ * `test/support/memory-keyspace.ts` in memory.
  */
 import type { LOOPS } from './control-loops.ts';
 
@@ -104,23 +104,21 @@ export type ProposeResult<Failed = Condition> =
    * its key now. With `aborted` it was not evaluated: the batch failed together with another request's.
    */
   | { ok: false; failed: Failed; current: StoredRecord | undefined; policyRevision: Revision; aborted?: true }
-  /** The batch was decided under an older policy revision than is in force: decide anew. Nothing was written. */
+  /** The batch was decided under an older policy revision than is in force: retry. Nothing was written. */
   | { ok: false; policyMoved: true; policyRevision: Revision };
 
 /**
  * How fresh a read must be.
- * `linearizable`: ReadIndex, confirmed by a quorum round that began after the read arrived.
- * `any`: whatever the nearest replica has applied (resourceVersion=0).
- * `leader`: what the leader has applied, unconfirmed: only for values whose use is guarded by a condition.
- * `turn`: as `leader`, but reads of the first key for a change are let through one after another, each once the one before
- * has proposed or read again (at most 1 s; advisory).
- * `cached`: what this isolate saw last of the record will do: only for decisions that commit on condition that it is
- * still the present one, and that are confirmed where they write nothing. A nearby follower's record will do too, and with
- * `unlessNearby` a nearby replica is preferred to the cache.
- * `notOlderThan`: some state at or after that revision; throws {@link FutureRevisionError} after 3 s.
- * `exact`: the state at exactly that revision (lists only); throws {@link CompactedError} when history is gone.
- * `nearby`: the revision is known to be committed and the request is authorized, so the nearest replica may serve it. With
- * `leader`: a nearby follower may serve it, and the result then says so.
+ * - `linearizable`: ReadIndex, confirmed by a quorum round that began after the read arrived.
+ * - `any`: whatever the nearest replica has applied (resourceVersion=0).
+ * - `leader`: what the leader has applied, unconfirmed. Only for values whose use is guarded by a condition.
+ * - `lock`: as `leader`, and takes an advisory lock on the first key until the next proposal or read, for at most 1 s.
+ * - `cached`: the isolate's cached record or a nearby follower's will do. The caller must commit on condition that it
+ *   is current, or confirm it if it writes nothing. `unlessNearby` prefers a nearby replica to the cache.
+ * - `notOlderThan`: some state at or after that revision; throws {@link FutureRevisionError} after 3 s.
+ * - `exact`: the state at exactly that revision (lists only); throws {@link CompactedError} when history is gone.
+ * - `nearby`: the revision is known to be committed and the request is authorized, so the nearest replica may serve it.
+ *   With `leader`, a nearby follower may serve it, and the result then says so.
  */
 export type Consistency =
   | { type: 'linearizable' }
@@ -152,16 +150,12 @@ export interface GetResult {
   nearby?: true;
 }
 
-/** What has become of the policy since a revision. */
 export interface PolicyChanges {
-  /** All changes up to this policy revision are told. */
+  /** The result includes all changes up to this policy revision. */
   revision: Revision;
   /** Whether there are later ones already. */
   more: boolean;
-  /**
-   * The records that changed, by key, as they are now: undefined where there is none any more. Left out where the replica
-   * does not remember as much.
-   */
+  /** The current records of the changed keys, undefined if deleted. Absent if the replica lacks that history. */
   changed?: ReadonlyMap<string, StoredRecord | undefined>;
 }
 
@@ -187,11 +181,11 @@ export interface ListRequest {
   selector?: Selector;
   /** Only records that carry this index term. */
   term?: string;
-  /** Only keys and mod revisions are told; everything else of the records is empty. */
+  /** Only keys and mod revisions are returned; the rest of each record is empty. */
   keysOnly?: boolean;
   /** With `keysOnly`: records keep their tag. Older replicas ignore it. */
   withTags?: boolean;
-  /** Who asks has this page as of that revision: where it is the same still, only that is told. Not with `exact`. */
+  /** The caller has cached this page at that revision, and accepts `unchanged` in its place. Not with `exact`. */
   known?: Revision;
   /** Identifies a long read with `exact`, whose revision is not compacted until its last page. Older replicas ignore it. */
   pin?: number;
@@ -218,14 +212,14 @@ export interface ListPage {
   unchanged?: true;
   /** Present if `records` has only those that changed `since`: the changed keys that are deleted or do not match. */
   removed?: string[];
-  /** Answers already made of this page, by form; there where other requests may have got the same page. */
+  /** This page's encoded responses, by format. Present if other requests may share the page. */
   answers?: Map<string, EncodedResponse>;
 }
 
-/** The bytes of an answer, and their gzip once somebody wanted that. */
+/** A response body, and its gzip once a client has asked for that. */
 export interface EncodedResponse {
   body: Uint8Array;
-  /** The second, since 1970, for which it was made, where it tells ages. */
+  /** For a body that shows ages: the Unix second for which it was made. */
   second?: number;
   gzip?: Uint8Array;
 }
@@ -261,8 +255,8 @@ export interface WatchStream {
   /** The next events in order, at least one; `undefined` once closed. Taking them gives credit back to the replica. */
   next(): Promise<WatchEvent[] | undefined>;
   /**
-   * Where many streams get the same events, has `take` look at them first, in whatever request they come: the reader is not
-   * woken for what it takes. Called only while the reader waits in {@link next}, so that the order stays.
+   * Offers widely shared events to `take` in the request that received them, without waking the reader for those it
+   * takes. `take` is called only while the reader waits in {@link next}, which preserves the order.
    */
   offer?(take: (events: WatchEvent[]) => boolean): void;
   /** Asks for a `progress` event: it comes through {@link next} once the stream has everything. */
@@ -342,7 +336,7 @@ export const POLICY_PREFIXES = [
   SETTINGS_PREFIX,
 ] as const;
 
-/** The record that says, in a shard without policy, from which policy revision of `main` on decisions are taken. */
+/** In a shard beside `main`, the record of the oldest policy revision of `main` under which writes are accepted. */
 export const POLICY_FLOOR_KEY = '/shard/policy-floor';
 
 /** Whether a put or delete of a key moves its shard's policy revision. */
@@ -372,7 +366,7 @@ export class FutureRevisionError extends Error {
 /** The proposal may or may not have been committed: 500 or 504 without Retry-After. */
 export class OutcomeUnknownError extends Error {}
 
-/** No quorum or no replica answered a read, or a proposal that was certainly not made. */
+/** No replica or quorum served a read, or a proposal that was certainly not made. */
 export class UnavailableError extends Error {}
 
 export const isUnreachable = (error: unknown): boolean =>
@@ -419,7 +413,7 @@ export class StorageLostError extends UnavailableError {
   }
 }
 
-/** The request is larger than the keyspace takes (a value over 3 MiB): 413 or 500. */
+/** The request is larger than the keyspace accepts (a value over 3 MiB): 413 or 500. */
 export class TooLargeError extends Error {}
 
 /** Queues are full; certainly not proposed: 429 with Retry-After. */

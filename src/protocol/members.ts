@@ -3,15 +3,15 @@ import type { Group } from './group.ts';
 import type { Layout } from './layout.ts';
 
 /**
- * - `show`: what the replica knows; any replica answers.
- * - `add`: makes a replica that has never been a member one without a vote.
- * - `replace`: gives that one the vote of `old`, which leaves the group, once it has caught up.
- * - `remove`: takes one without a vote out of the group.
+ * - `show`: what the replica knows; any replica serves it.
+ * - `add`: adds a replica that has never been a member as a learner.
+ * - `replace`: gives that learner the vote of `old`, which leaves the group, once it has caught up.
+ * - `remove`: removes a learner.
  * - `reconfigure`: makes exactly these members the voters, once they have caught up. A leader that leaves hands over first.
  * - `transfer`: hands leadership to a voter.
  *
- * All but `show` are for the leader, and do nothing when what they ask for is so already. A leader refuses one that it
- * cannot carry out yet as `unavailable`: to be asked again.
+ * All but `show` are for the leader, and are idempotent. A leader rejects one that it
+ * cannot carry out yet as `unavailable`, and the caller retries.
  */
 export type MembersRequest = MembersAction & {
   /** The number of the run that asks. The leader rejects it once a later run has written to this group. */

@@ -1,6 +1,6 @@
 /**
- * Requests of the Worker to a replica and their answers, as bodies of `fetch` calls to
- * `http://replica/TENANT/SHARD/ID/OPERATION`. Every answer begins with a status and the leader that the replica knows.
+ * The codecs of reads and proposals (see `operations.ts`). Every response begins with a status and the leader that the
+ * replica knows. Consecutive releases call each other, so new fields go at the end and are optional.
  */
 
 import { Reader, Writer } from './bytes.ts';
@@ -24,7 +24,7 @@ import { readSelector, writeSelector } from './selectors.ts';
 const CONSISTENCIES = ['linearizable', 'any', 'leader', 'notOlderThan', 'exact', 'lock'] as const;
 
 /**
- * Why a replica could not answer. `notLeader`, `unavailable` and `overloaded` say that nothing was proposed;
+ * Why a replica rejected a call. `notLeader`, `unavailable` and `overloaded` say that nothing was proposed;
  * `unknown` that a proposal may still commit; `notReplica` that the object has no identity and wrote nothing.
  */
 export const STATUSES = [
@@ -49,7 +49,7 @@ export const STATUSES = [
 ] as const;
 export type Status = (typeof STATUSES)[number];
 
-/** An answer's head; `payload` is for the decoder of the operation, or after a failure an optional `Forwarding`. */
+/** A response's head. `payload` is for the decoder of the operation, or after a failure an optional `Forwarding`. */
 export interface ReplicaResponse {
   status: Status;
   /** 0: none known. */
@@ -62,17 +62,16 @@ export interface ReplicaResponse {
 /** A whole response of one kind. The member exists only for the type checker. */
 export type Encoded<Kind extends 'get' | 'list' | 'policy'> = Uint8Array & { readonly kind?: Kind };
 
-/** Begins an answer that an operation's encoder goes on with. */
+/** Writes the head of a successful response. The operation's encoder adds the payload. */
 export function responseWriter(leader: number, capacity = 256): Writer {
   return new Writer(capacity).u8(0).varint(leader);
 }
 
-/** Encodes a failure. */
 export function encodeFailure(status: Exclude<Status, 'ok'>, leader: number, revision: Revision = 0): Uint8Array {
   return new Writer(16).u8(STATUSES.indexOf(status)).varint(leader).f64(revision).finish();
 }
 
-/** Reads the head of an answer. Throws RangeError on malformed input. */
+/** Reads the head of a response. Throws RangeError on malformed input. */
 export function decodeResponse(bytes: Uint8Array): ReplicaResponse {
   const reader = new Reader(bytes);
   const status = STATUSES[reader.u8()];
@@ -82,13 +81,11 @@ export function decodeResponse(bytes: Uint8Array): ReplicaResponse {
   return { status, leader, revision: reader.f64(), payload: reader.rest() };
 }
 
-/** Writes how fresh a read must be. */
 export function writeConsistency(writer: Writer, consistency: Consistency): void {
   writer.u8(CONSISTENCIES.indexOf(consistency.type));
   if ('revision' in consistency) writer.f64(consistency.revision);
 }
 
-/** Reads what {@link writeConsistency} wrote. */
 export function readConsistency(reader: Reader): Consistency {
   const type = CONSISTENCIES[reader.u8()];
   if (type === undefined) throw new RangeError('unknown consistency');
@@ -98,11 +95,10 @@ export function readConsistency(reader: Reader): Consistency {
 export interface GetRequest {
   consistency: Consistency;
   keys: string[];
-  /** Larger records are refused as `tooLarge`, with their size in place of a revision. Older replicas ignore it. */
+  /** Larger records are rejected as `tooLarge`, with their size in place of a revision. Older replicas ignore it. */
   maxBytes?: number | undefined;
 }
 
-/** Encodes a point read. */
 export function encodeGet(request: GetRequest): Uint8Array {
   const writer = new Writer(128);
   writeConsistency(writer, request.consistency);
@@ -111,7 +107,6 @@ export function encodeGet(request: GetRequest): Uint8Array {
   return writer.finish();
 }
 
-/** Decodes a point read. */
 export function decodeGet(bytes: Uint8Array): GetRequest {
   const reader = new Reader(bytes);
   return {
@@ -121,7 +116,7 @@ export function decodeGet(bytes: Uint8Array): GetRequest {
   };
 }
 
-/** Encodes the answer to a point read; records in stored form, in the order of the keys. */
+/** `records` are in stored form, in the order of the keys. */
 export function encodeGetResponse(
   leader: number,
   revision: Revision,
@@ -133,7 +128,6 @@ export function encodeGetResponse(
   return writer.finish();
 }
 
-/** Decodes the answer to a point read. */
 export function decodeGetResponse(payload: Uint8Array): GetResult {
   const reader = new Reader(payload);
   const revision = reader.f64();
@@ -143,7 +137,6 @@ export function decodeGetResponse(payload: Uint8Array): GetResult {
 
 const [RESUMABLE, WITH_TAGS, SINCE] = [1, 2, 4];
 
-/** Encodes a list. */
 export function encodeList(request: ListRequest): Uint8Array {
   const writer = new Writer(256);
   writeConsistency(writer, request.consistency);
@@ -179,7 +172,6 @@ export interface ListQuery {
   since?: Since | undefined;
 }
 
-/** Decodes a list. */
 export function decodeList(bytes: Uint8Array): ListQuery {
   const reader = new Reader(bytes);
   const query = {
@@ -214,7 +206,7 @@ export function encodeChangesResponse(
   return writer.strings(removed).finish();
 }
 
-/** Encodes a page; records in stored form. Undefined: it is the one that was known. */
+/** The records are in stored form. An undefined `page` means that the caller's `known` page is unchanged. */
 export function encodeListResponse(
   leader: number,
   revision: Revision,
@@ -239,7 +231,6 @@ export interface ListResponse extends ListPage {
   resumeAfter?: string;
 }
 
-/** Decodes a page. */
 export function decodeListResponse(payload: Uint8Array): ListResponse {
   const reader = new Reader(payload);
   const revision = reader.f64();
@@ -264,7 +255,6 @@ export interface PolicyPage extends Pick<PolicyChanges, 'revision' | 'more'> {
   changed: ReadonlyMap<string, Uint8Array | undefined> | undefined;
 }
 
-/** Encodes changes of policy. */
 export function encodePolicyResponse(leader: number, { revision, more, changed }: PolicyPage): Encoded<'policy'> {
   const records = [...(changed?.values() ?? [])];
   const writer = responseWriter(leader, sizeOf(records))
@@ -276,17 +266,16 @@ export function encodePolicyResponse(leader: number, { revision, more, changed }
   return writer.finish();
 }
 
-/** Decodes changes of policy. */
 export function decodePolicyResponse(payload: Uint8Array): PolicyChanges {
   const reader = new Reader(payload);
-  const told = { revision: reader.f64(), more: reader.u8() === 1 };
-  if (reader.u8() === 0) return told;
-  return { ...told, changed: new Map(reader.strings().map((key) => [key, readOptional(reader)])) };
+  const head = { revision: reader.f64(), more: reader.u8() === 1 };
+  if (reader.u8() === 0) return head;
+  return { ...head, changed: new Map(reader.strings().map((key) => [key, readOptional(reader)])) };
 }
 
 const OUTCOMES = ['done', 'failed', 'policyMoved', 'expired'] as const;
 
-/** What became of a proposal, with records in stored form. */
+/** The records are in stored form. */
 export type ProposalOutcome =
   | { type: 'done'; revisions: Revision[]; previous: (Uint8Array | undefined)[] }
   | { type: 'failed'; failed: number; current: Uint8Array | undefined }
@@ -329,7 +318,6 @@ export function decodeProposeResponse(payload: Uint8Array): ProposeResult<number
 
 export type WorkRow = { id: number; loop: WorkItem['loop']; item: string };
 
-/** Encodes outbox rows. */
 export function encodeWorkResponse(
   leader: number,
   { rows, revision }: { rows: readonly WorkRow[]; revision: Revision },
@@ -339,7 +327,7 @@ export function encodeWorkResponse(
   return writer.f64(revision).finish();
 }
 
-/** Decodes outbox rows. Earlier releases send no revision. */
+/** Earlier releases send no revision. */
 export function decodeWorkResponse(payload: Uint8Array): { rows: WorkRow[]; revision: Revision | undefined } {
   const reader = new Reader(payload);
   const rows = repeat(reader, () => {

@@ -1,6 +1,6 @@
 /**
  * A cluster that is created while one of its replicas is unreachable starts with the others, and adds the rest later.
- * `system` cannot move, so it needs all its replicas, and `gunwale deploy` founds it at once.
+ * `system` cannot move, so it needs all its replicas, and `gunwale deploy` bootstraps it at once.
  */
 
 import type { Bindings } from '../../protocol/bindings.ts';
@@ -22,8 +22,8 @@ const firstIdentities = (env: Bindings, ref: ShardRef): Promise<(JoinResponse | 
   readIdentities(env, { ...ref, members: firstMembers(ref.placement) });
 
 /**
- * For a cluster that has never served. An earlier attempt's choice stands. Any two choices are majorities, and the replica
- * that they share agrees to only one.
+ * Chooses the first members of a cluster that has never served. An earlier attempt's choice stands. Any two choices are
+ * majorities, and the replica that they share agrees to only one, so two groups cannot form.
  */
 export async function withFounders<T extends ShardRef>(env: Bindings, ref: T): Promise<T> {
   if (ref.members.length < 3 || (env.REPLICA ?? env.REPLICA_PROCESS_1) === undefined) return ref;

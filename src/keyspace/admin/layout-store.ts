@@ -6,7 +6,7 @@ import type { Location } from '../../protocol/placement.ts';
 
 export const putLayout = (layout: Layout): Operation => putJson(LAYOUT_KEY, layout);
 
-/** Reads and changes the {@link Layout} record of one shard. */
+/** One shard's {@link Layout} record. Writes are conditional on its revision, so concurrent changes are not lost. */
 export class LayoutStore {
   readonly #shard: Keyspace;
 

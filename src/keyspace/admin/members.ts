@@ -7,8 +7,7 @@ import type { RunFence } from '../layers/fence.ts';
 import { joinStep } from '../routing/join.ts';
 import { measureRoundTrip } from '../routing/nearest.ts';
 import { purgeFormerMembers } from '../routing/purge.ts';
-import type { Route } from '../routing/route.ts';
-import { askMembers, locationIn } from '../routing/route.ts';
+import { askMembers, locationIn, type Route } from '../routing/route.ts';
 import { findGroup } from '../routing/search.ts';
 import { followTombstone } from '../routing/tombstone.ts';
 import type { Dependencies } from '../shared/dependencies.ts';
@@ -21,13 +20,12 @@ const POLL_MS = 100;
 const isForwarded = (id: number, members: Members | undefined): boolean =>
   members !== undefined && members.leader !== id && members.behind.length > 0;
 
-/** The change that was asked for makes no sense for the group. */
+/** The requested change does not fit the group's membership. */
 export class MembershipError extends Error {}
 
-/** How far a replacement has come. */
 export interface Replacement {
   done: boolean;
-  /** The replica that takes the place. */
+  /** The new replica. */
   id: number;
   /** What is being waited for. */
   phase: string;
@@ -49,7 +47,10 @@ export interface ReplicaLocations {
   jurisdiction?: string;
 }
 
-/** Changes of the members of one shard, while it serves. Every step may be repeated, by anyone. */
+/**
+ * Changes a serving shard's members. Each step follows from the current membership, so any caller can repeat or resume
+ * it.
+ */
 export class ShardMembers {
   readonly #route: Route;
   readonly #deps: Dependencies;
@@ -67,7 +68,7 @@ export class ShardMembers {
     this.#deps = deps;
   }
 
-  /** The members by the leader's word. Throws UnavailableError when there is none. */
+  /** The members as the leader reports them. Throws UnavailableError without a leader. */
   show(deadline: number): Promise<Members> {
     return this.#leader({ action: 'show' }, deadline);
   }
@@ -112,10 +113,9 @@ export class ShardMembers {
   }
 
   /**
-   * Replaces a member that is gone for good, or is to go, by a new replica with an id that was never used: joins it as
-   * one without a vote, waits until it has caught up, and gives it the vote of the old one. Goes on until done or until
-   * the deadline; then it is to be called again, and goes on where it stopped. Throws MembershipError for an id that was
-   * never a member, UnavailableError when the group has no leader.
+   * Replaces a member: adds a learner with an unused id, waits until it has caught up, and gives it the old member's
+   * vote. If it is not done by the deadline, call it again. Throws MembershipError for an id that was never a voter,
+   * and UnavailableError without a leader.
    */
   async replace(old: number, deadline: number): Promise<Replacement> {
     for (;;) {
@@ -136,7 +136,7 @@ export class ShardMembers {
     if (!voters.includes(old)) {
       if (old > highestId || learners.includes(old)) throw new MembershipError(`replica ${old} was never a voter`);
       const id = newest(voters);
-      // The others must know of the change before the old one may go: else they could not elect a leader without it.
+      // The others must know of the change before the old one is purged, or they could not elect a leader.
       if (id > 0 && !(await this.ask({ action: 'replace', id, old })))
         return { done: false, id, phase: 'changing', members };
       // The old one may be gone for good, or run the first release. The next change of members tries again.
@@ -174,7 +174,7 @@ export class ShardMembers {
     return layout.locations[id] === location;
   }
 
-  /** The new one gets its identity first and becomes a member; {@link start} lets it take part. False if the id is taken. */
+  /** Prepares the object and adds it as a learner, which {@link start} activates. False if the id is taken. */
   async #join(id: number, { group }: Members, deadline: number): Promise<boolean> {
     const prepared = await this.#joinStep(id, 'prepare').catch(() => undefined);
     if (prepared === undefined || prepared === null) return true;
@@ -187,10 +187,7 @@ export class ShardMembers {
     return true;
   }
 
-  /**
-   * Lets a member that was prepared take part; `starting` as long as it cannot be reached, `lost` when its disk is
-   * lost or belongs to another group: it can never take part then.
-   */
+  /** Starts a prepared member. `starting`: it is unreachable. `lost`: its disk is lost or belongs to another group. */
   async start(id: number, { group }: Members): Promise<'started' | 'starting' | 'lost'> {
     try {
       const identity = await this.#joinStep(id, 'peek');
@@ -225,7 +222,7 @@ export class ShardMembers {
     return joinStep(this.#route.link(id), request);
   }
 
-  /** Whether the leader has done what was asked. */
+  /** Sends one request, and returns whether the leader has carried it out. */
   async ask(request: MembersRequest): Promise<boolean> {
     const response = await this.#send(this.#relay || this.#route.memory.leader, request);
     if (response?.status === 'malformed') throw new MembershipError('the group does not fit this change');
@@ -238,7 +235,7 @@ export class ShardMembers {
     return askMembers(this.#route, id, sent, undefined, id === this.#suspect ? 0 : this.#suspect);
   }
 
-  /** Asks until the leader answers. */
+  /** Retries until the leader responds or the deadline passes. */
   async #leader(request: MembersRequest, deadline: number): Promise<Members> {
     const { memory } = this.#route;
     // A replica that has not heard of its removal knows no leader, but it may know voters that do.

@@ -1,5 +1,3 @@
-/** Rebuilds a group that has lost its quorum from its most advanced replica. Every step may be repeated. */
-
 import { epochOf } from '../../protocol/group.ts';
 import type { JoinResponse } from '../../protocol/join.ts';
 import { UnavailableError } from '../../protocol/keyspace.ts';
@@ -51,6 +49,10 @@ type Survivor = ReplicaState & { standing: Standing };
 const byProgress = ({ standing: a }: Survivor, { standing: b }: Survivor): number =>
   epochOf(b.group) - epochOf(a.group) || b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex || b.applied - a.applied;
 
+/**
+ * Rebuilds a group that has lost its quorum from its most advanced replica. The new epoch fences all other replicas, so
+ * one that returns cannot form a second group. Every step may be repeated.
+ */
 export class ShardRecovery {
   readonly #route: Route;
   readonly #deps: Dependencies;

@@ -12,7 +12,7 @@ import { LayoutStore } from './layout-store.ts';
 
 export type SideRef = ShardRef & { shard: string };
 
-/** What is at a group's first ids. One of a purged group may be left, if that purge failed. */
+/** The state of the objects at a group's first ids. A failed purge may have left one behind. */
 export interface Sighting {
   state: 'unused' | 'used' | 'purged';
   unreachable: number[];
@@ -20,7 +20,7 @@ export interface Sighting {
 
 export interface SideGroups {
   look(ref: SideRef): Promise<Sighting>;
-  /** Returns the founders, which are a majority of the members. Idempotent. */
+  /** Bootstraps the group. Returns its first members, which are a majority of `ref.members`. Idempotent. */
   found(ref: SideRef): Promise<readonly number[]>;
   purge(ref: SideRef, lost: readonly number[]): Promise<unknown>;
 }

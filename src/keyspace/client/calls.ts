@@ -1,5 +1,3 @@
-/** One call to a shard: finds the replica to ask, and retries what may be retried. */
-
 import {
   CompactedError,
   FutureRevisionError,
@@ -58,13 +56,13 @@ type Sent<Result> = Omit<Call<never, Result>, 'request'> & { body: Uint8Array };
 interface Attempts {
   first: number;
   attemptMs: number;
-  /** Whether an attempt without an answer may have had an effect. */
+  /** Whether an attempt without a response may have had an effect. */
   writes: boolean;
   /** Whether any replica can serve it without the leader. */
   relaxed?: boolean;
 }
 
-/** Where one call stands between its attempts. */
+/** The state of one call between its attempts. */
 interface Progress {
   target: number;
   suspect: number;
@@ -80,6 +78,11 @@ interface Progress {
   leaderRejects?: boolean;
 }
 
+/**
+ * Sends a call to one replica after another until one serves it. Every attempt sends the same bytes, so replicas
+ * deduplicate a proposal by its id. Once an attempt may have written, every error becomes OutcomeUnknownError, because
+ * clients take any other error to mean that nothing was written.
+ */
 export class Calls {
   readonly #route: Route;
   readonly #deps: Dependencies;
@@ -113,7 +116,6 @@ export class Calls {
       if (call.writes) this.#route.memory.contact.confirm();
       return { result: served.result(), mayBeDone: progress.mayBeDone };
     } catch (cause) {
-      // Every other error promises that nothing was written, and clients repeat the request on that promise.
       if (!progress.mayBeDone) throw cause;
       throw new OutcomeUnknownError(`the write may have happened: ${(cause as Error).message}`, { cause });
     }
@@ -127,25 +129,25 @@ export class Calls {
       if (progress.overloaded.includes(progress.target)) throw overloadError();
       const timeout = Math.max(MIN_ATTEMPT_MS, Math.min(call.attemptMs * timeoutScale, deadline - now()));
       const over = now() + timeout;
-      const answer = await this.#attempt(call, progress, timeout);
-      // While this process stood still nobody could have answered: that time does not count.
+      const response = await this.#attempt(call, progress, timeout);
+      // No response could be read while this process was stalled, so that time does not count.
       deadline += Math.max(0, now() - over);
-      if (answer?.status === 'ok') return answer;
+      if (response?.status === 'ok') return response;
       // A leader with older code cannot check preconditions.
-      if (answer?.status === 'malformed' && call.operation.name === OPERATIONS.proposeIf.name)
+      if (response?.status === 'malformed' && call.operation.name === OPERATIONS.proposeIf.name)
         throw new PreconditionError(0);
-      if (answer !== undefined) throwFinal(answer);
-      // It holds for every replica.
+      if (response !== undefined) throwFinal(response);
+      // A spending limit holds for every replica.
       if (noteSpendingLimit(progress.fault)) throw progress.fault;
       if (now() >= deadline && progress.failures + 1 >= MIN_ATTEMPTS) break;
       const before = progress.target;
-      if (!progress.repeat) await this.#next(progress, answer);
+      if (!progress.repeat) await this.#next(progress, response);
       const redirected =
-        answer?.status === 'notLeader' && progress.target === answer.leader && progress.target !== before;
+        response?.status === 'notLeader' && progress.target === response.leader && progress.target !== before;
       if (!redirected || progress.failures > 3) await this.#backOff(progress.failures);
       progress.failures++;
     }
-    // Some writes need every member, and an interrupted founding may have left one that nobody has started.
+    // Some writes need every member, and an interrupted bootstrap may have left one that nobody has started.
     if (call.writes && progress.leaderRejects) await this.#route.join();
     throw (
       lossOf(this.#route, now()) ??
@@ -154,7 +156,7 @@ export class Calls {
     );
   }
 
-  /** One attempt; undefined when there was no answer of a replica. */
+  /** Undefined if the replica did not respond. */
   async #attempt<Result>(
     call: Sent<Result>,
     progress: Progress,
@@ -163,18 +165,18 @@ export class Calls {
     const { operation, body, race } = call;
     progress.repeat = false;
     try {
-      const response = impatientLink(this.#route, progress.target)
+      const pending = impatientLink(this.#route, progress.target)
         .call(withSuspect(operation.name, progress.suspect), body, timeout)
         .then((bytes) => responseTo(operation, bytes));
-      const answer = await (progress.failures === 0 && race ? race(response) : response);
-      if (answer.leader !== 0 && answer.leader !== progress.suspect) this.#route.memory.leader = answer.leader;
-      if (progress.suspect !== 0 && this.#route.multiRegion) this.#noteRelay(progress, answer);
-      progress.fault = faultIn(answer, progress.target) ?? progress.fault;
-      progress.leaderRejects ||= answer.status === 'unavailable' && answer.leader === progress.target;
-      if (answer.status === 'unknown') progress.mayBeDone ||= call.writes;
-      if (answer.status === 'unsupportedVersion')
-        this.#log(progress, new Error(`the replica reads protocol versions up to ${answer.revision}`));
-      return answer;
+      const response = await (progress.failures === 0 && race ? race(pending) : pending);
+      if (response.leader !== 0 && response.leader !== progress.suspect) this.#route.memory.leader = response.leader;
+      if (progress.suspect !== 0 && this.#route.multiRegion) this.#noteRelay(progress, response);
+      progress.fault = faultIn(response, progress.target) ?? progress.fault;
+      progress.leaderRejects ||= response.status === 'unavailable' && response.leader === progress.target;
+      if (response.status === 'unknown') progress.mayBeDone ||= call.writes;
+      if (response.status === 'unsupportedVersion')
+        this.#log(progress, new Error(`the replica reads protocol versions up to ${response.revision}`));
+      return response;
     } catch (error) {
       this.#failed(call, progress, error);
       return undefined;
@@ -210,21 +212,21 @@ export class Calls {
     logPlatformError(`call to replica ${this.#route.shard}/${target}`, error);
   }
 
-  /** Chooses the next replica to ask: the leader that the answer names, else the one after the last. */
-  async #next(progress: Progress, answer: ReplicaResponse | undefined): Promise<void> {
+  /** Chooses the next target: the leader that the response names, or else the next member. */
+  async #next(progress: Progress, response: ReplicaResponse | undefined): Promise<void> {
     const now = this.#deps.now();
-    if (answer !== undefined && followTombstone(this.#route, answer)) {
+    if (response !== undefined && followTombstone(this.#route, response)) {
       progress.target = this.leader();
       return;
     }
-    if (answer?.status === 'notReplica') {
+    if (response?.status === 'notReplica') {
       if (await findGroup(this.#route, now)) return;
       this.#route.failed(progress.target, now);
     }
-    if (answer === undefined || answer.status === 'notReplica') await this.#route.learn(now);
+    if (response === undefined || response.status === 'notReplica') await this.#route.learn(now);
     const { members } = this.#route;
-    const named = answer?.leader ?? 0;
-    if (answer !== undefined && named === 0) progress.leaderless = progress.target;
+    const named = response?.leader ?? 0;
+    if (response !== undefined && named === 0) progress.leaderless = progress.target;
     // A quiescent follower goes on naming a leader that has stepped down or lost its storage.
     if (named === progress.leaderless && named !== progress.target && named !== progress.suspect) {
       progress.suspect = named;
@@ -245,13 +247,13 @@ export class Calls {
   }
 }
 
-/** Throws for answers that no other replica would better. */
-function throwFinal(answer: ReplicaResponse): void {
-  const final = FINAL[answer.status];
-  if (final !== undefined) throw final(answer);
+/** Throws for a rejection that a retry would not change. */
+function throwFinal(response: ReplicaResponse): void {
+  const final = FINAL[response.status];
+  if (final !== undefined) throw final(response);
 }
 
-const FINAL: Partial<Record<Status, (answer: ReplicaResponse) => Error>> = {
+const FINAL: Partial<Record<Status, (response: ReplicaResponse) => Error>> = {
   compacted: ({ revision }) => new CompactedError(revision),
   future: ({ revision }) => new FutureRevisionError(revision, revision),
   tooLarge: ({ revision: bytes }) =>

@@ -1,5 +1,3 @@
-/** The Worker's side of a shard: encodes its operations, and turns responses into results. */
-
 import { encodeProposal, proposalId } from '../../protocol/commands.ts';
 import {
   type Batch,
@@ -34,11 +32,14 @@ import { ATTEMPT_MS, Calls } from './calls.ts';
 import { NearbyReader } from './nearby-reader.ts';
 import { openWatch } from './watch.ts';
 
-/** One attempt of a read that waits at the replica. */
+/** The timeout of one attempt of a read that waits at the replica. */
 const WAITING_ATTEMPT_MS = 4_000;
 const NO_PROPOSAL = new Uint8Array();
 
-/** The keyspace behind a route. */
+/**
+ * The lowest layer: encodes calls to one shard and decodes the responses. It records the highest revision that the
+ * isolate has seen and makes relaxed reads wait for it, so a lagging replica cannot hide the isolate's own writes.
+ */
 export class Client implements Store {
   readonly #route: Route;
   readonly #deps: Dependencies;
@@ -101,7 +102,7 @@ export class Client implements Store {
         this.#seen({ revision: revision || 0, policyRevision: result.policyRevision });
         return 'failed' in result ? { ...result, failed: batch.conditions[result.failed]! } : result;
       }
-      // The log's clock is far from ours. A first attempt was certainly not applied; what came before a repeated one is open.
+      // The id has expired by the log's clock. A new id is safe only if no earlier attempt can have been applied.
       memory.ahead = result.expired - now();
       if (mayBeDone) throw new OutcomeUnknownError('the write may have happened');
       if (tries > 1) throw new UnavailableError('the clock of the shard moves');

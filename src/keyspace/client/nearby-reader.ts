@@ -6,15 +6,17 @@ import type { Route } from '../routing/route.ts';
 
 const MAX_LOCKS = 256;
 
-/** Undefined, at once or later, if the read goes the usual way. */
+/** Undefined, at once or later, if no nearby follower serves the read. */
 type Served<Result> = Promise<Result | undefined> | undefined;
 
-/** Decides which of a client's reads a nearby follower may serve. */
+/** Decides which reads a nearby follower may serve. Any other read, and any that fails there, goes the usual way. */
 export class NearbyReader {
   readonly #route: Route;
   readonly #now: () => number;
   readonly #passive: boolean;
-  /** Keys whose turn this isolate holds. A confirmed read gives it back, so that has to reach the leader. */
+  /**
+   * The keys that this isolate has locked at the leader. A linearizable read releases the lock, so it must go there.
+   */
   readonly #locks = new Set<string>();
 
   constructor(route: Route, now: () => number, passive: boolean) {
@@ -43,13 +45,13 @@ export class NearbyReader {
     return changes && (!this.#passive || changes.revision >= policySeen) ? changes : undefined;
   }
 
-  /** The leader is asked for a turn. */
+  /** Call it before a `lock` read goes to the leader. */
   noteLock(key: string): void {
     if (this.#locks.size >= MAX_LOCKS) this.#locks.clear();
     if (this.#route.multiRegion) this.#locks.add(key);
   }
 
-  /** Returns whether this isolate held a turn on one of the keys. */
+  /** Returns whether this isolate held the lock on one of the keys. */
   releaseLocks(keys: readonly string[]): boolean {
     return this.#locks.size > 0 && keys.filter((key) => this.#locks.delete(key)).length > 0;
   }

@@ -4,7 +4,7 @@ import { type Route, tryCall } from '../routing/route.ts';
 
 const CALL_MS = 1_000;
 
-/** Asks the leader of a shard for seats under an isolate's name; undefined where it cannot say. */
+/** Claims seats from a shard's leader under an isolate's name. Undefined if the leader is unknown or does not serve. */
 export async function claimSeats(
   route: Route,
   isolate: string,

@@ -1,5 +1,3 @@
-/** The Worker's end of one watch socket. */
-
 import type { Revision } from '../../protocol/keyspace.ts';
 import { decodeResponse, type ReplicaResponse, STATUSES, type Status } from '../../protocol/messages.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
@@ -11,7 +9,6 @@ import { Liveness, PING_CHECK_MS } from './watch-liveness.ts';
 const ACCEPT_MS = 1_500;
 const START_MS = 4_500;
 
-/** Why a dial failed. */
 export class DialError extends Error {
   readonly status: Status;
   readonly revision: Revision;
@@ -73,6 +70,7 @@ export async function dialWatch(
 const EARLY_WAKES = 5;
 const EARLY_WAKE_MS = 1_000;
 
+/** The Worker's end of one watch socket. It pings the replica, because a dead connection looks like a quiet watch. */
 export class WatchSocket {
   readonly #socket: WebSocket;
   readonly #liveness: Liveness;

@@ -19,17 +19,14 @@ import { Freshness } from './freshness.ts';
 import { WatchInbox } from './watch-inbox.ts';
 import { DialError, dialWatch, type SocketListener, type WatchSocket } from './watch-socket.ts';
 
-/** How long a first dial may try the replicas, and a lost watch to find another. */
+/** How long to try the replicas when opening a watch, and when resuming one. */
 const OPEN_MS = 8_000;
 const RESUME_MS = 30_000;
 const MAX_BACKOFF_MS = 1_000;
 /** Credit is given back in portions, since each costs a message. */
 const CREDIT_PORTION = WATCH_WINDOW / 5;
 
-/**
- * Opens a watch on some replica that is as fresh as asked. Throws FutureRevisionError or UnavailableError; afterwards the
- * loss of the replica is made good elsewhere without the reader's noticing.
- */
+/** Opens a watch on a replica that is fresh enough. Throws FutureRevisionError or UnavailableError. */
 export async function openWatch(
   route: Route,
   deps: Dependencies,
@@ -46,13 +43,16 @@ export async function openWatch(
   return watch;
 }
 
+/**
+ * Its cursor moves only past events that the reader has taken, so it resumes on any replica without a gap or repeat.
+ */
 class ReplicaWatch implements WatchStream, SocketListener {
   readonly #route: Route;
   readonly #deps: Dependencies;
   readonly #request: WatchRequest;
   readonly #signal: AbortSignal;
   readonly #inbox: WatchInbox;
-  /** What follows the last event that the reader was given. */
+  /** The cursor: the position after the last event that the reader took. */
   #start: WatchStart;
   #socket: WatchSocket | undefined;
   /** Bytes that the reader was given and the replica has no credit for yet. */
@@ -155,7 +155,7 @@ class ReplicaWatch implements WatchStream, SocketListener {
           if (this.#route.members !== members) order = this.#route.spread(now(), random);
         }
         const exhausted = now() >= deadline && failures > 0;
-        // Who asks for a state is told after one replica has waited for it, as with a list; who goes on may find it elsewhere.
+        // A request for the initial state fails after one replica, like a list. A resuming watch tries them all.
         const asked = this.#start.type === 'initial' ? 1 : order.length;
         if (status === 'future' && (exhausted || failures + 1 >= asked)) {
           const wanted = 'revision' in this.#start ? this.#start.revision : revision;
@@ -196,7 +196,7 @@ class ReplicaWatch implements WatchStream, SocketListener {
     if (this.#inbox.isBusy && this.#start.type === 'after' && !this.#wantsProgress) this.progress();
   }
 
-  /** Decodes a frame and moves the point from which a lost watch would go on. */
+  /** Decodes a frame and advances the cursor. */
   #read(bytes: Uint8Array): WatchEvent[] {
     const frame = decodeFrame(bytes);
     this.#owed += bytes.length;

@@ -55,45 +55,45 @@ export class AdmissionInputs {
           : inner.list(request),
       propose: async (batch, policyRevision) => {
         const result = await inner.propose(batch, policyRevision);
-        for (const one of result.ok ? batch.operations : batch.conditions) if ('key' in one) this.#forget(one.key);
+        for (const one of result.ok ? batch.operations : batch.conditions) if ('key' in one) this.#evict(one.key);
         return result;
       },
     });
   }
 
   async #get(inner: Keyspace, keys: string[], consistency: Consistency, now: number): Promise<GetResult> {
-    const known = keys.map((key) => this.#recall(key, now, RECORD_MS));
+    const known = keys.map((key) => this.#lookUp(key, now, RECORD_MS));
     if (known.every((entry) => entry !== undefined))
       return { records: known.map(({ records }) => records[0]), revision: 0, policyRevision: 0, nearby: true };
     const result = await inner.get(keys, consistency);
     for (const [i, key] of keys.entries()) {
       const record = result.records[i];
       if (record !== undefined || key.startsWith(OPTIONAL))
-        this.#keep(key, record ? [record] : [], result.revision, now);
-      else this.#forget(key);
+        this.#store(key, record ? [record] : [], result.revision, now);
+      else this.#evict(key);
     }
     return result;
   }
 
   async #list(inner: Keyspace, request: ListRequest, now: number): Promise<ListPage> {
-    const known = this.#recall(request.prefix, now, LIST_MS);
+    const known = this.#lookUp(request.prefix, now, LIST_MS);
     if (known !== undefined)
       return { records: known.records, revision: known.revision, policyRevision: 0, more: false, nearby: true };
     const page = await inner.list(request);
-    if (!page.more) this.#keep(request.prefix, page.records, page.revision, now);
+    if (!page.more) this.#store(request.prefix, page.records, page.revision, now);
     return page;
   }
 
-  #recall(key: string, now: number, lifetime: number): Entry | undefined {
+  #lookUp(key: string, now: number, lifetime: number): Entry | undefined {
     const entry = this.#entries.get(key);
     return entry !== undefined && Math.abs(now - entry.readAt) < lifetime ? entry : undefined;
   }
 
-  #keep(key: string, records: readonly StoredRecord[], revision: Revision, readAt: number): void {
+  #store(key: string, records: readonly StoredRecord[], revision: Revision, readAt: number): void {
     this.#entries.set(key, { records: records.map((record) => detached(record).record), revision, readAt });
   }
 
-  #forget(key: string): void {
+  #evict(key: string): void {
     if (!INPUT.test(key)) return;
     this.#entries.delete(key);
     this.#entries.delete(key.slice(0, key.lastIndexOf('/') + 1));

@@ -1,4 +1,6 @@
-/** A feed's recent events, for followers that were busy or join late. A cache on the memory budget. */
+/**
+ * A feed's recent events, for followers that were busy or join late. Eviction raises `floor`, so no gap goes unnoticed.
+ */
 import type { Revision, WatchEvent } from '../../protocol/keyspace.ts';
 import type { CacheAccount, MemoryBudget } from '../../util/memory-budget.ts';
 

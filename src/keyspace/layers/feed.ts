@@ -7,10 +7,10 @@ import { type ChangeEvent, FeedLog } from './feed-log.ts';
 /** Size of the log while every follower keeps up, and while one does not. */
 const RECENT_BYTES = 256 << 10;
 const LAGGING_BYTES = 4 << 20;
-/** How long a feed may look for a replica that goes on with it. */
+/** How long a feed retries opening its stream. */
 const RESUME_MS = 30_000;
 const RETRY_MS = 200;
-/** A carrier that gave no sign for so long is gone without having said so. */
+/** A carrier without a heartbeat for this long counts as cancelled. */
 const SILENCE_MS = 30_000;
 /** Followers woken to replace a carrier: more than one, since a request may have been cancelled. */
 const SUCCESSORS = 4;
@@ -22,13 +22,12 @@ const PAUSE_PER_FOLLOWER_MS = 0.5;
 const MAX_PAUSE_MS = 50;
 /** A batch of this size is worth its writes. */
 const FULL_BATCH_BYTES = 64 << 10;
-/** So many followers of the same are many: see {@link Follower.take}. */
+/** The threshold for `many` in {@link Follower.take}. */
 const MANY = 8;
 
-/** Why a feed gives nothing more. */
 export type FeedEnd = { type: 'lost' } | { type: 'compacted'; revision: Revision };
 
-/** A watch that takes what a feed brings. */
+/** A watch that reads from a feed. */
 export interface Follower {
   /** The only key that it wants; undefined: all of the feed. */
   readonly key: string | undefined;
@@ -41,24 +40,22 @@ export interface Follower {
 /** Opens the stream from the replicas, in the request of the carrier. */
 export type Open = (after: Revision) => Promise<WatchStream>;
 
-/** The revision that an event is of. */
 export const revisionOf = (event: WatchEvent): Revision =>
   'record' in event ? event.record.modRevision : event.revision;
 
-/** What a watch is about: a prefix that ends in `/`, or one whole key. */
+/** What a watch selects: a prefix that ends in `/`, or one whole key. */
 export interface Interest {
   prefix: string;
   selector?: Selector;
 }
 
-/** What a feed takes from its surroundings. */
 export type FeedDependencies = Pick<Dependencies, 'now' | 'sleep'>;
 
 /**
- * One stream of events from the replicas for all watches of an isolate that want them: whatever the number of those who
- * follow, a replica sends it once and it is decoded once. The socket belongs to the request of one of them, its *carrier*;
- * when that is over another carries the feed on from where it stands. Followers have no queues: idle ones are handed each
- * batch, and the others read the log later or drop out. While none is idle the feed waits, and with it the replica.
+ * One stream from the replicas for all of an isolate's watches with the same interest, so an event is sent and decoded
+ * once. A socket belongs to a request, so one follower is the *carrier*; when its request ends, another resumes from
+ * the feed's position. Followers have no queues, so a slow one holds no memory: idle ones are handed each batch, and
+ * the others read the log later or drop out. While none is idle, the feed and the replica wait.
  */
 export class Feed {
   readonly interest: Interest;
@@ -84,7 +81,7 @@ export class Feed {
   #resume: (() => void) | undefined;
   #end: FeedEnd | undefined;
 
-  /** `ended` is called when nobody follows any more, or the stream is over. */
+  /** `ended` is called when the last follower leaves or the stream ends. */
   constructor(
     interest: Interest,
     position: Revision,
@@ -113,12 +110,12 @@ export class Feed {
     return this.#progressCount;
   }
 
-  /** Whether somebody has to carry it. */
+  /** Whether the feed needs a new carrier. */
   get isOrphan(): boolean {
     return this.#carrier === undefined && this.#end === undefined;
   }
 
-  /** Whether somebody who has everything up to a revision may follow. */
+  /** Whether the feed can supply every event above a revision. */
   covers(revision: Revision): boolean {
     return revision >= (this.#log?.floor ?? this.#lastChange);
   }
@@ -159,7 +156,7 @@ export class Feed {
     void this.#run(carrier, source);
   }
 
-  /** A sign of life of the carrier; from any other follower, a look whether there was one lately. */
+  /** From the carrier, a heartbeat. From any other follower, a check that the carrier is alive. */
   beat(follower: Follower): void {
     const now = this.#deps.now();
     if (follower === this.#carrier) {
@@ -170,7 +167,7 @@ export class Feed {
     if (this.isOrphan || follower.key !== undefined) this.#wake(follower);
   }
 
-  /** Asks for a progress event, which comes to all. */
+  /** Requests a progress event, which every follower gets. */
   progress(): void {
     this.#progress = 'wanted';
     if (this.#carrier !== undefined) this.#wake(this.#carrier);
@@ -212,7 +209,7 @@ export class Feed {
     this.#wakeIdle(SUCCESSORS);
   }
 
-  /** Brings what the replicas send, for as long as `carrier` carries it. */
+  /** Reads and distributes the stream until `carrier` is replaced or the feed ends. */
   async #run(carrier: Follower, source: Open | WatchStream): Promise<void> {
     let stream: WatchStream | undefined;
     try {
@@ -226,7 +223,7 @@ export class Feed {
     stream?.close();
   }
 
-  /** Opens the stream; tries for a while where no replica can give it. */
+  /** Opens the stream, and retries for up to {@link RESUME_MS}. */
   async #opened(carrier: Follower, open: Open): Promise<WatchStream> {
     const { now, sleep } = this.#deps;
     const deadline = now() + RESUME_MS;

@@ -2,10 +2,10 @@ import type { Revision, Selector } from '../../protocol/keyspace.ts';
 import { isolateMemory, type MemoryBudget } from '../../util/memory-budget.ts';
 import { Feed, type FeedDependencies, type Interest } from './feed.ts';
 
-/** How many watches of single keys of one collection are worth a feed of the whole collection. */
+/** From this many single-key feeds in a collection on, further watches share one feed of the whole collection. */
 const SINGLE_KEYS = 8;
 
-/** The feeds of one shard in this isolate. */
+/** The feeds of one shard in this isolate: at most one per interest, so that equal watches share a stream. */
 export class Feeds {
   readonly #feeds = new Map<string, Feed>();
   readonly budget: MemoryBudget;
@@ -20,16 +20,13 @@ export class Feeds {
     return this.#feeds.size;
   }
 
-  /** The feed that brings what a watch wants, if there is one. */
+  /** A feed that includes the events of this interest, if there is one. */
   find({ prefix, selector }: Interest): Feed | undefined {
     const own = this.#feeds.get(nameOf(prefix, selector));
     return own ?? (selector === undefined && isKey(prefix) ? this.#feeds.get(nameOf(collectionOf(prefix))) : undefined);
   }
 
-  /**
-   * Begins a feed for those who have everything up to a revision; {@link find} found none. It is of a whole collection
-   * where many watches of single keys would have one each.
-   */
+  /** Starts a feed after `position`. Call it only if {@link find} found none. */
   begin(wanted: Interest, position: Revision, deps: FeedDependencies): Feed {
     const collection = collectionOf(wanted.prefix);
     const many = isSingleKey(wanted) && (this.#singleKeys.get(collection) ?? 0) >= SINGLE_KEYS;

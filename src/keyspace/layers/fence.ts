@@ -1,4 +1,7 @@
-/** Makes writes conditional on a run's number, in every Raft group that they reach. See `protocol/operation-record.ts`. */
+/**
+ * Makes writes conditional on a run's number in every Raft group that they reach, so that a stalled run cannot write
+ * after its successor. See `protocol/operation-record.ts`.
+ */
 import { atRevision } from '../../protocol/at-revision.ts';
 import {
   type Batch,
@@ -13,7 +16,7 @@ import { OPERATION_KEY, runNumberOf, SupersededError } from '../../protocol/oper
 import { intercept, type ShardView, wrap } from '../shared/view.ts';
 
 export interface RunFence {
-  /** Precedes each call, except passive reads. Throws {@link SupersededError}. */
+  /** Precedes each read and watch, except passive reads. Throws {@link SupersededError}. */
   open(): Promise<void>;
   /** The number on which the next write is conditional. 0: the record must be absent. */
   number(): Promise<Revision>;

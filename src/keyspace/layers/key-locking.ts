@@ -22,19 +22,19 @@ import {
 
 const DEADLINE_MS = 8_000;
 
-/** What the turns of an isolate need of the platform. */
+/** What locks and shared lists need from the runtime. */
 export interface Platform extends Clock {
-  /** Keeps work going when the request that does it is over. */
+  /** The runtime's `waitUntil`. */
   keep(work: Promise<void>): void;
 }
 
-/** Lines of one shard's records in this isolate, by key. */
+/** One shard's write queues in this isolate, by key. */
 export type WriteQueues = Map<string, WriteQueue>;
 
 /**
- * A request's view of the keyspace in which changes that name no version take turns within the isolate: each is decided
- * on the record that the one before made, committed or not, and all that come together commit as one batch. Every change
- * is conditioned on the one before it, so what is answered was committed, and nothing is decided on what was not.
+ * Serializes an isolate's updates of one key that name no version, which would otherwise keep conflicting. Each starts
+ * from its predecessor's record, committed or not, and concurrent ones commit as one batch. Each is conditional on its
+ * predecessor, so no update that builds on a failed one is committed or acknowledged. One instance per request.
  */
 export class KeyLocking implements Partial<Keyspace> {
   readonly #inner: Keyspace;
@@ -63,7 +63,7 @@ export class KeyLocking implements Partial<Keyspace> {
       const joined = record && held.queue.join(this, record, put, policyRevision, batch.conditions);
       if (joined !== undefined) {
         this.#held = undefined;
-        return this.#deliver(held.queue, joined.group, joined.outcome);
+        return this.#deliver(held.queue, joined.batch, joined.outcome);
       }
     }
     try {
@@ -103,10 +103,10 @@ export class KeyLocking implements Partial<Keyspace> {
     return queue;
   }
 
-  /** The record that was read, under its own revision where that is known by now; undefined when it was never committed. */
+  /** The record that was read, with its real revision if that is known. Undefined if its batch failed. */
   async #current(): Promise<StoredRecord | undefined> {
     const { record, basis } = this.#read!;
-    if (basis?.group.result === undefined) return record;
+    if (basis?.batch.result === undefined) return record;
     const modRevision = await revisionOf(basis);
     return modRevision === undefined ? undefined : { ...record, modRevision };
   }
@@ -125,21 +125,21 @@ export class KeyLocking implements Partial<Keyspace> {
     return 'failed' in result && result.failed === real ? { ...result, failed: pending } : result;
   }
 
-  /** Sees a change through: waits for its group's turn, sends the group if nobody else does, and waits for the outcome. */
-  async #deliver(queue: WriteQueue, group: WriteBatch, outcome: Promise<ProposeResult>): Promise<ProposeResult> {
+  /** Waits until the batch is ready, sends it unless another request has, and returns this change's outcome. */
+  async #deliver(queue: WriteQueue, batch: WriteBatch, outcome: Promise<ProposeResult>): Promise<ProposeResult> {
     const stop = this.#platform.timeout(DEADLINE_MS, () =>
-      group.fail(new OutcomeUnknownError('the shard did not answer in time; the write may have happened')),
+      batch.fail(new OutcomeUnknownError('the shard did not answer in time; the write may have happened')),
     );
     try {
-      await Promise.race([Promise.all([group.base, group.flushed]), outcome]);
-      if (queue.take(group)) {
-        const { key } = group.changes[0]!.put;
+      await Promise.race([Promise.all([batch.base, batch.flushed]), outcome]);
+      if (queue.take(batch)) {
+        const { key } = batch.changes[0]!.put;
         const send: Send = (base, operations, policyRevision, others) =>
           this.#inner.propose(
             { conditions: [{ type: 'revision', key, revision: base }, ...others], operations },
             policyRevision,
           );
-        this.#platform.keep(group.commit(send));
+        this.#platform.keep(batch.commit(send));
       }
       return await outcome;
     } finally {

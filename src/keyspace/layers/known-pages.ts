@@ -9,8 +9,8 @@ function sizeOf(page: ListPage, key: string): number {
 }
 
 /**
- * Pages of lists as they were read last, with the answers made of them, by what they were asked for. None is answered
- * without asking the shard whether it is the same still; that spares reading, moving and encoding it again.
+ * The last page read for each list request, with its encoded responses. A page is reused only after the shard has
+ * reported it unchanged, so the cache saves transfer and encoding but never serves stale data.
  */
 export class KnownPages extends BudgetedCache<string, ListPage> {
   constructor(limit: number) {

@@ -13,16 +13,15 @@ import { BudgetedCache } from '../../util/budgeted-cache.ts';
 const MAX_BYTES = 2 << 20;
 const ENTRY_OVERHEAD = 500;
 const NO_VALUE = new Uint8Array();
-/** A record that somebody else changed is asked of the leader for so long, since that may go on. */
+/** After a conflict, a key is not cached for this long, since more conflicts are likely. */
 const CONTESTED_MS = 10_000;
 
-/** The record that an isolate saw last, or until when nothing is remembered of it. */
+/** A cached record, or the time until which the key is not cached. */
 type Entry = { record: StoredRecord; bytes: number } | { contestedUntil: number };
 
 /**
- * The records that an isolate read or wrote last, by key. What is decided on one of them is committed on condition that it
- * is still the present one, so being stale costs another try and never correctness (kube-apiserver decides on its watch
- * cache in the same way).
+ * The records that an isolate last read or wrote. A write based on one is conditional on its revision, so a stale entry
+ * costs a retry and never correctness. kube-apiserver uses its watch cache in the same way.
  */
 export class RecentRecords {
   readonly #entries = new BudgetedCache<string, Entry>(MAX_BYTES, sizeOf);
@@ -32,7 +31,7 @@ export class RecentRecords {
     return entry !== undefined && 'record' in entry ? entry.record : undefined;
   }
 
-  /** Remembers a record, unless a later state of it is known or others change it too. */
+  /** Caches a record, unless a later revision is cached or the key is contested. */
   note(record: StoredRecord, now: number): void {
     const known = this.#entries.get(record.key);
     if (
@@ -47,7 +46,7 @@ export class RecentRecords {
     }
   }
 
-  /** Somebody else changed it meanwhile. */
+  /** Records a conflict with another writer. */
   contest(key: string, now: number): void {
     this.#entries.set(key, { contestedUntil: now + CONTESTED_MS });
   }
@@ -57,7 +56,7 @@ export class RecentRecords {
     return entry !== undefined && 'contestedUntil' in entry && entry.contestedUntil > now;
   }
 
-  forget(key: string): void {
+  evict(key: string): void {
     if (this.get(key) !== undefined) this.#entries.delete(key);
   }
 }
@@ -76,7 +75,7 @@ export function detached({ key, meta, value, createRevision, modRevision }: Stor
   return { record, bytes: head.length + value.length };
 }
 
-/** A shard's keyspace that answers reads of a `cached` record from memory where it can, and takes note of the rest. */
+/** Serves `cached` reads from {@link RecentRecords}, and fills it from other reads and from writes. */
 export class CachingKeyspace implements Partial<Keyspace> {
   readonly #inner: Keyspace;
   readonly #recent: RecentRecords;
@@ -98,11 +97,11 @@ export class CachingKeyspace implements Partial<Keyspace> {
       const record = this.#recent.get(key);
       if (record !== undefined) return { records: [record], revision: 0, policyRevision: 0 };
     }
-    // Only the leader hands out turns.
+    // Only the leader grants locks.
     const needsLock = consistency.type === 'lock' && this.#recent.isContested(key, this.#now());
     const result = await this.#inner.get(keys, needsLock ? { type: 'lock' } : consistency);
     const [record] = result.records;
-    if (record === undefined) this.#recent.forget(key);
+    if (record === undefined) this.#recent.evict(key);
     else this.#recent.note(record, this.#now());
     return result;
   }
@@ -114,7 +113,7 @@ export class CachingKeyspace implements Partial<Keyspace> {
       else if ('failed' in result) this.#recent.contest(result.failed.key, this.#now());
       return result;
     } catch (error) {
-      for (const operation of batch.operations) if (operation.type !== 'done') this.#recent.forget(operation.key);
+      for (const operation of batch.operations) if (operation.type !== 'done') this.#recent.evict(operation.key);
       throw error;
     }
   }
@@ -125,7 +124,7 @@ export class CachingKeyspace implements Partial<Keyspace> {
       const { key } = operation;
       const isNew = conditions.some((condition) => condition.type === 'absent' && condition.key === key);
       const createRevision = isNew ? revisions[i] : this.#recent.get(key)?.createRevision;
-      if (operation.type !== 'put' || createRevision === undefined) this.#recent.forget(key);
+      if (operation.type !== 'put' || createRevision === undefined) this.#recent.evict(key);
       else {
         const { value, meta } = operation;
         this.#recent.note({ key, value, meta, createRevision, modRevision: revisions[i]! }, this.#now());

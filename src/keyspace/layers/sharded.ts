@@ -41,10 +41,10 @@ const ROW_IDS = 2 ** 48;
 /** How long a change of settings waits to tell an expendable shard. Its next write tells it too. */
 const EXPENDABLE_MS = 2_000;
 
-/** Gives a shard's client, with what the isolate knows of its floor. */
+/** Returns a shard's view, and the isolate's cached floor of it. */
 export type OpenShard = (name: string) => { view: ShardView; floor: Floor };
 
-type Refused = Extract<ProposeResult, { ok: false }>;
+type Rejected = Extract<ProposeResult, { ok: false }>;
 type Committed = Extract<ProposeResult, { ok: true }>;
 
 /** The part of a batch that belongs to one shard, with the places of its operations in the whole. */
@@ -56,16 +56,16 @@ interface Part {
 
 /**
  * The keyspace of a tenant with several shards, as one. Every resource lives in one shard, so lists, watches and revisions
- * are as with one; revisions of different shards have nothing to do with each other, as in kube-apiserver with an etcd
+ * are as with one; revisions of different shards are unrelated, as in kube-apiserver with an etcd
  * per resource. What crosses shards:
  *
- * - policy: a change of it in `main` raises the floor of the shard of leases before it is answered. If that fails,
+ * - policy: a change of it in `main` raises the floor of the shard of leases before it is acknowledged. If that fails,
  *   `policy-confirmation.ts` bounds the delay;
  * - a namespace: a write into another shard is conditioned on the namespace in `main` by reading it, and fenced by its uid
  *   once the namespace is removed. A restore brings uids back, so a fence of a namespace that is alive is removed;
  * - the outbox: the rows of all shards are one list, and a row that depends on records elsewhere is always written;
- * - quota: it is charged in `main` first, and given back where the write fails. A Worker lost between leaves a charge too
- *   many, until the next recount.
+ * - quota: it is charged in `main` first, and refunded if the write fails. A Worker that dies in between leaves a
+ *   surplus charge until the next recount.
  */
 export class ShardedKeyspace implements Store {
   readonly #home: ShardView;
@@ -89,7 +89,7 @@ export class ShardedKeyspace implements Store {
     const homes = keys.map((key) => this.#placement.of(key));
     const shards = [...new Set(homes)];
     if (shards.length < 2) return this.#getFrom(shards[0] ?? HOME, keys, consistency);
-    const answers = await Promise.all(
+    const results = await Promise.all(
       shards.map((shard) =>
         this.#getFrom(
           shard,
@@ -98,10 +98,10 @@ export class ShardedKeyspace implements Store {
         ),
       ),
     );
-    const rest = answers.map(({ records }) => [...records]);
+    const rest = results.map(({ records }) => [...records]);
     const records = homes.map((home) => rest[shards.indexOf(home)]!.shift());
-    const policyRevision = Math.max(...answers.map((response) => response.policyRevision));
-    return { records, revision: answers[0]!.revision, policyRevision };
+    const policyRevision = Math.max(...results.map((response) => response.policyRevision));
+    return { records, revision: results[0]!.revision, policyRevision };
   }
 
   #getFrom(shard: number, keys: string[], consistency: Consistency): Promise<GetResult> {
@@ -208,8 +208,8 @@ export class ShardedKeyspace implements Store {
       if (base !== undefined) ({ fences } = base);
       const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, policyRevision);
       if (!result.ok) {
-        if (committed !== undefined && !isBulkCopy(batch)) await this.#takeBack(committed.part, committed.result);
-        return 'policyMoved' in result ? result : this.#refusal(batch, parts, part, result, policyRevision);
+        if (committed !== undefined && !isBulkCopy(batch)) await this.#rollBack(committed.part, committed.result);
+        return 'policyMoved' in result ? result : this.#rejection(batch, parts, part, result, policyRevision);
       }
       if (part.shard === HOME && !onlyChecked) committed = { part, result };
       for (const [i, at] of part.operationsAt.entries()) {
@@ -221,7 +221,7 @@ export class ShardedKeyspace implements Store {
     return whole;
   }
 
-  /** The batch by shards, `main` first: a condition there is the base of what the others do. */
+  /** Splits the batch by shard. `main` comes first, because the other parts depend on its conditions. */
   async #split({ conditions, operations }: Batch, isUnderPolicy: boolean): Promise<Part[]> {
     const parts = new Map<number, Part>();
     const partOf = (shard: number): Part => {
@@ -256,7 +256,7 @@ export class ShardedKeyspace implements Store {
     return [this.#placement.of(operation.key)];
   }
 
-  /** The operation as its shard is to carry it out. */
+  /** Translates an operation for its shard. */
   async #placed(operation: Operation, shard: number): Promise<Operation> {
     if (operation.type === 'done') return { type: 'done', id: operation.id % ROW_IDS };
     if (operation.type === 'compact' || operation.work === undefined) return operation;
@@ -264,8 +264,8 @@ export class ShardedKeyspace implements Store {
   }
 
   /**
-   * A shard knows only of its own records that carry a term. An owner in `main` may have dependents anywhere, which the
-   * control loop will look for; one elsewhere (an event, a lease) hardly has any, so `main` is asked.
+   * A shard can evaluate `ifTerm` only on its own records. An owner in `main` may have dependents in any shard, so its
+   * work is unconditional. For an event or a lease, which rarely has dependents, `main` is checked first.
    */
   async #workIn(item: WorkItem, shard: number): Promise<WorkItem> {
     const { ifTerm: term, ...always } = item;
@@ -281,15 +281,15 @@ export class ShardedKeyspace implements Store {
       return proposeInShard(this.#main, fenced, (each) => this.#side(shard).propose(each, policyRevision));
     }
     for (const key of removedNamespaces(batch)) {
-      const refusal = await this.#close(key, policyRevision);
-      if (refusal !== undefined) return refusal;
+      const rejection = await this.#close(key, policyRevision);
+      if (rejection !== undefined) return rejection;
     }
     return this.#main.propose(batch, policyRevision);
   }
 
   /**
-   * What a write elsewhere rests on: how the conditions in `main` are decided by a read, and the conditions by which the
-   * other shard refuses a write into a namespace that has been removed since.
+   * Evaluates the conditions in `main` by a read. Also returns the conditions with which the other shard rejects a
+   * write into a namespace that has been removed since.
    */
   async #base(
     { batch }: Part,
@@ -318,12 +318,12 @@ export class ShardedKeyspace implements Store {
     };
   }
 
-  /** The refusal in terms of the whole batch. A fence that failed is the namespace's condition, as it stands by now. */
-  async #refusal(
+  /** Maps a failed namespace fence to the batch's own condition. If the fence is stale, removes it and retries. */
+  async #rejection(
     batch: Batch,
     parts: Part[],
     part: Part,
-    result: Exclude<Refused, { policyMoved: true }>,
+    result: Exclude<Rejected, { policyMoved: true }>,
     policyRevision: Revision | undefined,
   ): Promise<ProposeResult> {
     if (batch.conditions.includes(result.failed)) return result;
@@ -337,8 +337,8 @@ export class ShardedKeyspace implements Store {
     return this.#proposeParts(batch, parts, policyRevision);
   }
 
-  /** Restores what a part of the batch changed in `main`, where nobody has changed it since. */
-  async #takeBack({ batch }: Part, { revisions, previous }: Committed): Promise<void> {
+  /** Undoes a part's puts in `main`, unless one of the records has changed since. */
+  async #rollBack({ batch }: Part, { revisions, previous }: Committed): Promise<void> {
     const conditions: Condition[] = [];
     const operations: Operation[] = [];
     for (const [i, operation] of batch.operations.entries()) {

@@ -7,36 +7,35 @@ const DEADLINE_MS = 8_000;
 /** Bytes of pages and encoded bodies that an isolate caches of a shard's lists, within its memory budget. */
 const KNOWN_BYTES = 12 << 20;
 
-/** Of those who share a page of more bytes, so many answer at once: other requests need not wait for all of them. */
+/** A page above this size is handed to only this many requests at a time, so that other requests can run in between. */
 const LARGE_BYTES = 64 << 10;
 const LARGE_AT_ONCE = 2;
 
-/** One read of a list, for all who asked for it before it began. */
-class Reading {
+/** One read of a list, shared by the requests that arrived before it began. */
+class SharedRead {
   begun = false;
   /** Resolves when it may begin. */
-  readonly turn = new Settlement();
+  readonly ready = new Settlement();
   readonly page = new Settlement<ListPage>();
 }
 
-/** Reads of one list: at most one under way, and one that waits for it to end. */
-interface Readings {
-  next: Reading | undefined;
+/** The reads of one list: at most one in flight, and one queued. */
+interface ReadQueue {
+  next: SharedRead | undefined;
   underway: boolean;
 }
 
-/** What an isolate remembers of a shard's lists, by what is asked for. */
+/** An isolate's state of a shard's lists, by request. */
 export class ListMemory {
   /** Lists that requests are reading. */
-  readonly readings = new Map<string, Readings>();
+  readonly readings = new Map<string, ReadQueue>();
   readonly known = new KnownPages(KNOWN_BYTES);
 }
 
 /**
- * A keyspace in which requests that ask for the same list at the same time read it once. Whoever comes while it is being
- * read shares the next reading, which begins after they came, so that every answer is as fresh as one of its own. Many
- * informers of one resource that start together cost little more than one. What was read last is asked for once more only
- * if it has changed.
+ * Lets concurrent identical lists share one read. A request that arrives during a read waits for the next, because the
+ * running one may miss a write that was acknowledged before the request arrived. So each response is as fresh as an
+ * unshared one. A cached page is transferred again only if it has changed.
  */
 export class SharedLists implements Pick<Keyspace, 'list'> {
   readonly #inner: Pick<Keyspace, 'list'>;
@@ -55,47 +54,47 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
     if (request.since !== undefined) return this.#inner.list(request);
     const key = JSON.stringify(request);
     const all = this.#memory.readings;
-    const readings = all.get(key) ?? { next: undefined, underway: false };
-    all.set(key, readings);
-    readings.next ??= new Reading();
-    const reading = readings.next;
+    const queue = all.get(key) ?? { next: undefined, underway: false };
+    all.set(key, queue);
+    queue.next ??= new SharedRead();
+    const read = queue.next;
     const overdue = settledElsewhere<never>();
     const stop = this.#platform.timeout(DEADLINE_MS, () => {
-      // Whoever was to read it may be gone: who comes from now on begins anew, who came later may yet be answered.
-      if (all.get(key) === readings) all.delete(key);
+      // The reading request may be cancelled. New requests get a new queue, and waiting ones keep their deadlines.
+      if (all.get(key) === queue) all.delete(key);
       overdue.reject(new UnavailableError('no replica of the shard could answer in time'));
     });
-    const page = Promise.race([reading.page.wait(), overdue.promise]);
+    const page = Promise.race([read.page.wait(), overdue.promise]);
     try {
-      // Where none is under way it begins here, also if its turn had come: those who waited may all have left.
-      if (readings.underway) await Promise.race([reading.turn.wait(), page]);
-      if (!reading.begun) this.#begin(request, key, readings, reading);
+      // With no read in flight this request starts it, since those that were woken for it may all have left.
+      if (queue.underway) await Promise.race([read.ready.wait(), page]);
+      if (!read.begun) this.#begin(request, key, queue, read);
       return await page;
     } finally {
       stop();
     }
   }
 
-  #begin(request: ListRequest, key: string, readings: Readings, reading: Reading): void {
-    reading.begun = true;
-    // A later page of a list need not be fresh, so it also serves those who come while it is being read.
-    if (request.consistency.type !== 'exact' || !request.consistency.nearby) readings.next = undefined;
-    readings.underway = true;
-    this.#platform.keep(this.#read(request, key, readings, reading));
+  #begin(request: ListRequest, key: string, queue: ReadQueue, read: SharedRead): void {
+    read.begun = true;
+    // A later page of a list need not be fresh, so it also serves requests that arrive while it is being read.
+    if (request.consistency.type !== 'exact' || !request.consistency.nearby) queue.next = undefined;
+    queue.underway = true;
+    this.#platform.keep(this.#read(request, key, queue, read));
   }
 
-  async #read(request: ListRequest, key: string, readings: Readings, reading: Reading): Promise<void> {
+  async #read(request: ListRequest, key: string, queue: ReadQueue, read: SharedRead): Promise<void> {
     try {
       const page = await this.#page(request, key);
       const large = page.records.reduce((sum, { value }) => sum + value.length, 0) > LARGE_BYTES;
-      await reading.page.resolveInBatches(page, large ? LARGE_AT_ONCE : Number.POSITIVE_INFINITY, () => this.#pause());
+      await read.page.resolveInBatches(page, large ? LARGE_AT_ONCE : Number.POSITIVE_INFINITY, () => this.#pause());
     } catch (error) {
-      reading.page.reject(error);
+      read.page.reject(error);
     }
-    readings.underway = false;
-    if (readings.next === reading) readings.next = undefined;
-    if (readings.next !== undefined) readings.next.turn.resolve();
-    else if (this.#memory.readings.get(key) === readings) this.#memory.readings.delete(key);
+    queue.underway = false;
+    if (queue.next === read) queue.next = undefined;
+    if (queue.next !== undefined) queue.next.ready.resolve();
+    else if (this.#memory.readings.get(key) === queue) this.#memory.readings.delete(key);
   }
 
   /** Lets other requests of the isolate go on. */
@@ -109,7 +108,7 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
     const last = request.consistency.type === 'exact' ? undefined : known.get(key);
     const { unchanged, ...read } = await this.#inner.list(last ? { ...request, known: last.revision } : request);
     const { revision, policyRevision, nearby } = read;
-    // Answers name the revision: another one needs others.
+    // Encoded responses contain the revision, so a new revision invalidates them.
     const page =
       last !== undefined && unchanged
         ? {

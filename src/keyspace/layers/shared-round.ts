@@ -32,7 +32,7 @@ export class SharedRound {
     this.#expiries++;
   }
 
-  /** Goes without a first round: reads may be older than the task. Returns false if its writes could not be followed. */
+  /** Skips the first round, so reads may be older than the task. False if no revision is known to read from. */
   skip(): boolean {
     this.#floor = this.#latest() || undefined;
     return this.#floor !== undefined;

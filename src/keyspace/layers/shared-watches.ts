@@ -14,9 +14,9 @@ import { type Feed, type FeedDependencies, type FeedEnd, type Follower, revision
 import { above, type ChangeEvent } from './feed-log.ts';
 import type { Feeds } from './feeds.ts';
 
-/** How often a watch gives a sign of life, and looks for one. */
+/** The interval of {@link Feed.beat}. */
 const BEAT_MS = 10_000;
-/** Position of a watch that is still shown the state. */
+/** The position of a watch that is still reading its initial state. */
 const NOWHERE = -1;
 
 /** Where a watch that is not shared reads. */
@@ -26,9 +26,9 @@ interface Source {
 }
 
 /**
- * A keyspace in which the watches of an isolate that want the same events share one stream from the replicas (see
- * {@link Feed}). Each is ordered, complete and at its own reader's pace as if it were alone: a state that it begins with is
- * read by a list, and what a feed no longer has is read by a stream of its own.
+ * Lets an isolate's watches with the same interest share one {@link Feed}. Each still gets every event once, in order
+ * and at its reader's pace: it lists its own initial state, and opens its own stream for events that the feed has
+ * dropped.
  */
 export class SharedWatches implements Pick<Keyspace, 'watch'> {
   readonly #source: Source;
@@ -41,7 +41,6 @@ export class SharedWatches implements Pick<Keyspace, 'watch'> {
     this.#deps = deps;
   }
 
-  /** As {@link Keyspace.watch}. */
   async watch(request: WatchRequest, signal: AbortSignal): Promise<WatchStream> {
     const watch = new SharedWatch(this.#source, this.#feeds, this.#deps, request, signal);
     try {
@@ -62,11 +61,11 @@ class SharedWatch implements WatchStream, Follower {
   readonly #signal: AbortSignal;
   key: string | undefined;
   #position: Revision = NOWHERE;
-  /** Whether the position was the present a moment ago. */
+  /** Whether the position was the shard's current revision a moment ago. */
   #isRecent = false;
   /** The rest of the initial state, where a list reads it. */
   #pages: Pages | undefined;
-  /** A stream of its own, for what no feed has. */
+  /** An unshared stream, for events that no feed has. */
   #own: WatchStream | undefined;
   #feed: Feed | undefined;
   /** Events that the reader is about to take. */
@@ -77,7 +76,7 @@ class SharedWatch implements WatchStream, Follower {
   #wantsProgress = false;
   #closed = false;
   #wakeReader: (() => void) | undefined;
-  #passBy: ((events: WatchEvent[]) => boolean) | undefined;
+  #fastPath: ((events: WatchEvent[]) => boolean) | undefined;
   #beat: ReturnType<typeof setInterval> | undefined;
 
   constructor(source: Source, feeds: Feeds, deps: FeedDependencies, request: WatchRequest, signal: AbortSignal) {
@@ -90,14 +89,14 @@ class SharedWatch implements WatchStream, Follower {
     if (signal.aborted) this.close();
   }
 
-  /** Reads what it begins with. Throws as {@link Keyspace.watch} does. */
+  /** Finds the start position or reads the first page. Throws as {@link Keyspace.watch} does. */
   async begin(): Promise<void> {
     const { start } = this.#request;
     if (start.type === 'after') this.#position = start.revision;
     if (this.#closed || this.#canFollow()) return;
     if (start.type === 'after' || this.#feeds.find(this.#request) === undefined) await this.#openOwn(start);
     else if (start.type === 'initial') await this.#list(start.consistency);
-    else this.#standAt((await this.#source.keyspace.get([], start.consistency)).revision);
+    else this.#caughtUpTo((await this.#source.keyspace.get([], start.consistency)).revision);
   }
 
   async next(): Promise<WatchEvent[] | undefined> {
@@ -109,7 +108,7 @@ class SharedWatch implements WatchStream, Follower {
   }
 
   offer(take: (events: WatchEvent[]) => boolean): void {
-    this.#passBy = take;
+    this.#fastPath = take;
   }
 
   progress(): void {
@@ -133,7 +132,7 @@ class SharedWatch implements WatchStream, Follower {
     const events = above(batch, this.#position);
     if (events.length === 0) return false;
     this.#position = this.#reported = events.at(-1)!.record.modRevision;
-    if (many && this.#passBy?.(events)) return false;
+    if (many && this.#fastPath?.(events)) return false;
     this.#handed = events;
     return true;
   }
@@ -169,7 +168,7 @@ class SharedWatch implements WatchStream, Follower {
   }
 
   #handPage({ records, revision, more }: ListPage): void {
-    this.#standAt(revision);
+    this.#caughtUpTo(revision);
     const events = records.map((record): WatchEvent => ({ type: 'added', record }));
     if (!more) events.push({ type: 'synced', revision });
     if (events.length > 0) this.#handed = events;
@@ -212,7 +211,7 @@ class SharedWatch implements WatchStream, Follower {
     return promise;
   }
 
-  /** Follows the feed that there is, or a new one, which goes on with the watch's own stream where it can. */
+  /** Joins the existing feed, or starts one, which takes over the watch's own stream if it can. */
   #join(): Feed {
     const { prefix } = this.#request;
     const known = this.#feeds.find(this.#request);
@@ -238,7 +237,7 @@ class SharedWatch implements WatchStream, Follower {
     this.#isRecent = false;
   }
 
-  /** The feed is over: so is this watch, unless only others lost their history with it. */
+  /** Ends the watch with its feed, unless the feed ended for a compaction that this watch has already passed. */
   #ended(end: FeedEnd): void {
     this.#leave();
     if (end.type === 'lost') this.close();
@@ -256,7 +255,7 @@ class SharedWatch implements WatchStream, Follower {
     if (start.type !== 'initial') own.progress();
   }
 
-  /** Reads on by a stream of its own until a feed has what comes after. */
+  /** Reads from the watch's own stream until a feed covers its position. */
   async #readOn(): Promise<void> {
     const own = this.#own;
     if (own === undefined) return this.#openOwn({ type: 'after', revision: this.#position });
@@ -269,12 +268,12 @@ class SharedWatch implements WatchStream, Follower {
 
   /** Moves the position past an event of the own stream. Events before `synced` show the state and are in order of keys. */
   #passed(event: WatchEvent): void {
-    if (event.type === 'synced' || event.type === 'progress') this.#standAt(event.revision);
+    if (event.type === 'synced' || event.type === 'progress') this.#caughtUpTo(event.revision);
     else if (this.#position !== NOWHERE) this.#position = Math.max(this.#position, revisionOf(event));
   }
 
-  /** Everything up to a revision was shown, and the revision is, or was a moment ago, the present one. */
-  #standAt(revision: Revision): void {
+  /** Moves the position to a revision that was current a moment ago. */
+  #caughtUpTo(revision: Revision): void {
     this.#position = Math.max(this.#position, revision);
     this.#isRecent = true;
   }

@@ -1,21 +1,19 @@
-import type {
-  Batch,
-  Condition,
-  Keyspace,
-  ListRequest,
-  Operation,
-  ProposeResult,
-  Revision,
-  StoredRecord,
-} from '../../protocol/keyspace.ts';
 import {
+  type Batch,
+  type Condition,
   type Consistency,
   type GetResult,
   isUnconfirmed,
+  type Keyspace,
   type ListPage,
+  type ListRequest,
+  type Operation,
   OverloadedError,
   PLAIN_META,
   POLICY_FLOOR_KEY,
+  type ProposeResult,
+  type Revision,
+  type StoredRecord,
 } from '../../protocol/keyspace.ts';
 import { GENERATION_KEY } from '../../protocol/loops-generation.ts';
 import { STORAGE_LIMITS_KEY } from '../../protocol/replica-settings.ts';
@@ -25,9 +23,9 @@ import { isExpendable, prefixesOf, type ShardSpec } from '../shared/shards.ts';
 import type { ShardView } from '../shared/view.ts';
 import { type Confirmed, type PolicyConfirmation, unconfirmed } from './policy-confirmation.ts';
 
-/** Below it lie the uids of namespaces that take nothing more. */
+/** The prefix of the fences of removed namespaces, by uid. */
 const CLOSED = '/shard/closed-namespaces/';
-/** How long a namespace stays known as closed: far longer than a write can be under way that was begun before. */
+/** The lifetime of such a fence: far longer than an earlier write can be in flight. */
 const CLOSED_SECONDS = 3600;
 const ATTEMPTS = 10;
 /** Keys deleted by one proposal, whose response carries the deleted records. */
@@ -37,8 +35,8 @@ const SWEEP_BYTES = 1 << 10;
 const COPIED = [STORAGE_LIMITS_KEY, SUSPENDED_KEY, GENERATION_KEY];
 
 /**
- * The newest policy floor of a shard that an isolate knows: `policy` is a policy revision of `main`, `revision` the
- * shard's own revision of the record that says so; -1 before it was looked up.
+ * The newest policy floor of a shard that an isolate knows. `policy` is a policy revision of `main`. `revision` is the
+ * shard's revision of the floor record, or -1 before the first read.
  */
 export interface Floor {
   revision: Revision;
@@ -77,10 +75,10 @@ export function openNamespace(namespace: StoredRecord | undefined): Condition[] 
 const uidOf = ({ meta }: StoredRecord) => meta.terms.find((term) => term.startsWith('uid:'))?.slice(4);
 
 /**
- * A shard beside `main`. It holds no policy, but a floor: the newest policy revision of `main` that it was told of. What
- * was decided under an older one is refused, and its answers carry the floor as the policy revision in force. Its own
- * policy revision, which its replicas compare with, is the revision of the record with the floor. The floor can lag
- * after a failure, so a recent confirmation by `main` overrides it.
+ * A shard beside `main`. It holds no policy, but a *floor*: the newest policy revision of `main` that it was told of.
+ * It rejects writes decided under an older one, which a revoked permission could otherwise still allow, and its
+ * responses carry the floor as their policy revision. Its replicas compare the floor record's own revision instead. The
+ * floor can lag after a failure, so a recent confirmation by `main` overrides it.
  */
 export class SideShard {
   readonly name: string;
@@ -97,7 +95,7 @@ export class SideShard {
   readonly #floor: Floor;
   readonly #prefixes: readonly string[];
 
-  /** `floor` is the isolate's memory. */
+  /** `floor` is shared by the isolate's requests. */
   constructor(spec: ShardSpec, confirmation: PolicyConfirmation, bare: ShardView, floor: Floor) {
     this.name = spec.name;
     this.isExpendable = isExpendable(spec);
@@ -109,10 +107,10 @@ export class SideShard {
     this.#prefixes = prefixesOf(spec);
   }
 
-  /** An answer of the shard with the policy revision of `main` in place of its own. */
+  /** Replaces the shard's own policy revision in a response with that of `main`. */
   async #translated<T extends { policyRevision: Revision }>(response: Promise<T>): Promise<T> {
     const result = await response;
-    if (result.policyRevision > this.#floor.revision) await this.#look();
+    if (result.policyRevision > this.#floor.revision) await this.#readFloor();
     return { ...result, policyRevision: this.#floor.policy };
   }
 
@@ -136,24 +134,27 @@ export class SideShard {
     return { ...result, policyRevision };
   }
 
-  /** Like a Keyspace's; `policyRevision` is one of `main`. The floor is raised to it first, where it lies below. */
+  /** `policyRevision` is a revision of `main`. A lower floor is raised to it first. */
   async propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
     if (policyRevision === undefined) return this.#translated(this.#inner.propose(batch));
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const [confirmed] = await Promise.all([this.isExpendable ? 0 : this.#confirmation.recent(), this.#lookOnce()]);
+      const [confirmed] = await Promise.all([
+        this.isExpendable ? 0 : this.#confirmation.recent(),
+        this.#readFloorOnce(),
+      ]);
       await this.raise(Math.max(policyRevision, confirmed));
       const { policy, revision } = this.#floor;
       if (policy > policyRevision) return { ok: false, policyMoved: true, policyRevision: policy };
       const result = await this.#inner.propose(batch, revision);
       if (result.ok || !('policyMoved' in result)) return this.#translated(Promise.resolve(result));
-      await this.#look();
+      await this.#readFloor();
     }
     throw new OverloadedError('the policy keeps changing');
   }
 
-  /** Makes sure that nothing decided under a policy older than that revision of `main` is written or answered any more. */
+  /** Raises the floor, so that nothing decided under an older policy is written or served any more. */
   async raise(policy: Revision): Promise<void> {
-    await this.#lookOnce();
+    await this.#readFloorOnce();
     for (let attempt = 0; this.#floor.policy < policy; attempt++) {
       if (attempt === ATTEMPTS) throw new OverloadedError('the policy keeps changing');
       const { revision, copied: before } = this.#floor;
@@ -169,14 +170,13 @@ export class SideShard {
       ];
       const result = await this.#inner.propose({ conditions: [condition], operations });
       if (result.ok) this.#know({ revision: result.revisions.at(-1)!, policy, copied });
-      else await this.#look();
+      else await this.#readFloor();
     }
   }
 
   /**
-   * Closes a namespace that is about to be removed from `main`: no write is committed any more that was begun while the
-   * namespace was alive, and what such a one has left is deleted.
-   * Stops at the first write that the policy floor refuses, and returns that refusal.
+   * Fences a namespace that is about to be removed from `main`, so that no write in flight can commit, and deletes its
+   * records. Stops at the first write that the policy floor rejects, and returns that rejection.
    */
   async close(namespace: StoredRecord, name: string, policyRevision?: Revision): Promise<ProposeResult | undefined> {
     const uid = uidOf(namespace);
@@ -216,11 +216,11 @@ export class SideShard {
     }
   }
 
-  async #lookOnce(): Promise<void> {
-    if (this.#floor.revision < 0) await this.#look();
+  async #readFloorOnce(): Promise<void> {
+    if (this.#floor.revision < 0) await this.#readFloor();
   }
 
-  async #look(): Promise<void> {
+  async #readFloor(): Promise<void> {
     const [record] = (await this.#inner.get([POLICY_FLOOR_KEY], { type: 'linearizable' })).records;
     const { policy = 0, copied } = record?.meta.fields ?? {};
     this.#know({ revision: record?.modRevision ?? 0, policy: Number(policy), copied });

@@ -3,20 +3,16 @@ import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 
 type Put = Extract<Operation, { type: 'put' }>;
 
-/** How long a turn lasts, at most. */
+/** How long a request waits for the lock before it takes it over. */
 const LOCK_MS = 1_000;
-/** How long a group waits for the changes of those who are in line. */
+/** How long a batch waits for the changes of queued requests. */
 const GATHER_MS = 20;
-/** What one group may hold; the next turn waits until a full one is on its way. */
+/** The limits of one batch. The lock is held until a full batch is sent. */
 const MAX_CHANGES = 64;
 const MAX_BYTES = 1 << 20;
-/**
- * Where the revisions of records begin that are not committed yet. They name a record within this isolate only, and no
- * revision of a shard comes near them.
- */
+/** Uncommitted records get placeholder revisions from here on, far above any real one. They never leave the isolate. */
 const FIRST_PLACEHOLDER = 2 ** 52;
 
-/** What a line needs of its surroundings. */
 export interface Clock {
   /** Calls back after `ms`, unless the returned function is called before. */
   timeout(ms: number, callback: () => void): () => void;
@@ -36,7 +32,7 @@ export const realTime: Clock = {
   },
 };
 
-/** A change that waits to be committed with its group. */
+/** A change that waits to be committed with its batch. */
 interface Change {
   put: Put;
   /** The condition on the record's revision. */
@@ -56,7 +52,7 @@ export type Send = (
   others: Condition[],
 ) => Promise<ProposeResult>;
 
-/** Successive changes of one record that commit as one batch, each on what the one before made. */
+/** Successive changes of one record. They commit atomically, because each builds on the one before. */
 export class WriteBatch {
   /** The revision that the first change replaces; undefined when that record was never committed. */
   readonly base: Promise<Revision | undefined>;
@@ -72,17 +68,17 @@ export class WriteBatch {
     this.base = base;
   }
 
-  /** Resolves when {@link result} is there. */
+  /** Resolves when {@link result} is set. */
   get settled(): Promise<void> {
     return this.#settled.promise;
   }
 
-  /** Resolves when nobody is about to add a change. */
+  /** Resolves when the batch may be sent. */
   get flushed(): Promise<void> {
     return this.#flushed.promise;
   }
 
-  /** Nobody is about to add a change, or it has waited for that long enough. */
+  /** Call it when no request is queued, the batch is full, or {@link GATHER_MS} have passed. */
   flush(): void {
     this.#flushed.resolve();
   }
@@ -91,7 +87,7 @@ export class WriteBatch {
     return this.changes.length >= MAX_CHANGES || this.bytes >= MAX_BYTES;
   }
 
-  /** Adds a change; resolves with its own part of the group's result. */
+  /** Adds a change; resolves with its own part of the batch's result. */
   add(put: Put, policyRevision: Revision | undefined, [own, ...others]: Condition[]): Promise<ProposeResult> {
     this.bytes += put.value.length;
     const { promise, resolve, reject } = settledElsewhere<ProposeResult>();
@@ -99,7 +95,7 @@ export class WriteBatch {
     return promise;
   }
 
-  /** Commits the changes, whoever's they are. Never rejects: errors go to the changes. */
+  /** Commits the changes of all requests. Never rejects: errors go to the changes. */
   async commit(send: Send): Promise<void> {
     const base = await this.base;
     if (base === undefined) {
@@ -116,7 +112,7 @@ export class WriteBatch {
     }
   }
 
-  /** Tells every change what became of the batch. */
+  /** Resolves each change with its part of the result. */
   finish(result: ProposeResult): void {
     if (this.result !== undefined) return;
     this.result = result.ok ? result.revisions : 'failed';
@@ -129,7 +125,6 @@ export class WriteBatch {
     }
   }
 
-  /** Tells every change that the outcome is an error. */
   fail(error: unknown): void {
     if (this.result !== undefined) return;
     this.result = 'failed';
@@ -138,7 +133,7 @@ export class WriteBatch {
   }
 }
 
-/** The answer to a change that was decided on a record which never came to be. */
+/** The result of a change that builds on a record which was never committed. */
 export const notCommitted = (failed: Condition): ProposeResult => ({
   ok: false,
   failed,
@@ -147,19 +142,22 @@ export const notCommitted = (failed: Condition): ProposeResult => ({
   aborted: true,
 });
 
-/** Where a record that is not committed yet will come from: change `index` of a group. */
+/** The change that will commit a pending record. */
 export interface Basis {
-  group: WriteBatch;
+  batch: WriteBatch;
   index: number;
 }
 
-/** A record for whose change it is somebody's turn; without `basis` the leader is to be asked for it. */
+/** What the lock's holder starts from: the last pending record, or none if it has to read the key. */
 export interface Lock {
   basis: Basis | undefined;
   record: StoredRecord | undefined;
 }
 
-/** Those who want to change one record, one deciding at a time. */
+/**
+ * The lock on one key and the requests that wait for it. Only the holder can add a change, and only on top of the last
+ * one, so the changes form one chain. A request that has lost the lock proposes alone, under its own condition.
+ */
 export class WriteQueue {
   readonly #clock: Clock;
   readonly #empty: () => void;
@@ -169,13 +167,13 @@ export class WriteQueue {
   #open: WriteBatch | undefined;
   #placeholder = FIRST_PLACEHOLDER;
 
-  /** `empty` is called when nobody is left. */
+  /** `empty` is called when no request or pending record is left. */
   constructor(clock: Clock, empty: () => void) {
     this.#clock = clock;
     this.#empty = empty;
   }
 
-  /** Resolves when it is the holder's turn, or has waited for a second. */
+  /** Acquires the lock. After {@link LOCK_MS} it takes the lock over, since the holder may have been cancelled. */
   enter(holder: object): Promise<Lock> {
     if (this.#holder === undefined) {
       this.#holder = holder;
@@ -197,7 +195,7 @@ export class WriteQueue {
     return promise;
   }
 
-  /** Ends a turn; the next begins. */
+  /** Releases the lock to the next request. */
   leave(holder: object): void {
     if (this.#holder !== holder) return;
     this.#holder = undefined;
@@ -208,8 +206,7 @@ export class WriteQueue {
   }
 
   /**
-   * Puts the holder's change of `record` (see {@link Lock}) into a group and ends the turn. `undefined` where the turn was
-   * lost meanwhile.
+   * Adds the holder's change to the open batch and releases the lock. Undefined if the lock or `record` is outdated.
    */
   join(
     holder: object,
@@ -217,45 +214,45 @@ export class WriteQueue {
     put: Put,
     policyRevision: Revision | undefined,
     conditions: Condition[],
-  ): { group: WriteBatch; outcome: Promise<ProposeResult> } | undefined {
+  ): { batch: WriteBatch; outcome: Promise<ProposeResult> } | undefined {
     const tip = this.#tip;
     const current = tip === undefined ? record.modRevision < FIRST_PLACEHOLDER : record === tip.record;
     if (this.#holder !== holder || !current) return undefined;
-    const group =
+    const batch =
       this.#open ?? this.#begin(tip === undefined ? Promise.resolve(record.modRevision) : revisionOf(tip.basis));
-    const basis = { group, index: group.changes.length };
-    const outcome = group.add(put, policyRevision, conditions);
+    const basis = { batch, index: batch.changes.length };
+    const outcome = batch.add(put, policyRevision, conditions);
     const { key, value, meta } = put;
     const { createRevision } = record;
     this.#tip = { basis, record: { key, value, meta, createRevision, modRevision: ++this.#placeholder } };
-    if (group.full) group.flush();
+    if (batch.full) batch.flush();
     else this.leave(holder);
-    return { group, outcome };
+    return { batch, outcome };
   }
 
-  /** Whether the caller is to send a group: the first that asks is. */
-  take(group: WriteBatch): boolean {
-    if (group.taken) return false;
-    group.taken = true;
-    if (this.#open === group) this.#open = undefined;
-    if (group.full && this.#holder !== undefined) this.leave(this.#holder);
+  /** True for the first caller, which must send the batch. */
+  take(batch: WriteBatch): boolean {
+    if (batch.taken) return false;
+    batch.taken = true;
+    if (this.#open === batch) this.#open = undefined;
+    if (batch.full && this.#holder !== undefined) this.leave(this.#holder);
     return true;
   }
 
   #begin(base: Promise<Revision | undefined>): WriteBatch {
     const committed = settledElsewhere<Revision | undefined>();
     committed.resolve(base);
-    const group = new WriteBatch(committed.promise);
-    // With nobody waiting, the end of this turn ripens the group at once.
-    if (this.#waiting.length > 0) void group.flushed.then(this.#clock.timeout(GATHER_MS, () => group.flush()));
-    this.#open = group;
-    void group.settled.then(() => this.#settled(group));
-    return group;
+    const batch = new WriteBatch(committed.promise);
+    // With an empty queue, releasing the lock flushes the batch at once.
+    if (this.#waiting.length > 0) void batch.flushed.then(this.#clock.timeout(GATHER_MS, () => batch.flush()));
+    this.#open = batch;
+    void batch.settled.then(() => this.#settled(batch));
+    return batch;
   }
 
-  #settled(group: WriteBatch): void {
-    if (this.#open === group) this.#open = undefined;
-    if (this.#tip?.basis.group !== group) return;
+  #settled(batch: WriteBatch): void {
+    if (this.#open === batch) this.#open = undefined;
+    if (this.#tip?.basis.batch !== batch) return;
     this.#tip = undefined;
     if (this.#holder === undefined && this.#waiting.length === 0) this.#empty();
   }
@@ -266,7 +263,7 @@ export class WriteQueue {
 }
 
 /** The revision under which a record was committed; undefined when it was not. */
-export async function revisionOf({ group, index }: Basis): Promise<Revision | undefined> {
-  await group.settled;
-  return Array.isArray(group.result) ? group.result[index] : undefined;
+export async function revisionOf({ batch, index }: Basis): Promise<Revision | undefined> {
+  await batch.settled;
+  return Array.isArray(batch.result) ? batch.result[index] : undefined;
 }

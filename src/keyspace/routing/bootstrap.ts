@@ -3,7 +3,7 @@ import type { JoinResponse } from '../../protocol/join.ts';
 /** Tokens of first members by id; integer keys, so that equal lists have equal JSON. */
 type Founders = Record<number, string>;
 
-/** A step of a join as {@link bootstrapGroup} takes it; tenant and shard are the caller's matter. */
+/** A step of a join. The caller adds the tenant and the shard. */
 export type BootstrapStep =
   | { step: 'peek' | 'prepare' }
   | { step: 'adopt' | 'start'; token: string; founders: Founders; supersede?: boolean };
@@ -12,8 +12,8 @@ export type BootstrapStep =
 export type AskMember = (id: number, step: BootstrapStep) => Promise<JoinResponse>;
 
 /**
- * What became of an attempt: `lost` names members whose disk is not the one that the group began with; `outdated`: the
- * group has gone on without some of them; `empty`: none of them has agreed to a group.
+ * `lost` names the members whose disk is not the one that the group began with. `outdated`: the group has removed some
+ * of the members. `empty`: none of them has agreed to a group.
  */
 export type BootstrapResult =
   | { type: 'founded' }
@@ -23,11 +23,11 @@ export type BootstrapResult =
   | { type: 'lost'; ids: number[] };
 
 /**
- * Makes the first members of a new group out of empty objects, or completes what a broken-off attempt began. Harmless
- * at any time and from many callers at once: a member starts only with a list of tokens, one for each disk, to which all
- * members have durably agreed, so a member whose disk was lost since stays out (see `replica/sql/identity.ts`). The others
- * start without it as long as they are a majority; it is to be replaced like any other. Empty objects are left
- * untouched unless `mayCreate` says otherwise; with `new` they are prepared at once.
+ * Bootstraps a group from empty objects, or completes an interrupted bootstrap. It is safe at any time and from many
+ * callers, because a member starts only with a list of tokens, one per disk, to which all members have durably agreed.
+ * So a member that has lost its disk stays out and cannot vote twice (see `replica/sql/identity.ts`), and the others
+ * start without it if they are a majority. Empty objects stay untouched unless `mayCreate` allows it; `new` skips that
+ * check.
  */
 export async function bootstrapGroup(
   members: readonly number[],
@@ -42,7 +42,7 @@ export async function bootstrapGroup(
   if (agreed === undefined && identities.some((identity) => identity?.state === 'started'))
     return outcome(members.filter((id) => seen.get(id)?.state !== 'started'));
   if (agreed !== undefined) {
-    const lost = members.filter((id) => !isFounder(seen.get(id) ?? null, agreed));
+    const lost = members.filter((id) => !isFirstMember(seen.get(id) ?? null, agreed));
     const waiting = members.some((id) => !lost.includes(id) && seen.get(id)?.state === 'prepared');
     return waiting ? agree(members, agreed, ask, isDecided) : outcome(lost);
   }
@@ -53,8 +53,8 @@ export async function bootstrapGroup(
 }
 
 /**
- * A disk that is lost during the founding can leave the others with two lists. One is decided once a member has started
- * with it or a majority holds it, and then replaces the other on members that have not started.
+ * A disk that is lost during the bootstrap can leave the others with two lists. One is decided once a member has
+ * started with it or a majority holds it, and then replaces the other on members that have not started.
  */
 function leadingList(identities: readonly JoinResponse[]): { agreed: Founders | undefined; isDecided: boolean } {
   const holders = (founders: Founders): JoinResponse[] => identities.filter((identity) => agrees(identity, founders));
@@ -66,7 +66,7 @@ function leadingList(identities: readonly JoinResponse[]): { agreed: Founders | 
   return { agreed, isDecided: agreed !== undefined && weight(agreed) * 2 > identities.length };
 }
 
-/** The first member is asked alone: where a disk was lost between two attempts it decides whose list the others see. */
+/** The first member is asked alone, so that it picks one list if concurrent attempts saw different disks. */
 async function agree(
   members: readonly number[],
   founders: Founders,
@@ -80,10 +80,10 @@ async function agree(
   ] as const;
   let lost: number[] = [];
   for (const { step, ids } of rounds) {
-    const answers = await askAll(ids, (id) => ask(id, { step, token: founders[id]!, founders, supersede }));
-    if (answers === undefined) return { type: 'unreachable' };
-    lost = ids.filter((id) => !isFounder(answers.get(id) ?? null, founders));
-    const others = ids.filter((id) => !lost.includes(id) && !agrees(answers.get(id) ?? null, founders));
+    const settled = await askAll(ids, (id) => ask(id, { step, token: founders[id]!, founders, supersede }));
+    if (settled === undefined) return { type: 'unreachable' };
+    lost = ids.filter((id) => !isFirstMember(settled.get(id) ?? null, founders));
+    const others = ids.filter((id) => !lost.includes(id) && !agrees(settled.get(id) ?? null, founders));
     if (others.length > 0 || lost.length * 2 >= members.length) return { type: 'lost', ids: [...lost, ...others] };
   }
   return outcome(lost);
@@ -98,8 +98,8 @@ function agrees(identity: JoinResponse, founders: Founders): boolean {
   return JSON.stringify(identity?.founders) === JSON.stringify(founders);
 }
 
-/** Whether a disk is the one that the list means. */
-function isFounder(identity: JoinResponse, founders: Founders): boolean {
+/** Whether the list names this disk's token. */
+function isFirstMember(identity: JoinResponse, founders: Founders): boolean {
   return identity !== null && identity.token === founders[identity.id];
 }
 
@@ -107,9 +107,9 @@ async function askAll(
   members: readonly number[],
   ask: (id: number) => Promise<JoinResponse>,
 ): Promise<Map<number, JoinResponse> | undefined> {
-  const answers = await Promise.allSettled(members.map(async (id) => [id, await ask(id)] as const));
+  const settled = await Promise.allSettled(members.map(async (id) => [id, await ask(id)] as const));
   const map = new Map<number, JoinResponse>();
-  for (const response of answers) {
+  for (const response of settled) {
     if (response.status === 'rejected') return undefined;
     map.set(...response.value);
   }

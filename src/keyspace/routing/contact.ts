@@ -11,7 +11,10 @@ const CONFIRMED_MS = 30_000;
 
 const isWithin = (ms: number, at: number | undefined): boolean => at !== undefined && elapsedSince(at) < ms;
 
-/** When an isolate has heard from a shard's replicas. A *survey* calls all of them at once. */
+/**
+ * Tracks when a shard's replicas last responded. A *survey* calls all of them at once. A replica counts as silent only
+ * after a majority has responded, so a slow network or isolate does not make a healthy replica look lost.
+ */
 export class Contact {
   readonly #heardAt = new Map<number, number>();
   /** The delays of the responses, in their order. */
@@ -40,14 +43,14 @@ export class Contact {
     return isWithin(RECENT_MS, this.#heardAt.get(id));
   }
 
-  /** False if the last one still stands. */
+  /** False if the last survey is still valid. */
   beginSurvey(): boolean {
     if (isWithin(SURVEY_MS, this.#survey?.at)) return false;
     this.#survey = { at: Date.now(), delays: new Map() };
     return true;
   }
 
-  /** Whether a majority of so many members has long responded to the survey, but not this one. */
+  /** Whether a majority of `members` responded to the survey a grace period ago, and replica `id` has not. */
   isSilent(id: number, members: number): boolean {
     if (this.#survey === undefined || this.isRecent(id) || !isWithin(SURVEY_MS, this.#survey.at)) return false;
     const majorityMs = [...this.#survey.delays.values()][members >> 1] ?? Infinity;

@@ -12,7 +12,7 @@ interface Addresses {
   link(id: number): ReplicaLink;
 }
 
-/** Asks an object for one step of a join. Rejects when it cannot be reached in time or finds the request wrong. */
+/** Sends one step of a join. Rejects if the object is unreachable or rejects the request. */
 export async function joinStep(link: ReplicaLink, request: JoinRequest): Promise<JoinResponse> {
   const { status, result } = await call(link, OPERATIONS.join, request, JOIN_MS).catch((error: unknown) => {
     logPlatformError(`join call to replica ${request.shard}/${request.id}`, error);

@@ -12,7 +12,7 @@ const RETRY_MS = 30_000;
 const FIRST_RESULT_MS = 1_000;
 /** A call is slow if it takes this long, beyond what the measured distances explain. */
 const SLOW_MS = 30;
-/** The time lost that is worth a measurement. It doubles with each one, since a large list is slow too. */
+/** The lost time that justifies a measurement. It doubles with each one, since a large list is slow too. */
 const LOST_MS = 150;
 const MEASUREMENT_MS = 2_000;
 

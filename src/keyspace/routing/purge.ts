@@ -25,7 +25,7 @@ export class PurgeError extends UnavailableError {
   }
 }
 
-/** Replaces one replica's storage by a tombstone. Throws PurgeError. */
+/** Replaces a replica's storage by a tombstone, without which a late call could create it again. Throws PurgeError. */
 async function purgeReplica(route: Route, id: number, tombstone: Tombstone): Promise<Tombstone> {
   const request: PurgeRequest = { tenant: route.tenant, shard: route.shard, id, ...tombstone };
   try {

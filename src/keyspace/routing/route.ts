@@ -18,28 +18,28 @@ import { joinStep } from './join.ts';
 import { SharedLink } from './shared-link.ts';
 import { impatientLink } from './silence.ts';
 
-/** What an isolate remembers of a shard. */
+/** An isolate's routing state for one shard. */
 export interface ShardMemory {
-  /** The leader by the last answer; 0 when unknown. */
+  /** The leader that the last response named; 0 if unknown. */
   leader: number;
   /** A follower that has passed on a call to a leader that this isolate could not reach. */
   relay?: { leader: number; follower: number; at: number } | undefined;
   contact: Contact;
-  /** Highest revision that this isolate has been answered with: later reads of any replica do not go below it. */
+  /** The highest revision in any response. Relaxed reads require it, so this isolate never reads backwards in time. */
   seen: Revision;
   /** The same for the policy revision. */
   policySeen: Revision;
-  /** ms by which the log's time is ahead of this isolate's clock, where that was found to matter. */
+  /** How many ms the log's time is ahead of this isolate's clock. Set when a proposal's id has expired. */
   ahead: number;
   /** Replicas that could not be reached, with the time in ms until which they are asked last. */
   avoid: Map<number, number>;
-  /** Members by the word of a replica that had applied the log up to `as of`; the configuration's are only a first hint. */
+  /** The members as a replica reported them at log index `asOf`. The configured ones are only a first hint. */
   members: { ids: readonly number[]; asOf: number; group?: Group | undefined } | undefined;
   /** The last search for the group, and what it found to be lost. */
   search?: { at: number; loss?: StorageLostError | undefined };
   /** Overrides the placement that the route was made with. */
   layout?: Layout;
-  /** When to ask for the members again at the earliest. */
+  /** The earliest time for the next `learn`. */
   learnAt: number;
   /** Covers the frames that watches have received and not yet delivered. */
   budget: MemoryBudget;
@@ -56,7 +56,7 @@ export interface ShardMemory {
 }
 
 const AVOID_MS = 10_000;
-/** How often the members are asked for at most, and how long each may take to answer. */
+/** The minimum interval of `learn`, and the timeout of its calls. */
 const LEARN_MS = 2_000;
 const LEARN_CALL_MS = 1_000;
 /** Replicas whose round trips differ by less share the relaxed reads. */
@@ -64,7 +64,9 @@ const JITTER_MS = 5;
 /** Counts as the round trip of a replica that was not measured. */
 const UNMEASURED_MS = 10_000;
 
-/** Members and whereabouts of one shard. */
+/**
+ * Where one shard's replicas are. It is only a hint: replicas reject what they may not serve, so a stale route is safe.
+ */
 export interface Route {
   readonly tenant: string;
   /** The tenant's name, for messages. */
@@ -83,33 +85,29 @@ export interface Route {
   readonly keep?: Keep;
   /** How to reach a member. Throws TypeError when the configuration does not say. */
   link(id: number): ReplicaLink;
-  /** Founds the shard if it is new and may be created; false if that cannot be, or not yet. Throws ShardAbsentError. */
+  /** Bootstraps the shard if it is new and may be created. False if it did not. Throws ShardAbsentError. */
   join(): Promise<boolean>;
   /** Whether the shard is known to have been created. */
   existed(): Promise<boolean>;
   /**
-   * Members in the order in which to ask for a relaxed read: those of this process first, and of them the leader where all
-   * run together, else the nearest; lately unreachable ones last.
+   * The members in order of preference for a relaxed read: this process's first and recently unreachable ones last.
+   * Among equals, the leader comes first if all run on one machine, and otherwise the nearest.
    */
   spread(now: number, random: () => number): number[];
-  /** Notes that a replica could not be reached. */
+  /** Marks a replica as unreachable for a while. */
   failed(id: number, now: number): void;
-  /** Takes note of a membership, unless a newer one is known. */
+  /** Caches a membership, unless a newer one is known. */
   know(members: Pick<Members, 'voters' | 'votersOutgoing' | 'applied' | 'layout' | 'group'>): void;
-  /** Asks who the members are, not too often: a replica that was asked is gone, or is none (any more). */
+  /** Refreshes the members, at a limited rate. Call it when a replica is unreachable or is no longer a member. */
   learn(now: number): Promise<void>;
-  /**
-   * The place that a replica belongs to, and the lowest id above another that belongs to a place; where there are no
-   * places, all belong to the same.
-   */
+  /** `slotOf` and `spareId` of `protocol/address.ts`. Without slots, every replica is in slot 0. */
   slotOf(id: number): number;
   spare(highest: number, slot: number): number;
 }
 
-/** How a route is used, where not as by default. */
 export interface RouteOptions {
   cluster?: string | undefined;
-  /** Absent: the route has its own. */
+  /** By default the route shares no state. */
   memory?: ShardMemory;
   /** The runtime's `waitUntil`; with it the calls of all requests share one connection to each replica. */
   keep?: Keep | undefined;
@@ -179,7 +177,7 @@ export function routeTo(
     know({ voters, votersOutgoing, applied, layout, group }) {
       const ids = [...new Set([...voters, ...votersOutgoing])];
       const known = { applied: memory.members?.asOf ?? 0, group: memory.members?.group };
-      // A cluster that lost all its storage is founded again at the same ids, and its log starts over.
+      // A cluster that lost all its storage is bootstrapped again at the same ids, and its log starts over.
       const isBootstrappedAgain = !isRelated(group, known.group) && ids.some((id) => route.members.includes(id));
       if (ids.length === 0 || (compareViews({ applied, group }, known) < 0 && !isBootstrappedAgain)) return;
       if (ids.some((id) => !route.members.includes(id))) memory.measureAt = 0;
@@ -232,7 +230,6 @@ export function locationIn({ memory, placement }: Route, id: number): Location |
   return memory.layout?.locations[id] ?? (placement && locationOf(placement, id));
 }
 
-/** The memory of an isolate that has not heard of the shard yet. */
 export function newMemory(): ShardMemory {
   return {
     leader: 0,
@@ -270,7 +267,7 @@ export async function tryCall<Request, Result>(
 
 const CALL_MS = 2_000;
 
-/** Asks one replica for `members`; undefined when it does not answer. */
+/** Undefined if the replica does not respond. */
 export async function askMembers(
   route: Route,
   id: number,

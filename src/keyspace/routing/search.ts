@@ -16,12 +16,13 @@ const MAX_UNREACHABLE = 3;
 /** How long the result of a search stands: if it found lost storage, and otherwise. */
 const [LOSS_MS, PAUSE_MS] = [30_000, 2_000];
 
-/** What is at each id that was asked; undefined if it is unreachable. */
+/** The identity at each id that was read; undefined if the object is unreachable. */
 type Sighting = Map<number, JoinResponse | undefined>;
 
 /**
- * Whether the group may have gone on at ids that none of these replicas knows. Even a survivor may have been replaced
- * without learning of it. Elsewhere than on one machine it takes evidence, because a first call fixes an object's location.
+ * Whether the group may have moved to ids that none of these replicas knows. Even a survivor may have been replaced
+ * without learning of it. Except on one machine, a scan needs evidence, because a first call fixes an object's
+ * location.
  */
 export function mayHaveMovedOn({ together }: Route, seen: Iterable<JoinResponse | undefined>): boolean {
   const all = [...seen];
@@ -50,8 +51,9 @@ export async function scanIds(
 const isGone = (identity: JoinResponse | undefined): boolean => identity === null || identity?.state === 'retired';
 
 /**
- * For a member that turns out to be none: founds a new shard, or looks for the group. Returns whether to try again at once.
- * Throws ShardAbsentError, and StorageLostError if no replica is left.
+ * Handles a `notReplica` response: bootstraps a new shard, or searches for the group. Returns whether to retry at once.
+ * Throws ShardAbsentError, or StorageLostError if no replica is left, so that lost data never passes for an empty
+ * shard.
  */
 export async function findGroup(route: Route, now: number): Promise<boolean> {
   if (await route.join()) return true;
@@ -72,7 +74,7 @@ export function lossOf({ memory }: Route, now: number): StorageLostError | undef
   return memory.search !== undefined && now - memory.search.at < 2 * LOSS_MS ? memory.search.loss : undefined;
 }
 
-/** If most of the route's members are gone for good, tells it of a group at other ids, or returns what is lost. */
+/** If the route's members have lost their quorum for good, points it to the group at other ids, or returns the loss. */
 async function search(route: Route): Promise<StorageLostError | undefined> {
   const known = route.members;
   const seen: Sighting = new Map(

@@ -1,4 +1,6 @@
-/** Spares an isolate that has not heard from a replica for a while the timeout, if that replica's region is silent. */
+/**
+ * Fails a call to a silent replica early. Otherwise an isolate would wait a whole timeout for a region that is down.
+ */
 
 import type { ReplicaLink } from '../../protocol/address.ts';
 import type { Keep } from '../../protocol/channel.ts';
@@ -33,7 +35,7 @@ export const impatientLink = (route: Replicas, id: number): Caller =>
     ? { call: (...sent) => unlessSilent(route, id, () => notingLink(route, id).call(...sent)) }
     : route.link(id);
 
-/** For work that depends on a replica. */
+/** Runs `work`, and rejects with {@link SilentError} if a survey finds replica `id` silent first. */
 export function unlessSilent<T>(route: Replicas, id: number, work: () => Promise<T>): Promise<T> {
   const { members } = route;
   const { contact } = route.memory;

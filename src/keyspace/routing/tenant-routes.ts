@@ -1,4 +1,4 @@
-/** From the description of a tenant to the routes of its shards. */
+/** Builds the routes to a tenant's shards. */
 
 import type { Bindings } from '../../protocol/bindings.ts';
 import type { Keep } from '../../protocol/channel.ts';
@@ -30,7 +30,7 @@ export interface ShardedTenant {
   decorate?: (client: Store) => ShardView;
 }
 
-/** The route to a tenant's shard; undefined where it has none of that name. */
+/** Undefined if the tenant has no shard of that name. */
 export function routeOf(env: Bindings, tenant: ShardedTenant, name: string, keep?: Keep): Route | undefined {
   const { uid, replicas, together, create, placement, shards, memory } = tenant;
   const existed = tenant.existed?.bind(undefined, name);
@@ -51,7 +51,7 @@ export function routeOf(env: Bindings, tenant: ShardedTenant, name: string, keep
   );
 }
 
-/** What a directory entry says about a tenant's `main` shard, or the same of another. */
+/** The address of one shard, by default `main`, as in a directory entry. */
 export interface ShardRef {
   uid: string;
   name?: string;

@@ -42,7 +42,7 @@ export function canGiveUp(spec: ShardSpec, error: unknown, lost: readonly number
   return isShardGone(error) || (isUnreachable(error) && (isExpendable(spec) || isAbandoned(spec, lost)));
 }
 
-/** For `catch`. */
+/** For `catch`: rethrows every error except that the shard's data is gone. */
 export function ifShardGone(error: unknown): undefined {
   if (!isShardGone(error)) throw error;
 }

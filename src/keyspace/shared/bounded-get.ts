@@ -22,7 +22,7 @@ export class ResponseTooLargeError extends TooLargeError {
   }
 }
 
-/** Beyond the unbounded reads, a large result is refused with its size, and read again once there is memory for it. */
+/** Beyond the unbounded reads, a large result is rejected with its size and read again once memory is reserved. */
 export async function boundedGet(
   consistency: Consistency,
   read: (consistency: Consistency, maxBytes?: number) => Promise<GetResult>,

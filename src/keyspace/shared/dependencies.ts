@@ -1,6 +1,6 @@
 import { sleep } from '../../util/delay.ts';
 
-/** What the client takes from its surroundings, so that tests may replace it. */
+/** The clock and randomness, which tests replace. */
 export interface Dependencies {
   now(): number;
   random(): number;

@@ -1,4 +1,4 @@
-/** Reads a collection in byte-bounded pages, under the isolate's memory budget. */
+/** Reads a collection in pages under the isolate's memory budget, so that concurrent large lists cannot exhaust it. */
 
 import type { Keyspace, ListPage, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
 import { sleep } from '../../util/delay.ts';

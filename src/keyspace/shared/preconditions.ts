@@ -1,4 +1,6 @@
-/** `unchanged` conditions travel beside a proposal, and never reach the log. */
+/**
+ * `unchanged` conditions travel beside a proposal, and the leader checks them. The log's format has no such condition.
+ */
 import type { Batch, Condition, ProposeResult } from '../../protocol/keyspace.ts';
 import type { Precondition } from '../../protocol/nearby.ts';
 

@@ -1,9 +1,10 @@
 import type { Keyspace, ListPage, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
 import { type PageOptions, type Pages, pagesOf, RESUME_WAIT_MS, requestAfter } from './pages.ts';
 
-/** A position in a list at one revision. It can give up its memory, and then reads its page again. */
+/**
+ * A position in a list at one revision. It can release its page and read it again, so a stalled client pins no memory.
+ */
 export class RecordCursor {
-  /** The records that it has passed. */
   readonly passed = { objects: 0, bytes: 0 };
   readonly #keyspace: Pick<Keyspace, 'list'>;
   readonly #options: PageOptions;

@@ -1,12 +1,11 @@
-/** Which shard of a tenant holds what. */
+/** Maps keys to shards. Every key has exactly one shard, so its revisions are comparable. */
 import { EVENTS_PREFIX, LEASES_PREFIX } from '../../protocol/keyspace.ts';
 
-/** The shard that every tenant has, and that holds all that has no other. */
+/** The shard that every tenant has. It holds every key that is not assigned to another. */
 export const MAIN = 'main';
 
 /**
- * Resources that may get a shard of their own, with the prefix of their keys: nothing else is unique, counted or fenced
- * together with them.
+ * The resources that may have their own shard, with their key prefixes. No other key has to commit together with them.
  */
 export const SHARDABLE: Readonly<Record<string, string>> = {
   events: EVENTS_PREFIX,
@@ -46,7 +45,7 @@ export const isShardedBy = (shards: readonly Pick<ShardSpec, 'resources'>[], wan
     .sort()
     .join() === wanted.toSorted().join();
 
-/** What is wrong with a tenant's shards, if anything is. */
+/** Describes the first error in a tenant's shards; undefined if they are valid. */
 export function shardsFault(shards: readonly Pick<ShardSpec, 'name' | 'resources'>[]): string | undefined {
   const names = new Set([MAIN]);
   const taken = new Set<string>();

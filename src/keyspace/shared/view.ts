@@ -6,7 +6,7 @@ import { TokenBucket } from '../../util/token-bucket.ts';
 /** The highest revision of `main` that this isolate has read or written. Undefined if a key or prefix leaves that shard. */
 export type LatestRevision = (paths?: readonly string[]) => Revision | undefined;
 
-/** All that it takes to load a policy. */
+/** The parts needed to load a policy. */
 export interface PolicyView {
   /** The only part that layers wrap. */
   readonly records: Keyspace;
@@ -18,14 +18,14 @@ export interface ShardView extends PolicyView {
   readonly outbox: Outbox;
 }
 
-/** What concerns a cluster's Raft groups, and not its records. */
+/** Operations on a cluster's Raft groups rather than on its records. */
 export interface Replicas {
   readonly latestRevision: LatestRevision;
   /** Undefined if there is no such shard. */
   readonly outboxOf: (shard: string) => Outbox | undefined;
   /** Creates the group of `main`, as the first call would. False if that is not possible yet. */
   readonly bootstrap: () => Promise<boolean>;
-  /** Releases the key that a `turn` read locked, when the write goes through another request's view. */
+  /** Releases the key that a `lock` read locked, when the write goes through another request's view. */
   readonly unlock: () => void;
   /** Puts a committed policy revision in force in every shard, in case its request failed. */
   readonly enforcePolicy: (revision: Revision) => Promise<void>;
@@ -35,7 +35,7 @@ export interface Replicas {
 
 /** One request's access to a cluster's storage. */
 export interface KeyspaceView extends ShardView {
-  /** Reads that do not wake the replicas and that no quorum confirms; see `passive.ts`. */
+  /** Reads that do not wake the replicas and that no quorum confirms; see `routing/passive.ts`. */
   readonly passive: PolicyView;
   readonly replicas: Replicas;
 }
