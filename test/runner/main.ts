@@ -10,7 +10,7 @@ import { codeVersion, History } from './history.ts';
 import { finish } from './result.ts';
 import { runSuites } from './run-suites.ts';
 import { type Suite, select } from './suite.ts';
-import { listSuites } from './summary.ts';
+import { listSuites, slowestGroup } from './summary.ts';
 import { ciTier, endToEnd, fullTier, type Groups, npmTest, quickTier, transcripts, webConsole } from './tiers.ts';
 
 const tiers = new Map<string, () => Groups>([
@@ -18,6 +18,12 @@ const tiers = new Map<string, () => Groups>([
   ['test', () => ({ unit: quickTier() })],
   ['ci', () => ({ unit: [npmTest()], ...ciTier() })],
   ['full', () => ({ unit: quickTier(), ...ciTier(), ...fullTier() })],
+]);
+
+/** On an idle machine with two cores. That of `npm test` is seven full runs of the type checker. */
+const BUDGET_SECONDS = new Map([
+  ['test', 180],
+  ['ci', 30 * 60],
 ]);
 
 /** Commands that pass their arguments to one suite. */
@@ -44,7 +50,7 @@ function choose(tier: Groups, group: string | undefined, names: readonly string[
   return select(chosen, names);
 }
 
-async function runTier(tier: Groups, args: string[], strict: boolean): Promise<void> {
+async function runTier(tier: Groups, args: string[], name: string): Promise<void> {
   const flag = { type: 'boolean' } as const;
   const options = { list: flag, resume: flag, verbose: flag, group: { type: 'string' } } as const;
   const { values, positionals } = parseArgs({ args, options, allowPositionals: true });
@@ -62,14 +68,24 @@ async function runTier(tier: Groups, args: string[], strict: boolean): Promise<v
   if (values.resume && codeVersion(CHECKOUT) === undefined)
     throw new Error('--resume needs git, to tell which results are of this code.');
   const quiet = !values.verbose && positionals.length !== 1;
-  finish(await runSuites(suites, { strict, quiet, history, resume: values.resume }));
+  const isWhole = values.group === undefined && positionals.length === 0;
+  const budgetSeconds = isWhole ? BUDGET_SECONDS.get(name) : undefined;
+  const outcome = await runSuites(suites, {
+    strict: name === 'ci',
+    quiet,
+    history,
+    resume: values.resume,
+    budgetSeconds,
+  });
+  if (isWhole && name === 'ci') console.log(slowestGroup(tier, history));
+  finish(outcome);
 }
 
 const [name = '', ...args] = process.argv.slice(2);
 try {
   const tier = tiers.get(name)?.();
   const suite = commands.get(name)?.(args);
-  if (tier !== undefined) await runTier(tier, args, name === 'ci');
+  if (tier !== undefined) await runTier(tier, args, name);
   else if (suite === undefined)
     throw new Error(`Unknown command ${name}. Choose from: ${[...tiers.keys(), ...commands.keys()].join(', ')}.`);
   else if (args.includes('--list')) console.log(suite.name);

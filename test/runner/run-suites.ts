@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { rejectUnlistedSkips } from './allowed-skips.ts';
 import { type ExecuteOptions, execute } from './execute.ts';
 import type { History } from './history.ts';
+import { Progress } from './progress.ts';
 import { isolated, networkNamespace } from './requirements.ts';
 import { inSuite, parseClosingLines, type Result, result, sum } from './result.ts';
 import { schedule } from './schedule.ts';
@@ -23,11 +24,13 @@ export interface RunOptions {
   history?: History;
   /** Takes the passes that `history` has for this code, and runs the suites that failed there last. */
   resume?: boolean;
+  /** How long all suites should take together. With a budget, progress is printed twelve times within it. */
+  budgetSeconds?: number;
 }
 
 /** Runs every suite, also after a failure, and prints a line for each as it ends. */
 export async function runSuites(suites: readonly Suite[], options: RunOptions = {}): Promise<Result> {
-  const { print = (text: string) => process.stdout.write(text), history, quiet = false } = options;
+  const { print = (text: string) => process.stdout.write(text), history, quiet = false, budgetSeconds } = options;
   const judge = (reported: Result): Result => (options.strict ? rejectUnlistedSkips(reported) : reported);
   const outcomes = new Map<Suite, Result>();
   const [untried, failed]: [Suite[], Suite[]] = [[], []];
@@ -43,15 +46,22 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions = 
     }
   }
 
+  using progress = new Progress();
+  let isStreaming = false;
+  const showProgress = (): unknown => isStreaming || print(progress.status());
+  using _ticker = budgetSeconds === undefined ? undefined : setInterval(showProgress, (budgetSeconds * 1000) / 12);
   await schedule([...untried, ...failed], options.cores ?? availableParallelism(), async (suite) => {
     const streams = (!quiet || suite.verbose) && (suite.cores === undefined || suites.length === 1);
+    isStreaming = Boolean(streams);
     let output = '';
     const log: Print = streams ? print : (text) => (output += text);
     const started = performance.now();
     const unmet = unmetRequirements(suite);
     const record = unmet === undefined ? history?.begin(suite.name) : undefined;
     log(`== ${suite.name}\n`);
-    const reported = unmet ?? (await runSuite(suite, log));
+    const env = { ...suite.env, ...progress.begin(suite.name) };
+    const reported = unmet ?? (await runSuite({ ...suite, env }, log));
+    progress.end(suite.name);
     const seconds = Math.round((performance.now() - started) / 1000);
     record?.(reported, seconds);
     const outcome = judge(reported);
@@ -59,6 +69,7 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions = 
     if (!quiet || suite.verbose || outcome.failed > 0) print(output);
     print(`${suiteRow(suite.name, seconds, outcome)}\n`);
   });
+  if (budgetSeconds !== undefined) print(progress.summary(budgetSeconds));
   return sum(suites.map((suite) => inSuite(suite.name, outcomes.get(suite)!)));
 }
 

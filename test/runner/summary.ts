@@ -43,3 +43,13 @@ export function listSuites(names: readonly string[], history: History): { rows: 
   const estimate = known.length === 0 ? '' : ` Of the others, ${known.length} took ${time} together.`;
   return { rows, total: `${names.length - left.length} of ${names.length} have passed on this code.${estimate}` };
 }
+
+/** The workflow gives each group a machine, so the slowest one decides how long a push waits. */
+export function slowestGroup(groups: Record<string, readonly { name: string }[]>, history: History): string {
+  const last = new Map(history.runs().map(({ suite, seconds }) => [suite, seconds]));
+  const totals = Object.entries(groups).map(
+    ([group, suites]) => [group, suites.reduce((sum, { name }) => sum + (last.get(name) ?? 0), 0)] as const,
+  );
+  const [group, seconds] = totals.sort((a, b) => b[1] - a[1])[0]!;
+  return `The slowest group is ${group}: the times of its suites add up to ${duration(seconds)}.`;
+}
