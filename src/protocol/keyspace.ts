@@ -213,7 +213,7 @@ export interface ListPage {
   /** Present if `records` has only those that changed `since`: the changed keys that are deleted or do not match. */
   removed?: string[];
   /** This page's encoded responses, by format. Present if other requests may share the page. */
-  answers?: Map<string, EncodedResponse>;
+  responses?: Map<string, EncodedResponse>;
 }
 
 /** A response body, and its gzip once a client has asked for that. */

@@ -134,22 +134,22 @@ class ListResponder {
   /** Sorted rows cannot be streamed. Only FlowSchemas have them, and every isolate holds all of those as policy. */
   async #collected(request: ListRequest): Promise<Response> {
     const pages = await Array.fromAsync(pagesOf(this.#ctx.keyspace, request, { signal: this.#ctx.request.signal }));
-    const { answers: _, ...last } = pages.at(-1)!;
+    const { responses: _, ...last } = pages.at(-1)!;
     return this.whole(request, { ...last, records: pages.flatMap(({ records }) => records) });
   }
 
   /** The body that another request encoded from the same page, or else a new one. */
-  #shared({ answers }: ListPage, encode: () => Uint8Array): EncodedResponse {
+  #shared({ responses }: ListPage, encode: () => Uint8Array): EncodedResponse {
     const { as, mediaType, pretty } = this.#form;
     const { groupVersion, listKind, custom } = this.#resource;
     const includeObject = as && this.#ctx.url.searchParams.get('includeObject');
     // How a custom resource is presented depends on its definition.
     const key = JSON.stringify([groupVersion, listKind, custom?.generation, mediaType, pretty, as, includeObject]);
-    const known = answers?.get(key);
+    const known = responses?.get(key);
     const second = as?.kind === 'Table' ? Math.floor(this.#ctx.now().getTime() / 1000) : undefined;
     if (known !== undefined && known.second === second) return known;
     const encoded = { body: encode(), ...(second !== undefined && { second }) };
-    answers?.set(key, encoded);
+    responses?.set(key, encoded);
     return encoded;
   }
 }

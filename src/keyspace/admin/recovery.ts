@@ -6,7 +6,7 @@ import { call, OPERATIONS } from '../../protocol/operations.ts';
 import type { RecoverRequest, Standing } from '../../protocol/recovery.ts';
 import { Client } from '../client/client.ts';
 import { readIdentity } from '../routing/join.ts';
-import { peek } from '../routing/passive.ts';
+import { readPassive } from '../routing/passive.ts';
 import { purgeFormerMembers } from '../routing/purge.ts';
 import type { Route } from '../routing/route.ts';
 import { mayHaveMovedOn, scanIds } from '../routing/search.ts';
@@ -184,7 +184,7 @@ export class ShardRecovery {
   async #stateOf(id: number, identity: JoinResponse | undefined): Promise<ReplicaState> {
     if (identity === undefined) return { id, state: 'unreachable' };
     if (identity?.state !== 'started') return { id, state: identity?.state === 'retired' ? 'removed' : 'missing' };
-    const response = await peek(this.#route, id, OPERATIONS.standing, undefined);
+    const response = await readPassive(this.#route, id, OPERATIONS.standing, undefined);
     if (response?.status === 'malformed')
       throw new MembershipError(`replica ${id} runs an earlier release: finish the upgrade first`);
     if (response?.status !== 'ok') return { id, state: 'unreachable' };

@@ -1,7 +1,7 @@
 import { OPERATIONS } from '../../protocol/operations.ts';
 import type { ReplicaStats } from '../../protocol/stats.ts';
 import { describeFault, faultIn } from '../../protocol/storage-fault.ts';
-import { peek } from '../routing/passive.ts';
+import { readPassive } from '../routing/passive.ts';
 import type { Route } from '../routing/route.ts';
 import { followTombstone } from '../routing/tombstone.ts';
 
@@ -30,12 +30,12 @@ export async function replicaReports(route: Route, mode?: 'impatient'): Promise<
 
 /** The number of keys below each prefix in one replica; undefined if it does not respond in time. */
 export async function keyCounts(route: Route, id: number, prefixes: readonly string[]): Promise<number[] | undefined> {
-  const response = await peek(route, id, OPERATIONS.counts, prefixes);
+  const response = await readPassive(route, id, OPERATIONS.counts, prefixes);
   return response?.status === 'ok' ? response.result() : undefined;
 }
 
 export async function reportOf(route: Route, id: number, mode?: 'impatient'): Promise<ReplicaReport> {
-  const response = await peek(route, id, OPERATIONS.stats, undefined, mode);
+  const response = await readPassive(route, id, OPERATIONS.stats, undefined, mode);
   if (response === undefined) route.failed(id, Date.now());
   else followTombstone(route, response);
   if (response?.status !== 'ok')

@@ -4,7 +4,7 @@ import { pageMemory } from '../shared/pages.ts';
 
 /** A body counts twice, because its gzip may be added later. */
 function sizeOf(page: ListPage, key: string): number {
-  const bodies = [...(page.answers?.values() ?? [])];
+  const bodies = [...(page.responses?.values() ?? [])];
   return bodies.reduce((sum, { body }) => sum + 2 * body.length, pageMemory(page) + key.length);
 }
 
@@ -17,7 +17,7 @@ export class KnownPages extends BudgetedCache<string, ListPage> {
     super(limit, sizeOf);
   }
 
-  /** An empty `ListPage.answers` whose entries count toward the size of the page under `key`. */
+  /** An empty `ListPage.responses` whose entries count toward the size of the page under `key`. */
   responsesFor(key: string): Map<string, EncodedResponse> {
     return new ObservedMap(() => {
       const page = this.get(key);

@@ -28,7 +28,7 @@ interface ReadQueue {
 /** An isolate's state of a shard's lists, by request. */
 export class ListMemory {
   /** Lists that requests are reading. */
-  readonly readings = new Map<string, ReadQueue>();
+  readonly reads = new Map<string, ReadQueue>();
   readonly known = new KnownPages(KNOWN_BYTES);
 }
 
@@ -53,7 +53,7 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
     // Such a reader keeps the records itself, and does not repeat its request.
     if (request.since !== undefined) return this.#inner.list(request);
     const key = JSON.stringify(request);
-    const all = this.#memory.readings;
+    const all = this.#memory.reads;
     const queue = all.get(key) ?? { next: undefined, underway: false };
     all.set(key, queue);
     queue.next ??= new SharedRead();
@@ -94,7 +94,7 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
     queue.underway = false;
     if (queue.next === read) queue.next = undefined;
     if (queue.next !== undefined) queue.next.ready.resolve();
-    else if (this.#memory.readings.get(key) === queue) this.#memory.readings.delete(key);
+    else if (this.#memory.reads.get(key) === queue) this.#memory.reads.delete(key);
   }
 
   /** Lets other requests of the isolate go on. */
@@ -116,9 +116,9 @@ export class SharedLists implements Pick<Keyspace, 'list'> {
             revision,
             policyRevision,
             nearby,
-            answers: revision === last.revision ? last.answers! : known.responsesFor(key),
+            responses: revision === last.revision ? last.responses! : known.responsesFor(key),
           }
-        : { ...read, answers: known.responsesFor(key) };
+        : { ...read, responses: known.responsesFor(key) };
     if (request.consistency.type !== 'exact') known.set(key, page);
     return page;
   }

@@ -16,7 +16,7 @@ export type AskMember = (id: number, step: BootstrapStep) => Promise<JoinRespons
  * of the members. `empty`: none of them has agreed to a group.
  */
 export type BootstrapResult =
-  | { type: 'founded' }
+  | { type: 'bootstrapped' }
   | { type: 'unreachable' }
   | { type: 'outdated' }
   | { type: 'empty' }
@@ -90,7 +90,7 @@ async function agree(
 }
 
 function outcome(lost: number[]): BootstrapResult {
-  return lost.length > 0 ? { type: 'lost', ids: lost } : { type: 'founded' };
+  return lost.length > 0 ? { type: 'lost', ids: lost } : { type: 'bootstrapped' };
 }
 
 /** Whether a disk has agreed to this list and to no other. */

@@ -16,7 +16,7 @@ import { followTombstone } from './tombstone.ts';
 const TIMEOUT_MS = 2_000;
 
 /** `impatient`: gives up on a replica that is much slower than a majority. */
-export async function peek<Request, Result>(
+export async function readPassive<Request, Result>(
   route: Route,
   id: number,
   operation: ReplicaOperation<Request, Result>,
@@ -40,7 +40,7 @@ export async function peek<Request, Result>(
 
 /** The cheapest call that a replica serves; undefined if it is unreachable. */
 export const ping = (route: Route, id: number): Promise<TypedResponse<GetResult> | undefined> =>
-  peek(route, id, OPERATIONS.passiveGet, NO_KEYS);
+  readPassive(route, id, OPERATIONS.passiveGet, NO_KEYS);
 
 /** Undefined if the replica does not serve. */
 export async function appliedRevisions(
@@ -66,7 +66,7 @@ function survey<Request, Result>(
   const served = new Map<number, TypedResponse<Result>>();
   return new Promise((resolve) => {
     const reads = members.map(async (id) => {
-      const response = await peek(route, id, operation, request, 'impatient');
+      const response = await readPassive(route, id, operation, request, 'impatient');
       if (response?.status !== 'ok') return;
       const { leader } = response;
       served.set(id, response);
@@ -108,7 +108,7 @@ async function readOneByOne<Request, Result>(
   while (untried.size > 0) {
     const id = untried.has(memory.leader) ? memory.leader : Math.min(...untried);
     untried.delete(id);
-    const response = await peek(route, id, operation, request, 'impatient');
+    const response = await readPassive(route, id, operation, request, 'impatient');
     if (response === undefined || faultIn(response, id)) route.failed(id, now);
     else if (followTombstone(route, response) && !route.members.includes(id))
       return readOneByOne(route, operation, request, now);
@@ -156,7 +156,7 @@ export function idlePolicyRevision(route: Route): Promise<Revision | undefined> 
   const revisions: Revision[] = [];
   return new Promise((resolve, reject) => {
     const reads = members.map(async (id) => {
-      const response = await peek(route, id, OPERATIONS.standing, undefined, 'impatient');
+      const response = await readPassive(route, id, OPERATIONS.standing, undefined, 'impatient');
       if (response?.status !== 'ok') return;
       const standing = response.result();
       if (standing.policyRevision === undefined || !isIdle(standing)) resolve(undefined);

@@ -207,7 +207,7 @@ export function routeTo(
       );
       if (result.type === 'lost')
         logPlatformError(`shard ${tenant}/${shard}`, new Error(`the disks of replicas ${result.ids} are lost`));
-      return result.type === 'founded' && route.members.every((id) => listed.includes(id));
+      return result.type === 'bootstrapped' && route.members.every((id) => listed.includes(id));
     },
     existed: async () => memory.members !== undefined || ((await existed?.()) ?? false),
     spread(now, random) {

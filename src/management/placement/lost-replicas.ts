@@ -7,7 +7,7 @@ import {
   withLostReplicas,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
-import { peek } from '../../keyspace/routing/passive.ts';
+import { readPassive } from '../../keyspace/routing/passive.ts';
 import { PurgeError } from '../../keyspace/routing/purge.ts';
 import { type ShardRef, shardRoute } from '../../keyspace/routing/tenant-routes.ts';
 import { MAIN } from '../../keyspace/shared/shards.ts';
@@ -26,7 +26,7 @@ async function fencedReplicas({ env }: Deployment, ref: ShardRef): Promise<numbe
   // A group of several that has all its first members was never recovered.
   if (ref.members.length > 1 && Math.max(...ref.members) <= ref.members.length) return [];
   const route = shardRoute(env, ref);
-  const responses = await Promise.all(ref.members.map((id) => peek(route, id, OPERATIONS.standing, undefined)));
+  const responses = await Promise.all(ref.members.map((id) => readPassive(route, id, OPERATIONS.standing, undefined)));
   return responses.flatMap((response) => {
     if (response?.status !== 'ok') return [];
     const recovery = response.result().group?.recovery;

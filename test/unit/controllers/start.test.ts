@@ -51,9 +51,13 @@ test('an alarm that never has a name is postponed for longer each time', async (
 });
 
 test('control loops that failed to start are started again', async () => {
-  const connect = vi.fn().mockRejectedValueOnce(new Error('no connection')).mockResolvedValue({});
+  const connection = { succession: { readCheckpoint: async () => undefined } };
+  const connect = vi.fn().mockRejectedValueOnce(new Error('no connection')).mockResolvedValue(connection);
   const get = vi.fn().mockRejectedValueOnce(new Error('no storage')).mockResolvedValue(undefined);
-  const loops = new (controlLoopsClass(connect, vi.fn()))({ id: { name: 't' }, storage: { get } } as never, {});
+  const loops = new (controlLoopsClass(connect, vi.fn()))(
+    { id: { name: 't' }, storage: { get, put: vi.fn() } } as never,
+    {},
+  );
   const call = () => loops.fetch(new Request('http://loops/report-sizes'));
   await expect(call()).rejects.toThrow('no connection');
   await expect(call()).rejects.toThrow('no storage');

@@ -44,9 +44,9 @@ class Disks {
 describe('the first members of a group', () => {
   it('start once all have agreed to each other', async () => {
     const disks = new Disks();
-    expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+    expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'bootstrapped' });
     expect(MEMBERS.map((id) => new IdentityStore(disks.get(id)).read()?.state)).toEqual(Array(3).fill('started'));
-    expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+    expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'bootstrapped' });
     expect(disks.started).toHaveLength(3);
   });
 
@@ -58,7 +58,7 @@ describe('the first members of a group', () => {
       return disks.ask(id, step);
     };
     expect([await bootstrapGroup(MEMBERS, ask, 'new'), steps]).toEqual([
-      { type: 'founded' },
+      { type: 'bootstrapped' },
       ['prepare', 'adopt', 'start'],
     ]);
     disks.lose(3);
@@ -107,7 +107,7 @@ describe('the first members of a group', () => {
         return disks.ask(id, step);
       };
       expect((await bootstrapGroup(MEMBERS, breaking)).type).toBe('unreachable');
-      expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+      expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'bootstrapped' });
     }
   });
 
@@ -181,6 +181,6 @@ it('members that hold two lists, because a disk was lost between two attempts, s
   adopt(1, second);
   adopt(2, first);
   adopt(3, second);
-  expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'founded' });
+  expect(await bootstrapGroup(MEMBERS, async (id, step) => disks.ask(id, step))).toEqual({ type: 'bootstrapped' });
   expect(MEMBERS.map((id) => disks.ask(id, { step: 'peek' })?.founders)).toEqual(Array(3).fill(second));
 });

@@ -24,9 +24,9 @@ test('pages are forgotten from the oldest on when they take too much, and one th
 
 test('encoded bodies count toward the limit', () => {
   const pages = new KnownPages(11_000);
-  const answers = pages.responsesFor('b');
+  const responses = pages.responsesFor('b');
   pages.set('a', page(2_000));
-  pages.set('b', { ...page(2_000), answers });
-  answers.set('yaml', { body: new Uint8Array(3_000) });
+  pages.set('b', { ...page(2_000), responses });
+  responses.set('yaml', { body: new Uint8Array(3_000) });
   expect(['a', 'b'].map((key) => pages.get(key) !== undefined)).toEqual([false, true]);
 });

@@ -19,13 +19,13 @@ class Slow {
   changed = 1;
   /** Size of the record. */
   bytes = 1;
-  readings = 0;
+  reads = 0;
   /** Readings that moved the records. */
   moved = 0;
   readonly #ends: ((error?: Error) => void)[] = [];
 
   list({ known }: ListRequest): Promise<ListPage> {
-    this.readings++;
+    this.reads++;
     const state = { revision: this.revision, policyRevision: this.revision, more: false };
     const same = known !== undefined && known >= this.changed;
     if (!same) this.moved++;
@@ -68,31 +68,31 @@ function isolate(inner: Slow, timeouts: (() => void)[] = []) {
       return () => timeouts.splice(timeouts.indexOf(callback), 1);
     },
   };
-  return { readings: memory.readings, request: () => new SharedLists(inner, memory, platform) };
+  return { reads: memory.reads, request: () => new SharedLists(inner, memory, platform) };
 }
 
 describe('lists that are asked for at the same time', () => {
   test('are read once by all who came while another was being read, and nothing is remembered afterwards', async () => {
     const inner = new Slow();
-    const { request, readings } = isolate(inner);
+    const { request, reads } = isolate(inner);
     const first = request().list(LIST);
     const others = [1, 2, 3].map(() => request().list(LIST));
     await settle();
-    expect(inner.readings).toBe(1);
+    expect(inner.reads).toBe(1);
     inner.revision = 2;
     await inner.end();
     expect((await first).revision).toBe(1);
-    expect(inner.readings).toBe(2);
+    expect(inner.reads).toBe(2);
     await inner.end();
     const pages = await Promise.all(others);
     expect(pages.map(({ revision }) => revision)).toEqual([2, 2, 2]);
     expect(new Set(pages).size).toBe(1);
-    expect(readings.size).toBe(0);
+    expect(reads.size).toBe(0);
   });
 
   test('do not wait for requests whose clients have left', async () => {
     const inner = new Slow();
-    const { request, readings } = isolate(inner);
+    const { request, reads } = isolate(inner);
     const first = request().list(LIST);
     await settle();
     leaving(() => request().list(LIST));
@@ -109,7 +109,7 @@ describe('lists that are asked for at the same time', () => {
     await settle();
     await inner.end();
     expect((await late).revision).toBe(1);
-    expect(readings.size).toBe(0);
+    expect(reads.size).toBe(0);
   });
 
   test('of different prefixes, pages or selectors are not shared', async () => {
@@ -133,12 +133,12 @@ describe('lists that are asked for at the same time', () => {
       return page;
     };
     const first = await read();
-    first.answers?.set('form', { body: new Uint8Array(1) });
-    expect((await read()).answers).toBe(first.answers);
+    first.responses?.set('form', { body: new Uint8Array(1) });
+    expect((await read()).responses).toBe(first.responses);
     expect(inner.moved).toBe(1);
     inner.revision++;
     const later = await read();
-    expect(later).toMatchObject({ revision: 2, records: first.records, answers: { size: 0 } });
+    expect(later).toMatchObject({ revision: 2, records: first.records, responses: { size: 0 } });
     expect(inner.moved).toBe(1);
     inner.changed = ++inner.revision;
     expect((await read()).records[0]?.modRevision).toBe(3);
@@ -152,7 +152,7 @@ describe('lists that are asked for at the same time', () => {
     const inner = new Slow();
     inner.bytes = 100_000;
     const timeouts: (() => void)[] = [];
-    const { request, readings } = isolate(inner, timeouts);
+    const { request, reads } = isolate(inner, timeouts);
     const first = request().list(LIST);
     let answered = 0;
     const others = Array.from({ length: 5 }, async () => {
@@ -172,7 +172,7 @@ describe('lists that are asked for at the same time', () => {
     expect(seen).toEqual([2, 4, 5]);
     await Promise.all(others);
     await settle();
-    expect(readings.size).toBe(0);
+    expect(reads.size).toBe(0);
   });
 
   test('fail together, and the next is read anew', async () => {
@@ -227,7 +227,7 @@ describe('lists that are asked for at the same time', () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
         const inner = new Slow();
-        const { request, readings } = isolate(inner);
+        const { request, reads } = isolate(inner);
         const checks: Promise<void>[] = [];
         for (const what of steps) {
           if (what === 'write') inner.changed = ++inner.revision;
@@ -248,7 +248,7 @@ describe('lists that are asked for at the same time', () => {
         }
         for (let i = 0; i < steps.length + 2; i++) await inner.end();
         await Promise.all(checks);
-        expect(readings.size).toBe(0);
+        expect(reads.size).toBe(0);
       }),
       { numRuns: 50 },
     );

@@ -4,6 +4,7 @@ import { tenantSettingsError } from '../../../../src/apiserver/tenants/settings.
 import { networkFlags, serverAddresses } from '../../../../src/local/flags/network.ts';
 import { noticesOf } from '../../../../src/local/flags/parse.ts';
 import { testApp } from '../../../support/app.ts';
+import { viewOf } from '../../../support/view.ts';
 
 const SERVICES = '/api/v1/namespaces/default/services';
 const NETWORKING = '/apis/networking.k8s.io/v1';
@@ -59,7 +60,7 @@ describe('IP families', () => {
   test('a Service that preferred two families keeps one when the cluster gains the other', async () => {
     const single = await cluster(V4);
     await single.create('a', { ipFamilyPolicy: 'PreferDualStack' });
-    const { patch } = await cluster(DUAL, {}, { keyspace: () => single.keyspace });
+    const { patch } = await cluster(DUAL, {}, { keyspace: () => viewOf(single.keyspace) });
     expect((await patch('a', { selector: { a: 'b' } })).spec.ipFamilies).toEqual(['IPv4']);
     expect((await patch('a', { ipFamilies: ['IPv4', 'IPv6'] })).spec.clusterIPs).toHaveLength(2);
   });

@@ -38,8 +38,8 @@ class Sleeper {
     this.#state = state;
     const context = { id: {}, storage: { sql: memorySql() }, getWebSockets: () => open };
     this.sockets = new WatchSockets(context as unknown as DurableObjectState);
-    const reading = { readable: () => Promise.resolve(), reached: () => Promise.resolve() };
-    this.#driver = { state, hub: new Hub(state, this.sockets), asleep: true, reading } as unknown as Driver;
+    const readBarrier = { readable: () => Promise.resolve(), reached: () => Promise.resolve() };
+    this.#driver = { state, hub: new Hub(state, this.sockets), asleep: true, readBarrier } as unknown as Driver;
     this.sockets.start(this.#driver);
   }
 

@@ -6,6 +6,7 @@ import { ClusterScheduler } from '../../../../src/management/lifecycle/scheduler
 import { replaceTimers } from '../../../../src/management/lifecycle/timers.ts';
 import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
+import { viewOf } from '../../../support/view.ts';
 
 const WINDOW = 32;
 
@@ -19,7 +20,8 @@ class Dispatcher {
   #wantsPoll = false;
 
   restart(): ClusterScheduler {
-    const deployment = { system: { keyspace: () => this.keyspace }, placement: {}, now: () => new Date(this.now) };
+    const system = { keyspace: () => this.keyspace, view: () => viewOf(this.keyspace) };
+    const deployment = { system, placement: {}, now: () => new Date(this.now) };
     this.scheduler = new ClusterScheduler(
       deployment as never,
       () => {
