@@ -19,6 +19,8 @@ function unitProject(name: UnitProject): TestProjectInlineConfiguration {
   const setupFiles = ['src/util/freeze-prototypes.ts', 'test/support/setup/each-file.ts'];
   const shared: Options = {
     isolate: false,
+    // A larger young generation needs fewer collections.
+    execArgv: ['--min-semi-space-size=64'],
     experimental: { viteModuleRunner: false, nodeLoader: false },
     setupFiles: [...setupFiles, 'test/support/setup/shared-process.ts'],
   };

@@ -1,4 +1,4 @@
-// The one test of the deploy bundle in `npm test`. It dials nothing but the rig, so it needs no network namespace.
+// The quickest test of the deploy bundle. It dials nothing but the rig, so it needs no network namespace.
 import { expect, it, onTestFinished } from 'vitest';
 import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import { startRig } from './rig.ts';

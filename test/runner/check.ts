@@ -1,4 +1,4 @@
-import { relative } from 'node:path';
+import { join, relative } from 'node:path';
 import { markDataFolder } from '../../src/local/files.ts';
 import { findDataFolders } from '../support/data-folders.ts';
 import { CHECKOUT } from './execute.ts';
@@ -21,9 +21,12 @@ function hideDataFolders(root: string): string[] {
 export function checks(root: string = CHECKOUT): Suite[] {
   const patterns = hideDataFolders(root).map((folder) => `^${RegExp.escape(folder)}/`);
   const exclude = patterns.length > 0 ? ['--exclude', patterns.join('|')] : [];
+  const incremental = ['--incremental', '--tsBuildInfoFile', join(root, '.wrangler/types.tsbuildinfo')];
   return [
     { name: 'lint', command: node(BIOME, 'check', '--error-on-warnings', '.') },
-    { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.') },
+    // Not in biome.json: a rule that needs types makes every run of Biome scan the whole project first.
+    { name: 'promises', command: node(BIOME, 'lint', '--only=nursery/noFloatingPromises', '--error-on-warnings', '.') },
+    { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.', ...incremental) },
     { name: 'types-console', command: node('node_modules/typescript/bin/tsc', '-p', 'src/console') },
     { name: 'layers', command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects') },
     { name: 'unused', command: node(KNIP) },

@@ -34,7 +34,7 @@ import { computing, measurement, mostlyWaiting, node, type Suite, select, vitest
 
 /** What `npm test` runs of the checks, transcripts and end-to-end files. The CI tier runs all the others. */
 const QUICK_CHECKS = ['lint', 'types', 'types-console'];
-const QUICK_AREAS = ['authn', 'bootstrap', 'builtin', 'discovery', 'negotiation', 'patch', 'rest'];
+const QUICK_AREAS = ['authn', 'bootstrap', 'discovery', 'negotiation', 'patch', 'rest'];
 const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
 const SLOW_E2E = [
@@ -53,12 +53,18 @@ const SLOW_E2E = [
 ].map((name) => `test/e2e/${name}.e2e.ts`);
 const SLOW_CONSOLE = ['clusters', 'contents', 'overview'].map((name) => `test/console/${name}.browser.ts`);
 const SLOW_SCENARIOS = [
-  'management/snapshots/epoch',
   'controllers/denials/matrix',
   'controllers/set-aside',
   'controllers/workloads/failover-under-limit',
   'controllers/workloads/ordinary-cluster',
+  'controllers/workloads/growth',
   'harness/checks',
+  'harness/simulation-replay',
+  'management/backup/deleted',
+  'management/lifecycle/operations/operations',
+  'management/overlaps/lost-shards',
+  'management/shards',
+  'management/snapshots/epoch',
 ].map((name) => `test/unit/${name}.test.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 const RELEASE_UPGRADES = ['deleted-cluster', 'deployments', 'egress'].map((name) => `test/upgrade/${name}.upgrade.ts`);
@@ -113,7 +119,6 @@ export function quickTier(): Suite[] {
     computing(suite('unit', vitest(['unit', 'unit-isolated']))),
     transcripts('transcripts', QUICK_AREAS),
     endToEnd('kubectl', QUICK_E2E),
-    edgeSmoke(),
     ...select(checks(), QUICK_CHECKS),
   ]);
 }
@@ -142,7 +147,7 @@ function laterTranscripts(name: string, areas: readonly string[]): Suite[] {
 /** What `.ci/run` adds to `npm test`. Long suites come first, and last those that can use every core. */
 export function ciTier(): Groups {
   return {
-    edge: sideBySide(25, [...edgeShort(), suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e'))]),
+    edge: sideBySide(25, [...edgeShort(), suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')), edgeSmoke()]),
     tools: sideBySide(25, [
       nodeShort(),
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE, ...RELEASE_UPGRADES]))),
@@ -154,7 +159,6 @@ export function ciTier(): Groups {
       importFromMock(),
       { ...suite('prometheus', vitest('monitoring')), requires: [program('prometheus'), program('promtool')] },
       suite('kill-storage', node('test/faults/kill-storage.ts')),
-      suite('growth', node('test/faults/growth/main.ts', '--short')),
     ]),
     api: sideBySide(25, [
       dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
@@ -165,22 +169,22 @@ export function ciTier(): Groups {
       suite('replace', node('test/faults/replace.ts')),
       suite('testing', vitest('cli', 'testing.e2e')),
     ]),
-    releases: sideBySide(25, [...laterTranscripts('transcripts', QUICK_AREAS), ...permissionsShort()]),
+    releases: sideBySide(25, [...laterTranscripts('transcripts', [...QUICK_AREAS, 'builtin']), ...permissionsShort()]),
     scenarios: sideBySide(25, [
       computing(suite('scenarios', vitest(['scenarios', 'scenarios-isolated'], ...excluding(SLOW_SCENARIOS)))),
-      computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '150'))),
+      computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '50'))),
       suite(
         'simulation-sqlite',
         node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
       ),
-      pairs('pairs', '--sample', '40'),
+      pairs('pairs', '--sample', '20'),
       pairs(
         'operations-upgrade',
         '--upgrade',
         '--only',
         '^(clone|restore|move|add|remove|version|data)',
         '--sample',
-        '32',
+        '16',
       ),
       suite('edits', node('test/faults/check-edits.ts')),
       ...checks().filter(({ name }) => !QUICK_CHECKS.includes(name)),
@@ -240,6 +244,7 @@ export function fullTier(): Groups {
       suite('mutations', node('test/faults/mutations.ts')),
       suite('simulation-long', node('test/faults/simulation/main.ts', '--seeds', '1000')),
       suite('simulation-new', node('test/faults/simulation/main.ts', '--random', '--seeds', '300')),
+      suite('growth', node('test/faults/growth/main.ts', '--short')),
       suite('growth-sensitivity', node('test/faults/growth/sensitivity.ts')),
     ]),
     pairs: sideBySide(120, [

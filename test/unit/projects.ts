@@ -4,31 +4,33 @@ import { join } from 'node:path';
 
 /**
  * What `npm test` leaves to CI: most files that take more than two seconds of CPU time. They hold scenarios, crash tables
- * and long searches, or start many processes. The main files of most controllers stay.
+ * and long searches, or start many processes.
  */
 const SCENARIOS: Readonly<Record<string, string>> = {
   apiserver:
-    'releases-side-by-side app/inherited-keys audit/limits discovery/openapi-large flowcontrol/shares policy/failed-revocation proxy/streams registry/delete-at-limit',
-  management:
-    'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
-  'management/lifecycle':
-    'operations/ guards/ bootstrap controller dispatch limits quotas restrictions stored-expressions supersession suspension',
-  'management/settings': 'protections',
-  'management/usage': 'api',
+    'admission/reference/recorded app/fuzz app/inherited-keys audit/limits authn/reviews/reviews authz/rbac.property discovery/openapi-large flowcontrol/shares policy/failed-revocation proxy/streams registry/delete-at-limit registry/streamed-lists releases-side-by-side values/reference',
   'apiserver/tenants/encryption': 'migration root-key',
-  cli: 'program server-certificates',
+  cli: 'deploy/plan mistakes program server-certificates sign-in',
   controllers:
-    'denials/ certificate-identities certificate-signer computation generations large-collections server-objects set-aside write-limit',
+    'denials/ certificate-identities certificate-signer computation generations independence large-collections migrations obstacles server-objects set-aside tokens write-limit',
   'controllers/workloads':
-    'apps-trouble autoscaler cron-jobs failover-under-limit growth jobs kubelet labelled-nodes node-trouble ordinary-cluster releases',
-  deployment: 'eviction',
+    'apps-trouble attachments autoscaler backlog cron-jobs deployments disruption failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-trouble ordinary-cluster releases scheduler-trouble simulated-nodes stateful-sets',
+  deployment: 'eviction isolate-gate',
   'durable-objects/keyspace': 'damage label-index list-costs storage watch-dispatch',
   'durable-objects/raft': 'simulation',
   'durable-objects/replica':
-    'cold-start cost deferral elections impaired limits loops-failover move quorum-loss recovery renewals round-trips state-transfer',
-  harness: 'checks growth-search runner simulation-replay',
+    'cold-start cost deferral elections finding-a-group impaired limits loops-failover move quorum-loss recovery renewals round-trips state-transfer',
+  harness: 'checks growth-search progress regex-check runner simulation-replay',
   keyspace: 'bootstrap',
-  local: 'check terminal pki/token-flags tls-proxy/front tls-proxy/front-clients',
+  local: 'check pki/legacy-tokens pki/serving pki/token-flags terminal tls-proxy/front tls-proxy/front-clients',
+  machinery: 'cel/parser.property cel/stored-settings codec/cost codec/protobuf codec/stored-protobuf codec/yaml',
+  management:
+    'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
+  'management/lifecycle':
+    'guards/ operations/ bootstrap controller dispatch jurisdiction limits lost-storage names quotas restrictions stored-expressions supersession suspension',
+  'management/settings': 'protections',
+  'management/usage': 'api',
+  protocol: 'wire-frames.property',
 };
 
 /** The files and folders above, as the starts of paths. */

@@ -62,7 +62,7 @@ describe('data folders of the first release', () => {
       node('node_modules/vitest/vitest.mjs', 'list', '--filesOnly'),
     ].map((command) => ({ name: 'inputs', command, cwd, parse: oneTest }));
     const { passed, output } = await run([...checks(cwd), ...listings]);
-    expect(passed, output).toBe(9);
+    expect(passed, output).toBe(10);
     expect(output).not.toMatch(/PRIVATE-KEY|service-account\.json|run\/worker\.js/);
   });
 
@@ -86,6 +86,19 @@ test.each<[string, Record<string, string>]>([
     },
   ],
   ['cycle', { 'src/console/a.tsx': "import './b.tsx';\n<p />;", 'src/console/b.tsx': "import './a.tsx';\n<p />;" }],
+  [
+    'upward-from-keyspace/routing',
+    { 'src/keyspace/routing/a.ts': "import '../layers/b.ts';", 'src/keyspace/layers/b.ts': SOURCE },
+  ],
+  [
+    'upward-from-replica/sql',
+    { 'durable-objects/replica/sql/a.ts': "import '../driver/b.ts';", 'durable-objects/replica/driver/b.ts': SOURCE },
+  ],
+  [
+    'upward-from-controllers/runtime',
+    { 'src/controllers/runtime/a.ts': "import '../b.ts';", 'src/controllers/b.ts': SOURCE },
+  ],
+  ['folder-without-layer', { 'durable-objects/replica/a.ts': "import 'node:buffer';" }],
   ['folder-without-layer', { 'src/apiserver/new/a.ts': "import 'node:buffer';" }],
   ['worker-imports-node', { 'src/apiserver/registry/a.ts': "import 'node:child_process';" }],
   ['worker-imports-node', { 'durable-objects/raft/a.ts': "import 'node:fs/promises';" }],
@@ -114,6 +127,7 @@ test.each<[string, string, Record<string, string>]>([
       'test/unit/a.test.ts': "import { value } from '../../src/util/a.ts';\nconsole.log(value);",
     },
   ],
+  ['promises', 'noFloatingPromises', { 'src/util/a.ts': 'async function work(): Promise<void> {}\nwork();\n' }],
   ['lint', 'noUnusedVariables', { 'src/util/a.ts': 'function value() {}\nexport const other = 1;\n' }],
 ])('the check %s names %s', async (check, name, files) => {
   const { failed, output } = await run(select(checks(checkout(files)), [check]));
