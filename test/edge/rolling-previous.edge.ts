@@ -1,105 +1,110 @@
-/** A deployment that mixes release 0.2.0 with the current code. */
+/** A deployment that mixes one of the last two releases with the current code. */
 
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
-import { RELEASE_0_2_0 } from '../support/release.ts';
+import { RELEASE_0_2_0, RELEASE_0_3_0 } from '../support/release.ts';
 import { CORE, deploy, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { expectNothingLost, lead, switchObjects, versionsWith, watchLoad } from './rolling-support.ts';
 import { createCluster, deleteCluster, updateCluster } from './tenant-support.ts';
 import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
 
-let rig: Rig;
+describe.each([
+  ['0.2.0', RELEASE_0_2_0],
+  ['0.3.0', RELEASE_0_3_0],
+])('beside %s', (_, release) => {
+  let rig: Rig;
 
-beforeAll(async () => {
-  const versions = await versionsWith(RELEASE_0_2_0);
-  // In one region, so that leadership stays where the test puts it.
-  rig = await startRig({ versions, isolates: 2, rtt: 20, placement: { replicas: 3, locations: ['wnam'] } });
-  await rig.switchVersion('worker-1', 'current');
-});
-afterAll(() => rig?.stop());
-
-it('serves creates, updates and watches through an upgrade and a rollback', async () => {
-  const watches = await watchLoad(rig);
-  const metadata = { name: 'updated' };
-  await rig.json(CONFIG_MAPS, { body: { metadata } });
-  await using load = new WriteLoad(rig, 'rolling');
-  for (const version of ['current', 'released'])
-    for (const id of [1, 2, 3]) {
-      await rig.switchVersion(`default/main/${id}`, version);
-      await load.progress(5);
-      await lead(rig, id);
-      for (const isolate of [0, 1]) {
-        const data = { step: `${version} ${id} ${isolate}` };
-        await rig.json(`${CONFIG_MAPS}/updated`, { method: 'PUT', body: { metadata, data }, isolate });
-        expect(await rig.json(`${CONFIG_MAPS}/updated`, { isolate: 1 - isolate })).toMatchObject({ data });
-      }
-    }
-  await expectNothingLost(rig, load, watches, [1, 2, 3]);
-});
-
-it('creates a cluster that both versions of the Worker serve', async () => {
-  const cluster = await createCluster(rig, 'mixed');
-  for (const isolate of [0, 1]) {
-    const created = await cluster.json(CONFIG_MAPS, { body: { metadata: { name: `c${isolate}` } }, isolate });
-    expect(await cluster.json(`${CONFIG_MAPS}/c${isolate}`, { isolate: 1 - isolate })).toEqual(created);
-  }
-});
-
-it('runs the workloads of a created cluster, and keeps its pods, while its objects are upgraded and rolled back', async () => {
-  const cluster = await createCluster(rig, 'workloads', { settings: { simulatedNodes: 2 } });
-  const path = '/apis/apps/v1/namespaces/default/deployments/web';
-  await deploy(cluster, 'web', 0);
-  let pods: string[] = [];
-  const addPod = async (isolate: number): Promise<void> => {
-    const replicas = pods.length + 1;
-    await cluster.json(path, { method: 'PATCH', body: { spec: { replicas } }, isolate });
-    const other = { isolate: 1 - isolate };
-    await expect.poll(() => cluster.json(path, other)).toMatchObject({ status: { readyReplicas: replicas } });
-    const { items } = await cluster.json<{ items: KubeObject[] }>(`${CORE}/pods`, other);
-    const uids = items.map(({ metadata }) => metadata.uid!);
-    expect([uids.length, pods.filter((uid) => !uids.includes(uid))]).toEqual([replicas, []]);
-    pods = uids;
-  };
-  await addPod(0);
-  // In this order, each version's controllers and Worker meet a group that has only the other's replicas.
-  for (const version of ['current', 'released'])
-    for (const objects of ['', '/main/1', '/main/[23]', '/telemetry']) {
-      await switchObjects(rig, new RegExp(`^${cluster.uid}${objects}$`), version);
-      for (const isolate of [0, 1]) {
-        await addPod(isolate);
-        expect(await (await cluster.fetch('/metrics', { isolate })).text()).toContain('apiserver_request_total{');
-      }
-    }
-}, 400_000);
-
-it('manages clusters whose objects have another version than the dispatcher', async () => {
-  const { uid } = await createCluster(rig, 'newer', { jurisdiction: 'eu', replicas: 1 });
-  await rig.switchVersion(uid, 'current');
-  await updateCluster(rig, 'newer', { suspended: true });
-  await rig.switchVersion('system', 'current');
-  await updateCluster(rig, 'default', { limits: { watches: 500 } });
-  for (const spec of [{}, { jurisdiction: 'eu' } as const]) {
-    const older = await createCluster(rig, 'older', { ...spec, replicas: 1 });
-    await updateCluster(rig, 'older', { suspended: true });
-    expect((await older.fetch(CONFIG_MAPS)).status).toBe(503);
-    await deleteCluster(rig, 'older');
-  }
-});
-
-it('replaces lost controllers in a group with a released replica and Worker', async () => {
-  for (const name of ['default/main/1', 'default/main/2', 'default@1', 'default/telemetry@1'])
-    await rig.switchVersion(name, 'current');
-  await lead(rig, 1);
-  await rig.configure({
-    faults: [
-      { kind: 'retryable', to: 'default' },
-      { kind: 'retryable', from: 'default' },
-    ],
+  beforeAll(async () => {
+    const versions = await versionsWith(release);
+    // In one region, so that leadership stays where the test puts it.
+    rig = await startRig({ versions, isolates: 2, rtt: 20, placement: { replicas: 3, locations: ['wnam'] } });
+    await rig.switchVersion('worker-1', 'current');
   });
-  await rig.json('/api/v1/namespaces', { body: { metadata: { name: 'during' } }, isolate: 0 });
-  const path = '/api/v1/namespaces/during';
-  await rig.json(path, { method: 'DELETE', isolate: 0 });
-  for (const isolate of [0, 1]) await expect.poll(() => statusOf(rig, path, { isolate })).toBe(404);
-  expect(await rig.trace({ from: 'default@1', operation: /^propose/ })).not.toEqual([]);
+  afterAll(() => rig?.stop());
+
+  it('serves creates, updates and watches through an upgrade and a rollback', async () => {
+    const watches = await watchLoad(rig);
+    const metadata = { name: 'updated' };
+    await rig.json(CONFIG_MAPS, { body: { metadata } });
+    await using load = new WriteLoad(rig, 'rolling');
+    for (const version of ['current', 'released'])
+      for (const id of [1, 2, 3]) {
+        await rig.switchVersion(`default/main/${id}`, version);
+        await load.progress(5);
+        await lead(rig, id);
+        for (const isolate of [0, 1]) {
+          const data = { step: `${version} ${id} ${isolate}` };
+          await rig.json(`${CONFIG_MAPS}/updated`, { method: 'PUT', body: { metadata, data }, isolate });
+          expect(await rig.json(`${CONFIG_MAPS}/updated`, { isolate: 1 - isolate })).toMatchObject({ data });
+        }
+      }
+    await expectNothingLost(rig, load, watches, [1, 2, 3]);
+  });
+
+  it('creates a cluster that both versions of the Worker serve', async () => {
+    const cluster = await createCluster(rig, 'mixed');
+    for (const isolate of [0, 1]) {
+      const created = await cluster.json(CONFIG_MAPS, { body: { metadata: { name: `c${isolate}` } }, isolate });
+      expect(await cluster.json(`${CONFIG_MAPS}/c${isolate}`, { isolate: 1 - isolate })).toEqual(created);
+    }
+  });
+
+  it('runs the workloads of a created cluster, and keeps its pods, while its objects are upgraded and rolled back', async () => {
+    const cluster = await createCluster(rig, 'workloads', { settings: { simulatedNodes: 2 } });
+    const path = '/apis/apps/v1/namespaces/default/deployments/web';
+    await deploy(cluster, 'web', 0);
+    let pods: string[] = [];
+    const addPod = async (isolate: number): Promise<void> => {
+      const replicas = pods.length + 1;
+      await cluster.json(path, { method: 'PATCH', body: { spec: { replicas } }, isolate });
+      const other = { isolate: 1 - isolate };
+      await expect.poll(() => cluster.json(path, other)).toMatchObject({ status: { readyReplicas: replicas } });
+      const { items } = await cluster.json<{ items: KubeObject[] }>(`${CORE}/pods`, other);
+      const uids = items.map(({ metadata }) => metadata.uid!);
+      expect([uids.length, pods.filter((uid) => !uids.includes(uid))]).toEqual([replicas, []]);
+      pods = uids;
+    };
+    await addPod(0);
+    // In this order, each version's controllers and Worker meet a group that has only the other's replicas.
+    for (const version of ['current', 'released'])
+      for (const objects of ['', '/main/1', '/main/[23]', '/telemetry']) {
+        await switchObjects(rig, new RegExp(`^${cluster.uid}${objects}$`), version);
+        for (const isolate of [0, 1]) {
+          await addPod(isolate);
+          expect(await (await cluster.fetch('/metrics', { isolate })).text()).toContain('apiserver_request_total{');
+        }
+      }
+  }, 400_000);
+
+  it('manages clusters whose objects have another version than the dispatcher', async () => {
+    const { uid } = await createCluster(rig, 'newer', { jurisdiction: 'eu', replicas: 1 });
+    await rig.switchVersion(uid, 'current');
+    await updateCluster(rig, 'newer', { suspended: true });
+    await rig.switchVersion('system', 'current');
+    await updateCluster(rig, 'default', { limits: { watches: 500 } });
+    for (const spec of [{}, { jurisdiction: 'eu' } as const]) {
+      const older = await createCluster(rig, 'older', { ...spec, replicas: 1 });
+      await updateCluster(rig, 'older', { suspended: true });
+      expect((await older.fetch(CONFIG_MAPS)).status).toBe(503);
+      await deleteCluster(rig, 'older');
+    }
+  });
+
+  it('replaces lost controllers in a group with a released replica and Worker', async () => {
+    for (const name of ['default/main/1', 'default/main/2', 'default@1', 'default/telemetry@1'])
+      await rig.switchVersion(name, 'current');
+    await lead(rig, 1);
+    await rig.configure({
+      faults: [
+        { kind: 'retryable', to: 'default' },
+        { kind: 'retryable', from: 'default' },
+      ],
+    });
+    await rig.json('/api/v1/namespaces', { body: { metadata: { name: 'during' } }, isolate: 0 });
+    const path = '/api/v1/namespaces/during';
+    await rig.json(path, { method: 'DELETE', isolate: 0 });
+    for (const isolate of [0, 1]) await expect.poll(() => statusOf(rig, path, { isolate })).toBe(404);
+    expect(await rig.trace({ from: 'default@1', operation: /^propose/ })).not.toEqual([]);
+  });
 });
