@@ -23,9 +23,9 @@ export function checks(root: string = CHECKOUT): Suite[] {
   const exclude = patterns.length > 0 ? ['--exclude', patterns.join('|')] : [];
   const incremental = ['--incremental', '--tsBuildInfoFile', join(root, '.wrangler/types.tsbuildinfo')];
   return [
-    { name: 'lint', command: node(BIOME, 'check', '--error-on-warnings', '.') },
-    // Not in biome.json: a rule that needs types makes every run of Biome scan the whole project first.
-    { name: 'promises', command: node(BIOME, 'lint', '--only=nursery/noFloatingPromises', '--error-on-warnings', '.') },
+    { name: 'lint', command: node(BIOME, 'check', '--skip=types', '--error-on-warnings', '.') },
+    // A rule that needs types makes Biome scan the whole project first, so `npm test` leaves it out.
+    { name: 'promises', command: node(BIOME, 'lint', '--only=types', '--error-on-warnings', '.') },
     { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.', ...incremental) },
     { name: 'types-console', command: node('node_modules/typescript/bin/tsc', '-p', 'src/console') },
     { name: 'layers', command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects') },
