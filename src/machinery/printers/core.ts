@@ -13,19 +13,7 @@ import {
   since,
 } from './format.ts';
 import type { Printers } from './printer.ts';
-
-function replicationController(o: KubeObject, now: number): JsonValue[] {
-  const { spec, status } = o;
-  return [
-    nameOf(o),
-    int(at(spec, 'replicas')),
-    int(at(status, 'replicas')),
-    int(at(status, 'readyReplicas')),
-    age(o, now),
-    ...containerCells(at(spec, 'template', 'spec')),
-    formatLabels(at(spec, 'selector')),
-  ];
-}
+import { replicaCells } from './workloads.ts';
 
 const joinHostPort = (host: string, port: number) => (host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
 
@@ -215,7 +203,7 @@ export const corePrinters: Printers = {
     ...containerCells(at(o.template, 'spec')),
     formatLabels(at(o.template, 'metadata', 'labels')),
   ],
-  '/replicationcontrollers': replicationController,
+  '/replicationcontrollers': (o, now) => [...replicaCells(o, now), formatLabels(at(o.spec, 'selector'))],
   '/resourcequotas': resourceQuota,
   '/secrets': (o, now) => [nameOf(o), text(o.type), size(o.data), age(o, now)],
   '/serviceaccounts': (o, now) => [nameOf(o), age(o, now)],

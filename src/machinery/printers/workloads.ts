@@ -55,7 +55,8 @@ function deployment(o: KubeObject, now: number): JsonValue[] {
   ];
 }
 
-function replicaSet(o: KubeObject, now: number): JsonValue[] {
+/** The cells that ReplicaSets and ReplicationControllers share: all but the selector. */
+export function replicaCells(o: KubeObject, now: number): JsonValue[] {
   const { spec, status } = o;
   return [
     nameOf(o),
@@ -64,7 +65,6 @@ function replicaSet(o: KubeObject, now: number): JsonValue[] {
     int(at(status, 'readyReplicas')),
     age(o, now),
     ...templateCells(o),
-    formatSelector(at(spec, 'selector')),
   ];
 }
 
@@ -141,7 +141,7 @@ export const workloadPrinters: Printers = {
   'apps/controllerrevisions': controllerRevision,
   'apps/daemonsets': daemonSet,
   'apps/deployments': deployment,
-  'apps/replicasets': replicaSet,
+  'apps/replicasets': (o, now) => [...replicaCells(o, now), formatSelector(at(o.spec, 'selector'))],
   'apps/statefulsets': (o, now) => [nameOf(o), readyOfDesired(o), age(o, now), ...templateCells(o)],
   'batch/cronjobs': cronJob,
   'batch/jobs': job,

@@ -16,7 +16,7 @@ export const ROUND_TRIP: readonly string[] = [
   CONDITIONS,
 ];
 /** Per cent of the request that autoscaling/v1 aims at when it names no metric at all. */
-const DEFAULT_CPU = 80;
+export const DEFAULT_CPU = 80;
 
 /** Copies the fields that are there, under other names. */
 function renamed(source: JsonObject, names: Readonly<Record<string, string>>): JsonObject {
@@ -32,39 +32,47 @@ const isCpu = (metric: JsonObject) => metric.type === 'Resource' && mapOf(metric
 const cpuUtilization = (metric: JsonObject) =>
   isCpu(metric) ? mapOf(mapOf(metric.resource).target).averageUtilization : undefined;
 
-const cpuMetric = (percent: JsonValue): JsonObject => ({
+export const cpuMetric = (percent: JsonValue): JsonObject => ({
   type: 'Resource',
   resource: { name: 'cpu', target: { type: 'Utilization', averageUtilization: percent } },
 });
 
-/** Sources of one metric: spec as v2 has it → as v1's annotation has it. */
-const sourcesToV1: Readonly<Record<string, (source: JsonObject) => JsonObject>> = {
+type Converters = Readonly<Record<string, (source: JsonObject) => JsonObject>>;
+
+/** The sources whose spec (`target`) and status (`current`) go to v1 in the same way. */
+const commonToV1 = (side: 'target' | 'current', resourceValues: (source: JsonObject) => JsonObject): Converters => ({
   object: (s) => ({
     target: mapOf(s.describedObject),
     metricName: mapOf(s.metric).name ?? '',
-    targetValue: mapOf(s.target).value ?? '0',
+    [`${side}Value`]: mapOf(s[side]).value ?? '0',
     ...renamed(mapOf(s.metric), { selector: 'selector' }),
-    ...renamed(mapOf(s.target), { averageValue: 'averageValue' }),
+    ...renamed(mapOf(s[side]), { averageValue: 'averageValue' }),
   }),
   pods: (s) => ({
     metricName: mapOf(s.metric).name ?? '',
-    targetAverageValue: mapOf(s.target).averageValue ?? '0',
+    [`${side}AverageValue`]: mapOf(s[side]).averageValue ?? '0',
     ...renamed(mapOf(s.metric), { selector: 'selector' }),
   }),
-  resource: (s) => ({ ...renamed(s, { name: 'name' }), ...resourceTarget(s) }),
+  resource: (s) => ({ ...renamed(s, { name: 'name' }), ...resourceValues(s) }),
   containerResource: (s) => ({
     ...renamed(s, { name: 'name' }),
-    ...resourceTarget(s),
+    ...resourceValues(s),
     ...renamed(s, { container: 'container' }),
   }),
+});
+
+const resourceTarget = (s: JsonObject) =>
+  renamed(mapOf(s.target), { averageUtilization: 'targetAverageUtilization', averageValue: 'targetAverageValue' });
+
+/** Sources of one metric: spec as v2 has it → as v1's annotation has it. */
+const sourcesToV1: Converters = {
+  ...commonToV1('target', resourceTarget),
   external: (s) => ({
     metricName: mapOf(s.metric).name ?? '',
     ...renamed(mapOf(s.metric), { selector: 'metricSelector' }),
     ...renamed(mapOf(s.target), { value: 'targetValue', averageValue: 'targetAverageValue' }),
   }),
 };
-const resourceTarget = (s: JsonObject) =>
-  renamed(mapOf(s.target), { averageUtilization: 'targetAverageUtilization', averageValue: 'targetAverageValue' });
 
 const utilizationTarget = (s: JsonObject): JsonObject => ({
   type: s.targetAverageUtilization === undefined ? 'AverageValue' : 'Utilization',
@@ -74,7 +82,7 @@ const metricOf = (s: JsonObject, selector: string): JsonObject => ({
   name: s.metricName ?? '',
   ...renamed(s, { [selector]: 'selector' }),
 });
-const sourcesToV2: Readonly<Record<string, (source: JsonObject) => JsonObject>> = {
+const sourcesToV2: Converters = {
   object: (s) => ({
     describedObject: mapOf(s.target),
     target: {
@@ -102,25 +110,13 @@ const sourcesToV2: Readonly<Record<string, (source: JsonObject) => JsonObject>> 
   }),
 };
 
-const statusesToV1: Readonly<Record<string, (source: JsonObject) => JsonObject>> = {
-  object: (s) => ({
-    target: mapOf(s.describedObject),
-    metricName: mapOf(s.metric).name ?? '',
-    currentValue: mapOf(s.current).value ?? '0',
-    ...renamed(mapOf(s.metric), { selector: 'selector' }),
-    ...renamed(mapOf(s.current), { averageValue: 'averageValue' }),
-  }),
-  pods: (s) => ({
-    metricName: mapOf(s.metric).name ?? '',
-    currentAverageValue: mapOf(s.current).averageValue ?? '0',
-    ...renamed(mapOf(s.metric), { selector: 'selector' }),
-  }),
-  resource: (s) => ({ ...renamed(s, { name: 'name' }), ...resourceCurrent(s) }),
-  containerResource: (s) => ({
-    ...renamed(s, { name: 'name' }),
-    ...resourceCurrent(s),
-    ...renamed(s, { container: 'container' }),
-  }),
+const resourceCurrent = (s: JsonObject): JsonObject => ({
+  ...renamed(mapOf(s.current), { averageUtilization: 'currentAverageUtilization' }),
+  currentAverageValue: mapOf(s.current).averageValue ?? '0',
+});
+
+const statusesToV1: Converters = {
+  ...commonToV1('current', resourceCurrent),
   external: (s) => ({
     metricName: mapOf(s.metric).name ?? '',
     ...renamed(mapOf(s.metric), { selector: 'metricSelector' }),
@@ -128,14 +124,10 @@ const statusesToV1: Readonly<Record<string, (source: JsonObject) => JsonObject>>
     ...renamed(mapOf(s.current), { averageValue: 'currentAverageValue' }),
   }),
 };
-const resourceCurrent = (s: JsonObject): JsonObject => ({
-  ...renamed(mapOf(s.current), { averageUtilization: 'currentAverageUtilization' }),
-  currentAverageValue: mapOf(s.current).averageValue ?? '0',
-});
 
 const averages = (s: JsonObject) =>
   renamed(s, { currentAverageValue: 'averageValue', currentAverageUtilization: 'averageUtilization' });
-const statusesToV2: Readonly<Record<string, (source: JsonObject) => JsonObject>> = {
+const statusesToV2: Converters = {
   object: (s) => ({
     metric: metricOf(s, 'selector'),
     current: renamed(s, { currentValue: 'value', averageValue: 'averageValue' }),
@@ -154,10 +146,7 @@ const statusesToV2: Readonly<Record<string, (source: JsonObject) => JsonObject>>
   }),
 };
 
-function converted(
-  metric: JsonObject,
-  sources: Readonly<Record<string, (source: JsonObject) => JsonObject>>,
-): JsonObject {
+function converted(metric: JsonObject, sources: Converters): JsonObject {
   const out: JsonObject = { ...renamed(metric, { type: 'type' }) };
   for (const [key, convert] of Object.entries(sources)) {
     const source = metric[key];
