@@ -43,13 +43,7 @@ export function metered<T>(meter: WorkMeter, work: () => T): T {
 
 /** Runs `work` against the caller's meter, whose owner handles an excess. If there is none, against its own. */
 export function bounded<T>(work: () => T, exceeded: (error: WorkExceeded) => T): T {
-  if (scope !== undefined) return work();
-  try {
-    return metered(newMeter(), work);
-  } catch (error) {
-    if (!(error instanceof WorkExceeded)) throw error;
-    return exceeded(error);
-  }
+  return scope === undefined ? contained(work, exceeded) : work();
 }
 
 /** As {@link bounded}, but it handles an excess itself, and shares only the steps with the caller. */

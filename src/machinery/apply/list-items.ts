@@ -55,12 +55,17 @@ function setItem(item: JsonValue): string {
   return `v:${stringifyJson(item)}`;
 }
 
-/** The item's path element, or undefined when it has none. */
-export function itemElementOrNone(type: ListType, item: JsonValue): string | undefined {
+export function itemElementOrError(type: ListType, item: JsonValue): string | ItemError {
   try {
     return itemElement(type, item);
   } catch (error) {
-    if (error instanceof ItemError) return undefined;
+    if (error instanceof ItemError) return error;
     throw error;
   }
+}
+
+/** The item's path element, or undefined when it has none. */
+export function itemElementOrNone(type: ListType, item: JsonValue): string | undefined {
+  const element = itemElementOrError(type, item);
+  return element instanceof ItemError ? undefined : element;
 }

@@ -1,3 +1,4 @@
+import { size } from '../api/fields.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, setKey } from '../api/object.ts';
 import type { FieldType, ListType, MapType } from './kind-type.ts';
@@ -19,9 +20,6 @@ export function mergeValues(type: FieldType, live: JsonValue, config: JsonValue)
       return mergeMaps(type.map as MapType, live, config);
   }
 }
-
-const size = (value: JsonValue): number =>
-  Array.isArray(value) ? value.length : isObject(value) ? Object.keys(value).length : 0;
 
 function mergeMaps(type: MapType, live: JsonValue, config: JsonValue): JsonValue | undefined {
   if (type.atomic) return config;

@@ -4,7 +4,7 @@ import { MAX_BODY_BYTES, MAX_FINDINGS } from '../codec/limits.ts';
 import { elementText } from './field-set.ts';
 import { goSyntax, goText, goType } from './go-text.ts';
 import type { FieldType, ListType, MapType, ScalarType } from './kind-type.ts';
-import { ItemError, itemElement } from './list-items.ts';
+import { ItemError, itemElementOrError } from './list-items.ts';
 import { formOf } from './typed.ts';
 import { Work } from './work.ts';
 
@@ -101,7 +101,7 @@ function checkList(type: ListType, value: JsonValue, walk: Walk): void {
   }
   const seen = new Set<string>();
   for (let index = 0; index < value.length && !walk.isFull; index++) {
-    const element = type.atomic ? index : elementOf(type, value[index]!);
+    const element = type.atomic ? index : itemElementOrError(type, value[index]!);
     if (element instanceof ItemError) {
       walk.report(`element ${index}: ${element.message}`);
       return;
@@ -114,14 +114,5 @@ function checkList(type: ListType, value: JsonValue, walk: Walk): void {
     walk.path.push(element);
     check(type.element, value[index]!, walk);
     walk.path.pop();
-  }
-}
-
-function elementOf(type: ListType, item: JsonValue): string | ItemError {
-  try {
-    return itemElement(type, item);
-  } catch (error) {
-    if (error instanceof ItemError) return error;
-    throw error;
   }
 }

@@ -208,14 +208,7 @@ function joinDiffs(a: Diff | undefined, b: Diff | undefined): Diff | undefined {
 
 /** Items by path element, with all the items of one that is repeated. */
 function itemsByElement(type: ListType, list: JsonValue[] | undefined): Map<string, JsonValue[]> {
-  const out = new Map<string, JsonValue[]>();
-  for (const item of list ?? []) {
-    const element = itemElement(type, item);
-    const same = out.get(element);
-    if (same === undefined) out.set(element, [item]);
-    else same.push(item);
-  }
-  return out;
+  return Map.groupBy(list ?? [], (item) => itemElement(type, item));
 }
 
 function listDiff(type: ListType, before: JsonValue, after: JsonValue): Diff | undefined {
@@ -236,13 +229,7 @@ function itemDiff(type: ListType, before: JsonValue[], after: JsonValue[]): Diff
   const repeatedAfter = after.length > 1;
   if (!repeatedBefore && !repeatedAfter) return diffOf(type.element, before[0], after[0]);
   if (repeatedBefore && repeatedAfter) return deepEqual(before, after) ? undefined : MODIFIED;
-  const rest = repeatedBefore
-    ? after.length === 0
-      ? undefined
-      : diffOf(type.element, undefined, after[0])
-    : before.length === 0
-      ? undefined
-      : diffOf(type.element, before[0], undefined);
+  const rest = repeatedBefore ? diffOf(type.element, undefined, after[0]) : diffOf(type.element, before[0], undefined);
   return joinDiffs(rest, repeatedBefore ? REMOVED : ADDED);
 }
 
