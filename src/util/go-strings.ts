@@ -36,3 +36,18 @@ export function trimRight(text: string, cutset: string): string {
 }
 
 export const trim = (text: string, cutset: string): string => trimLeft(trimRight(text, cutset), cutset);
+
+export function utf8Length(text: string): number {
+  let bytes = text.length;
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i);
+    if (unit >= 0x80) bytes += unit < 0x800 || (unit & 0xf800) === 0xd800 ? 1 : 2;
+  }
+  return bytes;
+}
+
+/** Several faults in one text, as an aggregate error shows them: no duplicates, in brackets when several. */
+export function aggregate(faults: readonly string[]): string {
+  const distinct = [...new Set(faults)];
+  return distinct.length === 1 ? distinct[0]! : `[${distinct.join(', ')}]`;
+}

@@ -1,7 +1,7 @@
 import { mapOf, objects } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';
 import { causes, plainError } from '../../machinery/status/status.ts';
-import { aggregate } from '../authz/rbac.ts';
+import { aggregate } from '../../util/go-strings.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { containersOf } from './pods.ts';

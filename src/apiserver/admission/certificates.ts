@@ -1,13 +1,12 @@
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue } from '../../machinery/api/object.ts';
 import { superuserError } from '../../machinery/certificates/requests.ts';
-import type { Attributes, Plugin } from '../context/context.ts';
+import type { Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 import { onlyCollectionFields, requireSigner } from './permission.ts';
 
 const REQUESTS = 'certificates.k8s.io/certificatesigningrequests';
 
-const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
 const signerOf = (spec: JsonValue | undefined): string => text(mapOf(spec).signerName);
 
 /** Who may approve requests for a signer. */
@@ -18,7 +17,7 @@ export const certificateApproval: Plugin = {
   validate: async (attributes) => {
     const signer = signerOf(attributes.old?.spec);
     await requireSigner(attributes.ctx, 'approve', signer, () =>
-      refuse(attributes, `user not permitted to approve requests with signerName ${JSON.stringify(signer)}`),
+      refusal(attributes, `user not permitted to approve requests with signerName ${JSON.stringify(signer)}`),
     );
   },
 };
@@ -34,7 +33,7 @@ export const certificateSigning: Plugin = {
     if (same('certificate') && same('conditions')) return;
     const signer = signerOf(attributes.old?.spec);
     await requireSigner(attributes.ctx, 'sign', signer, () =>
-      refuse(attributes, `user not permitted to sign requests with signerName ${JSON.stringify(signer)}`),
+      refusal(attributes, `user not permitted to sign requests with signerName ${JSON.stringify(signer)}`),
     );
   },
 };
@@ -46,7 +45,7 @@ export const certificateSubjectRestriction: Plugin = {
   operations: ['CREATE'],
   validate: (attributes) => {
     const error = superuserError(mapOf(attributes.object?.spec));
-    if (error !== undefined) throw refuse(attributes, error);
+    if (error !== undefined) throw refusal(attributes, error);
   },
 };
 
@@ -60,7 +59,7 @@ export const clusterTrustBundleAttest: Plugin = {
     const signer = signerOf(object?.spec);
     if (signer === '' || (old !== undefined && onlyCollectionFields(object!, old))) return;
     await requireSigner(attributes.ctx, 'attest', signer, () =>
-      refuse(attributes, `user not permitted to attest for signerName ${JSON.stringify(signer)}`),
+      refusal(attributes, `user not permitted to attest for signerName ${JSON.stringify(signer)}`),
     );
   },
 };

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
+import { aggregate } from '../../util/go-strings.ts';
 import type { Settings } from '../config/admission/configuration.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 
@@ -62,12 +63,9 @@ export function eventRateLimit({ EventRateLimit }: Settings): Plugin {
     operations: ['CREATE', 'UPDATE'],
     validate: (attributes) => {
       if (attributes.dryRun) return;
-      const faults = [...new Set(buckets.flatMap((limit) => limit.take(attributes) ?? []))];
+      const faults = buckets.flatMap((limit) => limit.take(attributes) ?? []);
       if (faults.length === 0) return;
-      const error = tooManyRequests(
-        `Too many requests: ${faults.length === 1 ? faults[0]! : `[${faults.join(', ')}]`}`,
-        0,
-      );
+      const error = tooManyRequests(`Too many requests: ${aggregate(faults)}`, 0);
       delete error.status.details;
       throw error;
     },

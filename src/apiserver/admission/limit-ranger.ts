@@ -3,6 +3,7 @@ import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { podResources } from '../../machinery/api/pod-resources.ts';
 import { compareQuantities } from '../../machinery/api/quantity.ts';
 import { MAX_CAUSES } from '../../machinery/status/cause-limit.ts';
+import { aggregate } from '../../util/go-strings.ts';
 import { ownValue } from '../../util/own.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
@@ -115,11 +116,6 @@ function refuseProduct(attributes: Attributes, ranges: readonly JsonObject[][], 
   );
 }
 
-const aggregate = (faults: readonly string[]): string => {
-  const all = [...new Set(faults)].slice(0, MAX_CAUSES);
-  return all.length === 1 ? all[0]! : `[${all.join(', ')}]`;
-};
-
 /** Gives containers the amounts that a namespace's limit ranges say, and keeps pods and claims within them. */
 export const limitRanger: Plugin = {
   name: 'LimitRanger',
@@ -139,7 +135,7 @@ export const limitRanger: Plugin = {
     refuseProduct(attributes, ranges, []);
     for (const limits of ranges) {
       const faults = faultsOf(attributes.object!, limits);
-      if (faults.length > 0) throw refusal(attributes, aggregate(faults));
+      if (faults.length > 0) throw refusal(attributes, aggregate([...new Set(faults)].slice(0, MAX_CAUSES)));
     }
   },
 };

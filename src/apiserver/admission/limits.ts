@@ -1,6 +1,6 @@
 import { mapOf } from '../../machinery/api/fields.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
-import { compareQuantities, parseQuantity } from '../../machinery/api/quantity.ts';
+import { approximateQuantity, compareQuantities } from '../../machinery/api/quantity.ts';
 
 /** What is held against a limit. */
 interface Amounts {
@@ -10,12 +10,6 @@ interface Amounts {
 
 const amountOf = (amounts: JsonObject, name: string): string | undefined =>
   Object.hasOwn(amounts, name) ? String(amounts[name]) : undefined;
-
-/** A quantity as a number, near enough for a ratio. */
-function amount(text: string): number {
-  const { unscaled, exponent } = parseQuantity(text);
-  return Number(unscaled) * 10 ** exponent;
-}
 
 function minimumFault(name: string, type: string, least: string, { requests, limits }: Amounts): string | undefined {
   const usage = `minimum ${name} usage per ${type} is ${least}`;
@@ -39,12 +33,12 @@ function maximumFault(name: string, type: string, most: string, { requests, limi
 
 function ratioFault(name: string, type: string, most: string, { requests, limits }: Amounts): string | undefined {
   const usage = `${name} max limit to request ratio per ${type} is ${most}`;
-  const request = amount(amountOf(requests, name) ?? '0');
-  const limit = amount(amountOf(limits, name) ?? '0');
+  const request = approximateQuantity(amountOf(requests, name) ?? '0');
+  const limit = approximateQuantity(amountOf(limits, name) ?? '0');
   if (request === 0) return `${usage}, but no request is specified or request is 0`;
   if (limit === 0) return `${usage}, but no limit is specified or limit is 0`;
   const ratio = limit / request;
-  return ratio > amount(most) ? `${usage}, but provided ratio is ${ratio.toFixed(6)}` : undefined;
+  return ratio > approximateQuantity(most) ? `${usage}, but provided ratio is ${ratio.toFixed(6)}` : undefined;
 }
 
 const rules = [

@@ -13,7 +13,6 @@ import { restrictToken } from './node-restriction/tokens.ts';
 /** Decides what the kubelet of a node asks for. */
 type Restriction = (attributes: Attributes, node: string) => Promise<void> | void;
 
-const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
 const LEASE_NAMESPACE = 'kube-node-lease';
 
 /** What a node may change in the status of a claim. */
@@ -30,27 +29,27 @@ function withoutClaimStatus(claim: KubeObject): KubeObject {
 
 const restrictClaim: Restriction = (attributes, node) => {
   const { subresource, operation, object, old } = attributes;
-  if (subresource !== 'status') throw refuse(attributes, 'may only update PVC status');
-  if (operation !== 'UPDATE') throw refuse(attributes, `unexpected operation ${JSON.stringify(operation)}`);
+  if (subresource !== 'status') throw refusal(attributes, 'may only update PVC status');
+  if (operation !== 'UPDATE') throw refusal(attributes, `unexpected operation ${JSON.stringify(operation)}`);
   if (deepEqual(withoutClaimStatus(object!), withoutClaimStatus(old!))) return;
   const why = 'is not allowed to update fields other than status.quantity and status.conditions';
-  throw refuse(attributes, `node ${JSON.stringify(node)} ${why}`);
+  throw refusal(attributes, `node ${JSON.stringify(node)} ${why}`);
 };
 
 const named = ({ operation, object, name }: Attributes) => (operation === 'CREATE' ? object?.metadata.name : name);
 
 const restrictLease: Restriction = (attributes, node) => {
   if (attributes.namespace !== LEASE_NAMESPACE) {
-    throw refuse(attributes, `can only access leases in the ${JSON.stringify(LEASE_NAMESPACE)} system namespace`);
+    throw refusal(attributes, `can only access leases in the ${JSON.stringify(LEASE_NAMESPACE)} system namespace`);
   }
   if (named(attributes) === node) return;
-  throw refuse(attributes, 'can only access node lease with the same name as the requesting node');
+  throw refusal(attributes, 'can only access node lease with the same name as the requesting node');
 };
 
 const restrictCSINode: Restriction = (attributes, node) => {
   if (named(attributes) !== node)
-    throw refuse(attributes, 'can only access CSINode with the same name as the requesting node');
-  if (attributes.subresource === 'status') throw refuse(attributes, 'CSIVolumeHealth feature gate is disabled');
+    throw refusal(attributes, 'can only access CSINode with the same name as the requesting node');
+  if (attributes.subresource === 'status') throw refusal(attributes, 'CSIVolumeHealth feature gate is disabled');
 };
 
 const restrictResourceSlice: Restriction = (attributes, node) => {
@@ -59,14 +58,14 @@ const restrictResourceSlice: Restriction = (attributes, node) => {
   const slice = operation === 'CREATE' ? object : old;
   if (text(mapOf(slice?.spec).nodeName) === node) return;
   const verb = operation.toLowerCase();
-  throw refuse(attributes, `can only ${verb} ResourceSlice with the same NodeName as the requesting node`);
+  throw refusal(attributes, `can only ${verb} ResourceSlice with the same NodeName as the requesting node`);
 };
 
 const restrictRequest: Restriction = (attributes, node) => {
   if (attributes.operation !== 'CREATE') return;
   if (isEnabled(attributes.ctx.config, 'AllowInsecureKubeletCertificateSigningRequests')) return;
   const error = otherNodeError(mapOf(attributes.object?.spec), `system:node:${node}`);
-  if (error !== undefined) throw refuse(attributes, error);
+  if (error !== undefined) throw refusal(attributes, error);
 };
 
 const restrictions: ReadonlyMap<string, Restriction> = new Map<string, Restriction>([
@@ -89,7 +88,7 @@ export const nodeRestriction: Plugin = {
     const { user } = attributes.ctx;
     const node = nodeOf(user);
     if (node === undefined) return;
-    if (node === '') throw refuse(attributes, `could not determine node from user ${JSON.stringify(user.name)}`);
+    if (node === '') throw refusal(attributes, `could not determine node from user ${JSON.stringify(user.name)}`);
     const { group, resource } = attributes.resource;
     await restrictions.get(`${group}/${resource}`)?.(attributes, node);
   },

@@ -10,8 +10,6 @@ const FINALIZE_ANYTHING: Wanted = { verb: 'update', group: '*', resource: '*', s
 
 const ownersOf = (object: KubeObject | undefined): OwnerReference[] => object?.metadata.ownerReferences ?? [];
 
-const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
-
 /** Owners that this write keeps from going before the object does. */
 function newlyBlocked({ object, old }: Attributes): OwnerReference[] {
   const before = new Map(ownersOf(old).map((owner) => [owner.uid, owner.blockOwnerDeletion === true]));
@@ -32,7 +30,7 @@ async function requireDelete(attributes: Attributes): Promise<void> {
   const { group, version } = resource;
   const wanted: Wanted = { verb: 'delete', group, version, resource: resource.resource, subresource, namespace, name };
   await requireAny(ctx, [wanted], (reason) =>
-    refuse(attributes, `cannot set an ownerRef on a resource you can't delete: ${reason}, <nil>`),
+    refusal(attributes, `cannot set an ownerRef on a resource you can't delete: ${reason}, <nil>`),
   );
 }
 
@@ -44,7 +42,7 @@ async function requireFinalizers(attributes: Attributes, owner: OwnerReference):
     const missing = `no matches for kind ${JSON.stringify(kind)} in version ${JSON.stringify(apiVersion)}`;
     const why = `cannot find RESTMapping for APIVersion ${apiVersion} Kind ${kind}: ${missing}`;
     await requireAny(ctx, [FINALIZE_ANYTHING], () =>
-      refuse(attributes, `cannot set blockOwnerDeletion in this case because ${why}`),
+      refusal(attributes, `cannot set blockOwnerDeletion in this case because ${why}`),
     );
   }
   for (const { version, resource, namespaced } of rows) {
@@ -59,7 +57,7 @@ async function requireFinalizers(attributes: Attributes, owner: OwnerReference):
     };
     await requireAny(ctx, [FINALIZE_ANYTHING, own], (reason) => {
       const why = "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set finalizers on";
-      return refuse(attributes, `${why}: ${reason}, <nil>`);
+      return refusal(attributes, `${why}: ${reason}, <nil>`);
     });
   }
 }

@@ -1,4 +1,4 @@
-import { objects, text } from '../../machinery/api/fields.ts';
+import { groupVersionOf, objects, text } from '../../machinery/api/fields.ts';
 import {
   deepEqual,
   inKeyOrder,
@@ -19,9 +19,6 @@ import { applyDefaults } from '../resources/defaults.ts';
 import { expectedOf } from '../resources/endpoint.ts';
 import { applyGatedDefaults } from '../resources/gated-fields.ts';
 import { inVersion } from './versions.ts';
-
-const groupVersionOf = ({ group, version }: { group: string; version: string }) =>
-  group === '' ? version : `${group}/${version}`;
 
 /** Whether a value is one that the metadata field may have. */
 function fits(key: string, value: JsonValue): boolean {

@@ -1,17 +1,15 @@
-import { mapOf, text } from '../../machinery/api/fields.ts';
+import { mapOf } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { compareQuantities } from '../../machinery/api/quantity.ts';
 import { listOf } from '../../machinery/api/resource-lists.ts';
 import type { Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
+import { storageClassOf } from './default-classes.ts';
 import { builtinRow, lookUp } from './lookup.ts';
 
 const classes = builtinRow('storage.k8s.io/v1', 'storageclasses');
-const ANNOTATION = 'volume.beta.kubernetes.io/storage-class';
 
 const sizeOf = ({ spec }: KubeObject): string => listOf(mapOf(mapOf(spec).resources).requests).storage ?? '0';
-const classOf = ({ metadata, spec }: KubeObject): string =>
-  metadata.annotations?.[ANNOTATION] ?? text(mapOf(spec).storageClassName);
 
 /** Lets only those claims grow that are bound, of a class that can grow its volumes. */
 export const persistentVolumeClaimResize: Plugin = {
@@ -24,7 +22,7 @@ export const persistentVolumeClaimResize: Plugin = {
     if (compareQuantities(sizeOf(object), sizeOf(old)) <= 0) return;
     const refuse = (why: string) => refusal(attributes, why);
     if (mapOf(old.status).phase !== 'Bound') throw refuse('Only bound persistent volume claims can be expanded');
-    const own = classOf(object) === classOf(old) ? classOf(object) : '';
+    const own = storageClassOf(object) === storageClassOf(old) ? (storageClassOf(object) ?? '') : '';
     const found = own === '' ? undefined : await lookUp(ctx, classes, '', own);
     if (found?.allowVolumeExpansion === true) return;
     const needed = 'the storageclass that provisions the pvc must support resize';

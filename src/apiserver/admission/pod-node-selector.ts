@@ -1,13 +1,12 @@
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../../machinery/meta/labels.ts';
-import { causes, forbidden, notFound, plainError } from '../../machinery/status/status.ts';
+import { causes, forbidden, plainError } from '../../machinery/status/status.ts';
 import { ownValue } from '../../util/own.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { subjectOf } from './chain.ts';
-import { builtinRow, lookUp } from './lookup.ts';
+import { requireNamespace } from './namespace-exists.ts';
 
-const namespaces = builtinRow('v1', 'namespaces');
 const ANNOTATION = 'scheduler.alpha.kubernetes.io/node-selector';
 const DEFAULT = 'clusterDefaultNodeSelector';
 
@@ -34,11 +33,9 @@ function readLabels(selector: string): Labels {
 const conflict = (a: Labels, b: Labels): boolean =>
   Object.entries(a).some(([key, value]) => Object.hasOwn(b, key) && b[key] !== value);
 
-async function selectorOf({ ctx, namespace }: Attributes): Promise<Labels> {
-  const found = await lookUp(ctx, namespaces, '', namespace);
-  if (found === undefined) throw notFound({ group: '', name: 'namespaces' }, namespace);
-  const own = found.metadata.annotations?.[ANNOTATION];
-  return readLabels(own ?? ctx.config.admission.PodNodeSelector[DEFAULT] ?? '');
+async function selectorOf(attributes: Attributes): Promise<Labels> {
+  const own = (await requireNamespace(attributes)).metadata.annotations?.[ANNOTATION];
+  return readLabels(own ?? attributes.ctx.config.admission.PodNodeSelector[DEFAULT] ?? '');
 }
 
 const ownSelector = ({ spec }: KubeObject): Labels =>

@@ -2,7 +2,7 @@ import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { releaseOf } from '../../machinery/api/releases.ts';
 import { internalError, invalid, type StatusCause } from '../../machinery/status/status.ts';
-import { aggregate } from '../authz/rbac.ts';
+import { aggregate } from '../../util/go-strings.ts';
 import {
   asksNothing,
   compareLevels,

@@ -1,22 +1,15 @@
 import { mapOf, objects } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { qosClass } from '../../machinery/api/qos.ts';
-import { notFound, plainError } from '../../machinery/status/status.ts';
+import { plainError } from '../../machinery/status/status.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
-import { builtinRow, lookUp } from './lookup.ts';
+import { requireNamespace } from './namespace-exists.ts';
 import { readTolerations } from './toleration-list.ts';
 import { mergeTolerations, TolerationIndex } from './tolerations.ts';
 
-const namespaces = builtinRow('v1', 'namespaces');
 const DEFAULTS = 'scheduler.alpha.kubernetes.io/defaultTolerations';
 const ALLOWED = 'scheduler.alpha.kubernetes.io/tolerationsWhitelist';
 const MEMORY = { key: 'node.kubernetes.io/memory-pressure', operator: 'Exists', effect: 'NoSchedule' };
-
-async function namespaceOf({ ctx, namespace }: Attributes): Promise<KubeObject> {
-  const found = await lookUp(ctx, namespaces, '', namespace);
-  if (found === undefined) throw notFound({ group: '', name: 'namespaces' }, namespace);
-  return found;
-}
 
 /** Tolerations that an annotation lists; undefined where it is not there. */
 function listed({ metadata }: KubeObject, annotation: string): JsonObject[] | undefined {
@@ -28,7 +21,7 @@ function listed({ metadata }: KubeObject, annotation: string): JsonObject[] | un
 async function requireAllowed(attributes: Attributes): Promise<void> {
   const tolerations = objects(mapOf(attributes.object!.spec).tolerations);
   if (tolerations.length === 0) return;
-  const own = listed(await namespaceOf(attributes), ALLOWED);
+  const own = listed(await requireNamespace(attributes), ALLOWED);
   const allowed = own ?? attributes.ctx.config.admission.PodTolerationRestriction.whitelist;
   if (allowed.length === 0) return;
   const index = new TolerationIndex(allowed);
@@ -49,7 +42,7 @@ export const podTolerationRestriction: Plugin = {
     const spec = mapOf(pod.spec);
     const extra: JsonObject[] = [];
     if (attributes.operation === 'CREATE') {
-      const own = listed(await namespaceOf(attributes), DEFAULTS);
+      const own = listed(await requireNamespace(attributes), DEFAULTS);
       extra.push(...(own ?? attributes.ctx.config.admission.PodTolerationRestriction.default));
     }
     if ((mapOf(pod.status).qosClass || qosClass(pod, attributes.ctx.config)) !== 'BestEffort') extra.push(MEMORY);

@@ -1,5 +1,6 @@
 import { at, mapOf, objects } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import { POD_SPEC_PATHS } from '../../machinery/api/pod-spec-paths.ts';
 
 /** Containers of every kind: init, ordinary, ephemeral. */
 export const containersOf = (spec: JsonObject): JsonObject[] =>
@@ -10,16 +11,11 @@ export const lastingContainersOf = (spec: JsonObject): JsonObject[] =>
   ['initContainers', 'containers'].flatMap((list) => objects(spec[list]));
 
 /** Where workloads keep the template of their pods, by `group/resource`. */
-const templatePaths: ReadonlyMap<string, readonly string[]> = new Map([
-  ['/replicationcontrollers', ['spec', 'template']],
-  ['/podtemplates', ['template']],
-  ['apps/replicasets', ['spec', 'template']],
-  ['apps/deployments', ['spec', 'template']],
-  ['apps/statefulsets', ['spec', 'template']],
-  ['apps/daemonsets', ['spec', 'template']],
-  ['batch/jobs', ['spec', 'template']],
-  ['batch/cronjobs', ['spec', 'jobTemplate', 'spec', 'template']],
-]);
+const templatePaths: ReadonlyMap<string, readonly string[]> = new Map(
+  Object.entries(POD_SPEC_PATHS)
+    .filter(([resource]) => resource !== '/pods')
+    .map(([resource, path]) => [resource, path.split('.').slice(0, -1)]),
+);
 
 /** `group/resource` of everything that has a template of pods. */
 export const workloads: readonly string[] = [...templatePaths.keys()];

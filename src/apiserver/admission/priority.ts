@@ -6,8 +6,6 @@ import { builtinRow, lookUp, lookUpAll } from './lookup.ts';
 
 const classes = builtinRow('scheduling.k8s.io/v1', 'priorityclasses');
 
-const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
-
 /** The class of pods that name none; the lowest where several say so. */
 async function defaultClass({ ctx }: Attributes): Promise<KubeObject | undefined> {
   const marked = (await lookUpAll(ctx, classes)).filter((c) => c.globalDefault === true);
@@ -17,7 +15,7 @@ async function defaultClass({ ctx }: Attributes): Promise<KubeObject | undefined
 async function classOf(attributes: Attributes, name: unknown): Promise<KubeObject | undefined> {
   if (typeof name !== 'string' || name === '') return defaultClass(attributes);
   const found = await lookUp(attributes.ctx, classes, '', name);
-  if (found === undefined) throw refuse(attributes, `no PriorityClass with name ${name} was found`);
+  if (found === undefined) throw refusal(attributes, `no PriorityClass with name ${name} was found`);
   return found;
 }
 
@@ -34,7 +32,7 @@ async function admitPod(attributes: Attributes): Promise<void> {
   const value = typeof found?.value === 'number' ? found.value : 0;
   const policy = found === undefined ? 'PreemptLowerPriority' : found.preemptionPolicy;
   if (spec.priority !== undefined && spec.priority !== value) {
-    throw refuse(
+    throw refusal(
       attributes,
       `the integer value of priority (${spec.priority}) ${REASON} ${value} from the given PriorityClass name`,
     );
@@ -44,7 +42,7 @@ async function admitPod(attributes: Attributes): Promise<void> {
   if (policy === undefined) return;
   if (spec.preemptionPolicy !== undefined && spec.preemptionPolicy !== policy) {
     const given = `the string value of PreemptionPolicy (${spec.preemptionPolicy})`;
-    throw refuse(attributes, `${given} ${REASON} ${policy} from the given PriorityClass name`);
+    throw refusal(attributes, `${given} ${REASON} ${policy} from the given PriorityClass name`);
   }
   spec.preemptionPolicy = policy;
 }
@@ -62,6 +60,6 @@ export const priority: Plugin = {
     const current = (await defaultClass(attributes))?.metadata.name;
     if (current === undefined) return;
     if (attributes.operation === 'UPDATE' && current === attributes.object.metadata.name) return;
-    throw refuse(attributes, `PriorityClass ${current} is already marked as default. Only one default can exist`);
+    throw refusal(attributes, `PriorityClass ${current} is already marked as default. Only one default can exist`);
   },
 };

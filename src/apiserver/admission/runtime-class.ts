@@ -10,8 +10,6 @@ import { mergeTolerations } from './tolerations.ts';
 
 const classes = builtinRow('node.k8s.io/v1', 'runtimeclasses');
 
-const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
-
 /** The class that mutation found, so that validation need not read it again. */
 const admitted = new WeakMap<RequestContext, KubeObject | undefined>();
 
@@ -22,7 +20,7 @@ async function classOf(attributes: Attributes, known?: KubeObject): Promise<Kube
   const faults = pathSegment(name, false);
   if (faults.length > 0) throw plainError(`invalid resource name ${JSON.stringify(name)}: [${faults.join(' ')}]`);
   const found = await lookUp(attributes.ctx, classes, '', name);
-  if (found === undefined) throw refuse(attributes, `pod rejected: RuntimeClass ${JSON.stringify(name)} not found`);
+  if (found === undefined) throw refusal(attributes, `pod rejected: RuntimeClass ${JSON.stringify(name)} not found`);
   return found;
 }
 
@@ -31,7 +29,7 @@ const overheadOf = (found: KubeObject | undefined): JsonObject | undefined =>
 
 function requireOverhead(attributes: Attributes, overhead: JsonObject): void {
   if (sameList(listOf(objectAt(attributes.object!, 'spec').overhead), listOf(overhead))) return;
-  throw refuse(attributes, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
+  throw refusal(attributes, "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead");
 }
 
 function schedule(attributes: Attributes, spec: JsonObject, scheduling: JsonObject): void {
@@ -39,7 +37,7 @@ function schedule(attributes: Attributes, spec: JsonObject, scheduling: JsonObje
   for (const [key, value] of Object.entries(objectAt(scheduling, 'nodeSelector'))) {
     if (Object.hasOwn(selector, key) && selector[key] !== value) {
       const parts = `runtimeClass.scheduling.nodeSelector[${key}] = ${value}; pod.spec.nodeSelector[${key}] = ${selector[key]}`;
-      throw refuse(attributes, `conflict: ${parts}`);
+      throw refusal(attributes, `conflict: ${parts}`);
     }
     selector[key] = value;
   }
@@ -68,7 +66,7 @@ export const runtimeClass: Plugin = {
     const overhead = overheadOf(await classOf(attributes, admitted.get(attributes.ctx)));
     if (overhead !== undefined) requireOverhead(attributes, overhead);
     else if (objectAt(attributes.object!, 'spec').overhead !== undefined) {
-      throw refuse(attributes, 'pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead');
+      throw refusal(attributes, 'pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead');
     }
   },
 };

@@ -22,8 +22,6 @@ const WAIT_MS = 150;
 
 const accounts = builtinRow('v1', 'serviceaccounts');
 
-const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
-
 /** The account that a request has found: pods are looked at twice. */
 const found = new WeakMap<RequestContext, KubeObject>();
 
@@ -42,7 +40,7 @@ async function accountOf(attributes: Attributes, name: string): Promise<KubeObje
   const quoted = JSON.stringify(name);
   const missing =
     faults.length > 0 ? `invalid resource name ${quoted}: [${faults.join(' ')}]` : `serviceaccount ${quoted} not found`;
-  throw refuse(attributes, `error looking up service account ${namespace}/${name}: ${missing}`);
+  throw refusal(attributes, `error looking up service account ${namespace}/${name}: ${missing}`);
 }
 
 const tokenVolume = (name: string): JsonObject => ({
@@ -76,14 +74,14 @@ function mountToken(spec: JsonObject): void {
 }
 
 function refuseMirror(attributes: Attributes, spec: JsonObject): void {
-  if (spec.serviceAccountName) throw refuse(attributes, 'a mirror pod may not reference service accounts');
+  if (spec.serviceAccountName) throw refusal(attributes, 'a mirror pod may not reference service accounts');
   if ([...secretNames(attributes.object!)].some((name) => name !== '')) {
-    throw refuse(attributes, 'a mirror pod may not reference secrets');
+    throw refusal(attributes, 'a mirror pod may not reference secrets');
   }
   for (const volume of objectsAt(spec, 'volumes')) {
     const sources = objectsAt(objectAt(volume, 'projected'), 'sources');
     if (sources.some((source) => source.serviceAccountToken !== undefined)) {
-      throw refuse(attributes, 'a mirror pod may not use ServiceAccountToken volume projections');
+      throw refusal(attributes, 'a mirror pod may not use ServiceAccountToken volume projections');
     }
   }
 }
@@ -142,12 +140,12 @@ async function restrictSecrets(attributes: Attributes): Promise<void> {
   if (operation === 'CREATE' && object!.metadata.annotations?.[MIRROR] !== undefined)
     return refuseMirror(attributes, spec);
   if (!spec.serviceAccountName)
-    throw refuse(attributes, `no service account specified for pod ${attributes.namespace}/${object!.metadata.name}`);
+    throw refusal(attributes, `no service account specified for pod ${attributes.namespace}/${object!.metadata.name}`);
   const account = await accountOf(attributes, text(spec.serviceAccountName));
   if (!isEnforced(account)) return;
   if (operation === 'CREATE') {
     const why = foreignSecret(spec, account);
-    if (why !== undefined) throw refuse(attributes, why);
+    if (why !== undefined) throw refusal(attributes, why);
     return;
   }
   const foreign = foreignInContainers(spec, account, EPHEMERAL);

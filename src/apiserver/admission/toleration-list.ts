@@ -1,6 +1,8 @@
 /** Reads a JSON list of tolerations as Go's `encoding/json` does: names ignore case, and types are checked. */
+
 import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
 import { JsonSyntaxError, parseJson } from '../../machinery/codec/json.ts';
+import { jsonTypeName } from '../../machinery/codec/json-type.ts';
 import { plainError, type StatusError } from '../../machinery/status/status.ts';
 
 const FIELDS = [
@@ -11,11 +13,8 @@ const FIELDS = [
   ['tolerationSeconds', 'int64'],
 ] as const;
 
-const JSON_TYPES: Readonly<Record<string, string>> = { boolean: 'bool', bigint: 'number' };
-
 function mismatch(value: JsonValue, target: string, type: string): StatusError {
-  const found = Array.isArray(value) ? 'array' : (JSON_TYPES[typeof value] ?? typeof value);
-  return plainError(`json: cannot unmarshal ${found} into Go ${target} of type ${type}`);
+  return plainError(`json: cannot unmarshal ${jsonTypeName(value)} into Go ${target} of type ${type}`);
 }
 
 function readToleration(item: JsonValue): JsonObject {

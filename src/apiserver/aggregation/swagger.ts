@@ -1,4 +1,5 @@
 import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
+import { objectAt } from '../../machinery/api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
 import { ownValue } from '../../util/own.ts';
 
@@ -6,11 +7,6 @@ import { ownValue } from '../../util/own.ts';
 const SHARED = { definitions: '#/definitions/', parameters: '#/parameters/' } as const;
 type Part = keyof typeof SHARED;
 const PARTS = Object.keys(SHARED) as Part[];
-
-const mapAt = (document: JsonObject, key: string): JsonObject => {
-  const value = document[key];
-  return isObject(value) ? value : {};
-};
 
 /** A copy of a tree with its references renamed. */
 function renamed(value: JsonValue, names: ReadonlyMap<string, string>): JsonValue {
@@ -35,7 +31,7 @@ function referencesOf(value: JsonValue, into: Set<string>): void {
 /** What the paths of one group version need of a document: those, and all that they refer to, through others too. */
 function extract(document: JsonObject, { groupVersion }: AggregatedVersion): JsonObject {
   const paths = Object.fromEntries(
-    Object.entries(mapAt(document, 'paths')).filter(([path]) => path.startsWith(`/apis/${groupVersion}/`)),
+    Object.entries(objectAt(document, 'paths')).filter(([path]) => path.startsWith(`/apis/${groupVersion}/`)),
   );
   const out: JsonObject = { paths, definitions: {}, parameters: {} };
   const seen = new Set<string>();
@@ -43,9 +39,9 @@ function extract(document: JsonObject, { groupVersion }: AggregatedVersion): Jso
   for (const reference of seen) {
     const part = PARTS.find((one) => reference.startsWith(SHARED[one]));
     const name = part === undefined ? '' : reference.slice(SHARED[part].length);
-    const found = part === undefined ? undefined : ownValue(mapAt(document, part), name);
+    const found = part === undefined ? undefined : ownValue(objectAt(document, part), name);
     if (part === undefined || found === undefined) continue;
-    mapAt(out, part)[name] = found;
+    objectAt(out, part)[name] = found;
     referencesOf(found, seen);
   }
   return out;
@@ -70,24 +66,24 @@ export function mergeSwagger(
   own: JsonObject,
   others: readonly { document: JsonObject; version: AggregatedVersion }[],
 ): JsonObject {
-  const paths = { ...mapAt(own, 'paths') };
+  const paths = { ...objectAt(own, 'paths') };
   const shared: Record<Part, JsonObject> = {
-    definitions: { ...mapAt(own, 'definitions') },
-    parameters: { ...mapAt(own, 'parameters') },
+    definitions: { ...objectAt(own, 'definitions') },
+    parameters: { ...objectAt(own, 'parameters') },
   };
   for (const { document, version } of others) {
     const added = extract(document, version);
     const names = new Map<string, string>();
     const chosen: [Part, string, JsonValue][] = [];
     for (const part of PARTS) {
-      for (const [name, value] of Object.entries(mapAt(added, part))) {
+      for (const [name, value] of Object.entries(objectAt(added, part))) {
         const free = freeName(name, value ?? null, shared[part]);
         names.set(`${SHARED[part]}${name}`, `${SHARED[part]}${free}`);
         chosen.push([part, free, value ?? null]);
       }
     }
     for (const [part, name, value] of chosen) shared[part][name] = renamed(value, names);
-    for (const [path, item] of Object.entries(mapAt(added, 'paths'))) paths[path] ??= renamed(item ?? null, names);
+    for (const [path, item] of Object.entries(objectAt(added, 'paths'))) paths[path] ??= renamed(item ?? null, names);
   }
   const { definitions, parameters } = shared;
   return { ...own, paths: inOrder(paths), definitions: inOrder(definitions), parameters: inOrder(parameters) };

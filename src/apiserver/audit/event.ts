@@ -1,4 +1,4 @@
-import type { RequestInfo, UserInfo } from '../../machinery/api/identity.ts';
+import { type RequestInfo, type UserInfo, userToJson } from '../../machinery/api/identity.ts';
 import { deepCopy, isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
 import { decodeBody } from '../../machinery/codec/body.ts';
 import { StatusError } from '../../machinery/status/status.ts';
@@ -25,13 +25,6 @@ export interface Received {
 const MAX_USER_AGENT = 1024;
 /** Times with microseconds, as the API writes them. */
 const microTime = (date: Date) => date.toISOString().replace('Z', '000Z');
-
-const userOf = ({ name, uid, groups, extra }: UserInfo): JsonObject => ({
-  ...(name === '' ? {} : { username: name }),
-  ...(uid === undefined || uid === '' ? {} : { uid }),
-  ...(groups.length === 0 ? {} : { groups }),
-  ...(Object.keys(extra).length === 0 ? {} : { extra }),
-});
 
 /** The record of one request, growing as it is served; each stage is written as it is then. */
 export class AuditRecord {
@@ -63,7 +56,7 @@ export class AuditRecord {
       stage: '',
       requestURI: uri,
       verb: info.verb,
-      user: userOf(user),
+      user: userToJson(user),
       ...(sourceIPs.length === 0 ? {} : { sourceIPs }),
       ...(userAgent === '' ? {} : { userAgent }),
       ...(info.isResourceRequest ? { objectRef: referenceOf(info) } : {}),
@@ -91,7 +84,7 @@ export class AuditRecord {
 
   /** Who the request acts as. `constraint`: the constrained form of impersonation that was allowed, or empty. */
   impersonated(user: UserInfo, constraint: string): void {
-    this.#event.impersonatedUser = userOf(user);
+    this.#event.impersonatedUser = userToJson(user);
     if (constraint !== '') this.#event.authenticationMetadata = { impersonationConstraint: constraint };
   }
 

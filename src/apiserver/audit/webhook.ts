@@ -1,5 +1,6 @@
 import type { AuditWebhook } from '../config/audit/webhook.ts';
 import type { Outbound } from '../outbound/index.ts';
+import { postRequest } from '../outbound/review-client.ts';
 import type { AuditBackend } from './sink.ts';
 import { splitBatch } from './truncate.ts';
 
@@ -12,26 +13,10 @@ export function webhookBackend(
   { connection, truncate }: Pick<AuditWebhook, 'connection' | 'truncate'>,
   outbound: Outbound,
 ): AuditBackend {
-  const { server, authority, insecure, serverName, identity, authorization } = connection;
-  const url = new URL(server);
-  url.searchParams.set('timeout', `${TIMEOUT_MS / 1000}s`);
   const post = async (events: readonly string[]) => {
     const items = events.map((event) => (event.startsWith(TYPE) ? `{${event.slice(TYPE.length)}` : event)).join();
-    const response = await outbound({
-      url: url.href,
-      method: 'POST',
-      headers: {
-        'content-type': 'application/json',
-        accept: 'application/json, */*',
-        ...(authorization === '' ? {} : { authorization }),
-      },
-      body: `{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":[${items}]}\n`,
-      authority,
-      insecure,
-      ...(serverName === '' ? {} : { serverName }),
-      ...(identity && { identity }),
-      timeoutMilliseconds: TIMEOUT_MS,
-    });
+    const body = `{"kind":"EventList","apiVersion":"audit.k8s.io/v1","metadata":{},"items":[${items}]}\n`;
+    const response = await outbound(postRequest(connection, body, TIMEOUT_MS));
     await response.body?.cancel();
     if (!response.ok) throw new Error(`the audit webhook answers ${response.status}`);
   };

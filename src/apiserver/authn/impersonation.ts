@@ -3,9 +3,9 @@ import { ANONYMOUS, AUTHENTICATED, UNAUTHENTICATED } from '../../machinery/api/i
 import { domainPathFaults } from '../../machinery/meta/checks.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../machinery/meta/names.ts';
 import { badRequest, StatusError } from '../../machinery/status/status.ts';
+import { aggregate } from '../../util/go-strings.ts';
 import { attributesOf, forbiddenError } from '../authz/attributes.ts';
 import { authorize } from '../authz/index.ts';
-import { aggregate } from '../authz/rbac.ts';
 import type { ImpersonationMetrics } from '../metrics/impersonation-metrics.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';

@@ -1,6 +1,6 @@
-import { text, texts } from '../../machinery/api/fields.ts';
-import type { UserInfo } from '../../machinery/api/identity.ts';
-import { isObject, type JsonObject } from '../../machinery/api/object.ts';
+import { mapOf, text, texts } from '../../machinery/api/fields.ts';
+import { userFromJson } from '../../machinery/api/identity.ts';
+import type { JsonObject } from '../../machinery/api/object.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
 import { ExpiringCache, hex } from '../../util/cache.ts';
 import { jsonBytes } from '../../util/json-bytes.ts';
@@ -12,19 +12,6 @@ import type { TokenDeps } from './types.ts';
 
 const TIMEOUT_MILLISECONDS = 30_000;
 const CACHED_ANSWERS = 4096;
-
-function userOf(user: JsonObject): UserInfo {
-  const uid = text(user.uid);
-  const extra = Object.entries(isObject(user.extra) ? user.extra : {}).map(
-    ([key, value]) => [key, texts(value)] as const,
-  );
-  return {
-    name: text(user.username),
-    ...(uid === '' ? {} : { uid }),
-    groups: texts(user.groups),
-    extra: Object.fromEntries(extra),
-  };
-}
 
 /** Answers by token: for how long is the configuration's. The isolate's, by configuration. */
 const answers = new WeakMap<Config, ExpiringCache<JsonObject>>();
@@ -86,7 +73,7 @@ export async function webhookToken(
   const given = texts(status.audiences);
   const good = (given.length === 0 ? apiAudiences(deps) : given).filter((audience) => audiences.includes(audience));
   if (good.length === 0) return undefined;
-  if (status.authenticated === true) return { user: userOf(isObject(status.user) ? status.user : {}), audiences: good };
+  if (status.authenticated === true) return { user: userFromJson(mapOf(status.user), 'username'), audiences: good };
   const why = text(status.error);
   if (why !== '') throw new TokenFault(why);
   return undefined;

@@ -1,7 +1,7 @@
 import type { UserInfo } from '../../machinery/api/identity.ts';
-import { trimRight } from '../../util/go-strings.ts';
 import type { AbacPolicy } from '../config/authz/abac.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
+import { pathMatches } from './rbac.ts';
 
 /** Whether a policy is about a user: both its user and its group are, as far as it names them. */
 export function isAbout(policy: AbacPolicy, user: UserInfo): boolean {
@@ -13,11 +13,6 @@ export function isAbout(policy: AbacPolicy, user: UserInfo): boolean {
 
 /** Reading, also as somebody else: constrained impersonation asks for it by a verb of its own. */
 const READING = /^(impersonate-on:[^:]+:)?(get|list|watch)$/;
-
-function pathMatches(pattern: string, path: string): boolean {
-  if (pattern === '*' || pattern === path) return true;
-  return pattern.endsWith('*') && path.startsWith(trimRight(pattern, '*'));
-}
 
 const matches = (pattern: string, value: string) => pattern === '*' || pattern === value;
 

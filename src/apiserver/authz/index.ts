@@ -1,8 +1,8 @@
 import type { UserInfo } from '../../machinery/api/identity.ts';
+import { aggregate } from '../../util/go-strings.ts';
 import type { Attributes, AuthorizationData, Verdict } from '../policy/authorizer.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
 import { forbiddenError } from './attributes.ts';
-import { aggregate } from './rbac.ts';
 
 const SUPERUSERS = 'system:masters';
 

@@ -1,5 +1,5 @@
 import type { UserInfo } from '../../machinery/api/identity.ts';
-import { trimRight } from '../../util/go-strings.ts';
+import { aggregate, trimRight } from '../../util/go-strings.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import { type Binding, matchingSubject, type PolicyRule, type RbacIndex, type Subject } from '../policy/rbac-index.ts';
 
@@ -11,7 +11,7 @@ function resourceMatches(rule: PolicyRule, resource: string, subresource: string
   return subresource !== '' && rule.resources.includes(`*/${subresource}`);
 }
 
-function pathMatches(pattern: string, path: string): boolean {
+export function pathMatches(pattern: string, path: string): boolean {
   if (pattern === '*' || pattern === path) return true;
   return pattern.endsWith('*') && path.startsWith(trimRight(pattern, '*'));
 }
@@ -47,12 +47,6 @@ export function* grantsFor(index: RbacIndex, user: UserInfo, namespace: string):
 /** What a grant without a role says of itself. */
 export function missingRole(binding: Binding): string {
   return `${binding.roleRef.kind.toLowerCase()}.rbac.authorization.k8s.io ${JSON.stringify(binding.roleRef.name)} not found`;
-}
-
-/** Several faults in one text, as an aggregate error shows them: no duplicates, in brackets when several. */
-export function aggregate(faults: readonly string[]): string {
-  const distinct = [...new Set(faults)];
-  return distinct.length === 1 ? distinct[0]! : `[${distinct.join(', ')}]`;
 }
 
 function describeSubject(subject: Subject, bindingNamespace: string): string {

@@ -3,16 +3,7 @@ import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/o
 import { labelValueErrors, qualifiedNameErrors } from '../../machinery/meta/labels.ts';
 import { limitingCauses } from '../../machinery/status/cause-limit.ts';
 import { causes, type StatusCause } from '../../machinery/status/status.ts';
-
-function valuesFaults(operator: string, values: JsonValue[], path: string): StatusCause[] {
-  if ((operator === 'In' || operator === 'NotIn') && values.length === 0) {
-    return [causes.required(`${path}.values`, "must be specified when `operator` is 'In' or 'NotIn'")];
-  }
-  if ((operator === 'Exists' || operator === 'DoesNotExist') && values.length > 0) {
-    return [causes.forbidden(`${path}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")];
-  }
-  return [];
-}
+import { valuesFaults } from '../../machinery/validation/label-selector.ts';
 
 function fieldFaults(requirement: JsonObject, path: string): StatusCause[] {
   const faults = valuesFaults(text(requirement.operator), list(requirement.values), path);

@@ -1,9 +1,10 @@
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
+import { aggregate } from '../../util/go-strings.ts';
 import type { AuthorizationData } from '../policy/authorizer.ts';
 import { isAbout } from './abac.ts';
 import { nodeOf } from './node.ts';
-import { aggregate, grantsFor, missingRole } from './rbac.ts';
+import { grantsFor, missingRole } from './rbac.ts';
 
 /** Rules and what is wrong with them. */
 interface Rules {

@@ -1,4 +1,5 @@
 import type { AggregatedVersion, LocalVersion } from '../../machinery/api/api-service.ts';
+import { groupVersionOf } from '../../machinery/api/fields.ts';
 import { DEFAULT_RELEASE, type Release } from '../../machinery/api/releases.ts';
 import { type Apis, type Resource, resourceTable } from '../../machinery/api/resource.ts';
 import { compareVersions } from '../../machinery/api/version.ts';
@@ -48,12 +49,10 @@ export interface Catalog {
   memo: Map<string, unknown>;
 }
 
-const groupVersionName = (group: string, version: string) => (group === '' ? version : `${group}/${version}`);
-
 function builtinGroups(apis: Apis): GroupRows[] {
   const orders = resourceTable(releaseOfApis(apis));
   const versionsOf = (group: string, version: string): GroupVersionRows[] => {
-    const groupVersion = groupVersionName(group, version);
+    const groupVersion = groupVersionOf({ group, version });
     const served = apis.get(groupVersion);
     if (served === undefined) return [];
     const rows = orders.groupVersions[groupVersion]!.discoveryOrder.flatMap((name) => served.get(name) ?? []);
@@ -67,7 +66,7 @@ function builtinGroups(apis: Apis): GroupRows[] {
 /** Whether a group is served without any custom resource. */
 export const isBuiltinGroup = (group: string, apis: Apis = defaultApis(DEFAULT_RELEASE)): boolean =>
   resourceTable(releaseOfApis(apis)).groupOrder.aggregated.some(
-    ([name, ...versions]) => name === group && versions.some((version) => apis.has(groupVersionName(group, version))),
+    ([name, ...versions]) => name === group && versions.some((version) => apis.has(groupVersionOf({ group, version }))),
   );
 
 /** Order of resources and subresources in a built-in version's own list, as `pods/log`; custom ones have none. */

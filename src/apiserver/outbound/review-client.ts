@@ -4,7 +4,7 @@ import { decodeTyped } from '../../machinery/codec/typed.ts';
 import type { Connection } from './connection.ts';
 import { answerTo, HookError } from './hook.ts';
 import { boundedText } from './response-text.ts';
-import { type Outbound, OutboundError } from './types.ts';
+import { type Outbound, OutboundError, type OutboundRequest } from './types.ts';
 
 /** First pause between two tries, by how much each is longer, and how many tries there are (upstream's defaults). */
 const FIRST_PAUSE_MS = 500;
@@ -86,28 +86,12 @@ export async function sendReview(
 
 async function tryOnce(
   review: Review,
-  { server, authority, insecure, serverName, identity, authorization }: Connection,
+  connection: Connection,
   timeoutMilliseconds: number,
   outbound: Outbound,
 ): Promise<JsonObject> {
-  const url = new URL(server);
-  const timeout = timeoutMilliseconds < 1000 ? `${timeoutMilliseconds}ms` : `${timeoutMilliseconds / 1000}s`;
-  url.searchParams.set('timeout', timeout);
-  const response = await outbound({
-    url: url.href,
-    method: 'POST',
-    headers: {
-      'content-type': 'application/json',
-      accept: 'application/json, */*',
-      ...(authorization === '' ? {} : { authorization }),
-    },
-    body: JSON.stringify({ ...review, metadata: {} }),
-    authority,
-    insecure,
-    ...(serverName === '' ? {} : { serverName }),
-    ...(identity && { identity }),
-    timeoutMilliseconds,
-  });
+  const body = JSON.stringify({ ...review, metadata: {} });
+  const response = await outbound(postRequest(connection, body, timeoutMilliseconds));
   const text = await boundedText(response, LARGEST_BYTES);
   if (text === undefined) throw new Refusal('the webhook answers too much', false);
   try {
@@ -119,4 +103,27 @@ async function tryOnce(
     if (!(error instanceof HookError)) throw error;
     throw new Refusal(error.message, isTransient(response.status) || response.headers.has('retry-after'));
   }
+}
+
+/** The request with which client-go posts JSON to the server of a kubeconfig. */
+export function postRequest(connection: Connection, body: string, timeoutMilliseconds: number): OutboundRequest {
+  const { server, authority, insecure, serverName, identity, authorization } = connection;
+  const url = new URL(server);
+  const timeout = timeoutMilliseconds < 1000 ? `${timeoutMilliseconds}ms` : `${timeoutMilliseconds / 1000}s`;
+  url.searchParams.set('timeout', timeout);
+  return {
+    url: url.href,
+    method: 'POST',
+    headers: {
+      'content-type': 'application/json',
+      accept: 'application/json, */*',
+      ...(authorization === '' ? {} : { authorization }),
+    },
+    body,
+    authority,
+    insecure,
+    ...(serverName === '' ? {} : { serverName }),
+    ...(identity && { identity }),
+    timeoutMilliseconds,
+  };
 }

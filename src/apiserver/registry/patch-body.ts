@@ -1,9 +1,10 @@
 /** Parses the body of a patch. Upstream's errors depend on the patch type, the field validation and the release. */
+
 import { type Features, isEnabled } from '../../machinery/api/features.ts';
 import { isObject, type JsonValue } from '../../machinery/api/object.ts';
-import { jsonTypeName } from '../../machinery/apply/json-type.ts';
 import { bodyName } from '../../machinery/apply/server-side-apply.ts';
 import { JsonSyntaxError, type ParsedValue, parseJson } from '../../machinery/codec/json.ts';
+import { jsonTypeName } from '../../machinery/codec/json-type.ts';
 import { refuseOverflow } from '../../machinery/codec/typed.ts';
 import { parseYaml } from '../../machinery/codec/yaml.ts';
 import { badRequest } from '../../machinery/status/status.ts';

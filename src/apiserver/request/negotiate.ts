@@ -1,5 +1,5 @@
 import { noAcceptedRepresentation, notAcceptable } from '../../machinery/status/status.ts';
-import { parseBool } from '../../util/go-strings.ts';
+import { parseBool, trim } from '../../util/go-strings.ts';
 
 export type MediaType = 'application/json' | 'application/yaml' | 'application/vnd.kubernetes.protobuf';
 
@@ -76,12 +76,7 @@ interface Clause {
   params: Map<string, string>;
 }
 
-function trimSpaces(text: string): string {
-  let [start, end] = [0, text.length];
-  while (text[start] === ' ') start++;
-  while (end > start && text[end - 1] === ' ') end--;
-  return text.slice(start, end);
-}
+const trimSpaces = (text: string): string => trim(text, ' ');
 
 function parseClause(part: string): Clause | undefined {
   const [range = '', ...rest] = part.split(';');

@@ -1,8 +1,10 @@
+import { text } from '../../machinery/api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { validateAnnotations, validateLabels } from '../../machinery/meta/metadata.ts';
 import { MAX_CAUSES } from '../../machinery/status/cause-limit.ts';
 import { plainError } from '../../machinery/status/status.ts';
+import { aggregate } from '../../util/go-strings.ts';
 import type { RequestContext } from '../context/context.ts';
 import { callHook } from '../context/hook.ts';
 import { HookError } from '../outbound/hook.ts';
@@ -88,7 +90,6 @@ async function ask(
 }
 
 const kindText = (apiVersion: string, kind: string) => `${apiVersion}, Kind=${kind}`;
-const text = (value: JsonValue | undefined) => (typeof value === 'string' ? value : '');
 
 /** What is wrong with a converted object: its type, its identity or its metadata. */
 interface Fault {
@@ -135,8 +136,7 @@ function metadataFault(metadata: JsonObject, given: JsonObject): string | undefi
       if (typeof value !== 'string')
         return `metadata.${key}[${name}] must be a string, but is ${goType(value ?? null)} in converted object`;
     const causes = deepEqual(field, given[key]) ? [] : validate(field, path).slice(0, MAX_CAUSES);
-    const errors = [...new Set(causes.map(({ message }) => `${path}: ${message}`))];
-    if (errors.length > 0) return errors.length === 1 ? errors[0] : `[${errors.join(', ')}]`;
+    if (causes.length > 0) return aggregate(causes.map(({ message }) => `${path}: ${message}`));
   }
   return undefined;
 }

@@ -1,5 +1,6 @@
 /** Defaults that the generated table cannot express: they depend on more than one field, or make an object. */
 
+import { cpuMetric, DEFAULT_CPU } from '../../machinery/api/conversions/autoscaler.ts';
 import { objects, size } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
 import { deepCopy, EmptyMap, isObject, setKey } from '../../machinery/api/object.ts';
@@ -173,14 +174,10 @@ const SCALE_UP = {
   ],
 };
 const SCALE_DOWN = { selectPolicy: 'Max', policies: [{ type: 'Percent', value: 100, periodSeconds: 15 }] };
-const CPU_METRIC = {
-  type: 'Resource',
-  resource: { name: 'cpu', target: { type: 'Utilization', averageUtilization: 80 } },
-};
 
 const autoscaler: Default = ({ spec }) => {
   if (!isObject(spec)) return;
-  fillEmpty(spec, 'metrics', [deepCopy(CPU_METRIC)]);
+  fillEmpty(spec, 'metrics', [cpuMetric(DEFAULT_CPU)]);
   if (!isObject(spec.behavior)) return;
   spec.behavior.scaleUp = { ...deepCopy(SCALE_UP), ...member(spec.behavior, 'scaleUp') };
   spec.behavior.scaleDown = { ...deepCopy(SCALE_DOWN), ...member(spec.behavior, 'scaleDown') };

@@ -1,3 +1,4 @@
+import { objectAt } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { formatTime } from '../../machinery/api/time.ts';
@@ -7,11 +8,6 @@ import type { DeleteOptions } from '../request/options.ts';
 const ORPHAN = 'orphan';
 const FOREGROUND = 'foregroundDeletion';
 
-const part = (object: JsonObject, key: string): JsonObject => {
-  const value = object[key];
-  return isObject(value) ? value : {};
-};
-
 /**
  * How a delete treats an object in time: `none`: resources that know no grace; `pending`: it is being deleted already,
  * and not later than asked; else seconds that it was given, and marked with, in place.
@@ -20,8 +16,8 @@ export type Period = 'none' | 'pending' | number;
 
 /** Whole seconds that a pod is given: as asked, else as its spec says; none while it runs nowhere or has ended. */
 function podPeriod(pod: KubeObject, asked: number | undefined): number {
-  const spec = part(pod, 'spec');
-  const { phase } = part(pod, 'status');
+  const spec = objectAt(pod, 'spec');
+  const { phase } = objectAt(pod, 'status');
   if (!spec.nodeName || phase === 'Failed' || phase === 'Succeeded') return 0;
   const period = asked ?? Number(spec.terminationGracePeriodSeconds ?? 0);
   return period < 0 ? 1 : period;

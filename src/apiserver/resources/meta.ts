@@ -1,8 +1,8 @@
 import { convertTo, storageVersion } from '../../machinery/api/conversion.ts';
 import { podClaimOf } from '../../machinery/api/extended-resource-claims.ts';
 import type { Features } from '../../machinery/api/features.ts';
-import { condition, int } from '../../machinery/api/fields.ts';
-import { deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
+import { at, atPath, condition, int } from '../../machinery/api/fields.ts';
+import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../machinery/api/resource.ts';
 import { namesDecided } from '../../machinery/extensions/establish.ts';
 import type { RecordMeta, ValueTag, WorkItem } from '../../protocol/keyspace.ts';
@@ -24,11 +24,6 @@ const EVENT_TTL = 3600;
 
 type FieldsOf = (object: KubeObject) => Record<string, string>;
 
-const at = (value: JsonValue | undefined, path: readonly string[]): JsonValue | undefined => {
-  let current = value;
-  for (const key of path) current = isObject(current) && Object.hasOwn(current, key) ? current[key] : undefined;
-  return current;
-};
 const text = (value: JsonValue | undefined): string =>
   value === undefined || value === null || typeof value === 'object' ? '' : String(value);
 
@@ -37,23 +32,23 @@ const special: ReadonlyMap<string, FieldsOf> = new Map<string, FieldsOf>([
   [
     '/pods',
     (pod) => ({
-      'spec.host': text(at(pod, ['spec', 'nodeName'])),
-      'spec.hostNetwork': text(at(pod, ['spec', 'hostNetwork']) ?? false),
+      'spec.host': text(at(pod, 'spec', 'nodeName')),
+      'spec.hostNetwork': text(at(pod, 'spec', 'hostNetwork') ?? false),
       'status.podIP': podIP(pod),
       'status.podIPs': '',
     }),
   ],
-  ['/nodes', (node) => ({ 'spec.unschedulable': text(at(node, ['spec', 'unschedulable']) ?? false) })],
-  ['/events', (event) => ({ source: text(at(event, ['source', 'component'])) || text(event.reportingComponent) })],
-  ['batch/jobs', (job) => ({ 'status.successful': text(at(job, ['status', 'succeeded']) ?? 0) })],
+  ['/nodes', (node) => ({ 'spec.unschedulable': text(at(node, 'spec', 'unschedulable') ?? false) })],
+  ['/events', (event) => ({ source: text(at(event, 'source', 'component')) || text(event.reportingComponent) })],
+  ['batch/jobs', (job) => ({ 'status.successful': text(at(job, 'status', 'succeeded') ?? 0) })],
   // Recorded in every release, so that a selector finds the slices from before an upgrade.
-  ['resource.k8s.io/resourceslices', (slice) => ({ 'spec.pool.name': text(at(slice, ['spec', 'pool', 'name'])) })],
-  ['/replicationcontrollers', (rc) => ({ 'status.replicas': text(at(rc, ['status', 'replicas']) ?? 0) })],
+  ['resource.k8s.io/resourceslices', (slice) => ({ 'spec.pool.name': text(at(slice, 'spec', 'pool', 'name')) })],
+  ['/replicationcontrollers', (rc) => ({ 'status.replicas': text(at(rc, 'status', 'replicas') ?? 0) })],
 ]);
 
 function podIP(pod: KubeObject): string {
-  const ips = at(pod, ['status', 'podIPs']);
-  return Array.isArray(ips) ? text(at(ips[0], ['ip'])) : '';
+  const ips = at(pod, 'status', 'podIPs');
+  return Array.isArray(ips) ? text(at(ips[0], 'ip')) : '';
 }
 
 /** Another served row that reads the same records: its field selectors must find them too. */
@@ -71,7 +66,7 @@ interface Extractor {
 export const META_FIELDS: ReadonlySet<string> = new Set(['metadata.name', 'metadata.namespace']);
 
 /** The value at a dotted path, as field selectors compare it. */
-export const fieldValue = (object: KubeObject, field: string): string => text(at(object, field.split('.')));
+export const fieldValue = (object: KubeObject, field: string): string => text(atPath(object, field.split('.')));
 
 function pathsOf(resource: Resource): [string, readonly string[]][] {
   return resource.fields.filter((f) => !META_FIELDS.has(f)).map((f) => [f, f.split('.')]);
@@ -102,7 +97,7 @@ const extractors: ReadonlyMap<string, Extractor> = new Map(
 
 function put(fields: Record<string, string>, object: KubeObject, paths: Extractor['paths']): void {
   for (const [name, path] of paths) {
-    const value = text(at(object, path));
+    const value = text(atPath(object, path));
     if (value !== '') fields[name] = value;
   }
 }
@@ -141,7 +136,7 @@ function terms(stored: KubeObject): string[] {
   const { uid } = stored.metadata;
   const out = uid !== undefined && isNamespace(stored) ? [`uid:${uid}`] : [];
   for (const owner of new Set(uidsOfOwners(stored))) out.push(`owner:${owner}`);
-  const node = stored.kind === 'Pod' && stored.apiVersion === 'v1' ? text(at(stored, ['spec', 'nodeName'])) : '';
+  const node = stored.kind === 'Pod' && stored.apiVersion === 'v1' ? text(at(stored, 'spec', 'nodeName')) : '';
   if (node !== '') out.push(`node:${node}`);
   if (isQuota(stored)) out.push(quotaTerm(stored));
   if (awaitsOthers(stored)) out.push(AWAITS_OTHERS);
@@ -189,7 +184,7 @@ function needsSettling(object: KubeObject): boolean {
 /** Whether the types in a policy's expressions have not been checked since its spec changed. */
 function needsTypeCheck({ apiVersion, kind, metadata, status }: KubeObject): boolean {
   if (kind !== 'ValidatingAdmissionPolicy' || apiVersion !== 'admissionregistration.k8s.io/v1') return false;
-  return int(metadata.generation) > int(at(status, ['observedGeneration']));
+  return int(metadata.generation) > int(at(status, 'observedGeneration'));
 }
 
 /** The parts of objects that the usage or scope of a quota depends on. */
@@ -198,16 +193,16 @@ const countedBy: Readonly<Record<string, (object: KubeObject) => unknown>> = {
     isTerminal(pod),
     pod.metadata.generation,
     pod.metadata.deletionTimestamp,
-    at(pod, ['status', 'extendedResourceClaimStatus', 'resourceClaimName']),
-    condition(at(pod, ['status', 'conditions']), 'PodResizePending')?.reason === 'Infeasible',
+    at(pod, 'status', 'extendedResourceClaimStatus', 'resourceClaimName'),
+    condition(at(pod, 'status', 'conditions'), 'PodResizePending')?.reason === 'Infeasible',
   ],
-  Service: ({ spec }) => [at(spec, ['type']), at(spec, ['ports']), at(spec, ['allocateLoadBalancerNodePorts'])],
+  Service: ({ spec }) => [at(spec, 'type'), at(spec, 'ports'), at(spec, 'allocateLoadBalancerNodePorts')],
   PersistentVolumeClaim: ({ metadata, spec, status }) => [
     metadata.annotations?.['volume.beta.kubernetes.io/storage-class'],
-    ['resources', 'storageClassName', 'volumeAttributesClassName'].map((field) => at(spec, [field])),
-    at(status, ['allocatedResources']),
-    at(status, ['currentVolumeAttributesClassName']),
-    at(status, ['modifyVolumeStatus', 'targetVolumeAttributesClassName']),
+    ['resources', 'storageClassName', 'volumeAttributesClassName'].map((field) => at(spec, field)),
+    at(status, 'allocatedResources'),
+    at(status, 'currentVolumeAttributesClassName'),
+    at(status, 'modifyVolumeStatus', 'targetVolumeAttributesClassName'),
   ],
   ResourceQuota: ({ spec }) => spec,
 };

@@ -1,4 +1,5 @@
 import { deprecationOf } from '../../machinery/api/deprecations.ts';
+import { groupVersionOf } from '../../machinery/api/fields.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
 import { badRequest, internalError, plainError, StatusError } from '../../machinery/status/status.ts';
@@ -49,9 +50,6 @@ function warnOfDeprecation(ctx: RequestContext, resource: Resource): void {
   if (deprecation.removedRelease !== undefined) ctx.annotate?.('k8s.io/removed-release', deprecation.removedRelease);
 }
 
-const groupVersionOf = ({ info: { group, version } }: RequestContext) =>
-  group === '' ? version : `${group}/${version}`;
-
 /** The request's context, reading and writing in the version of its resource where a webhook converts. */
 const withConversion = (ctx: RequestContext, resource: Resource): RequestContext =>
   resource.custom?.conversion === undefined ? ctx : { ...ctx, keyspace: convertingKeyspace(ctx, resource) };
@@ -59,7 +57,7 @@ const withConversion = (ctx: RequestContext, resource: Resource): RequestContext
 /** Answers a request for a resource. Throws 404 and 405 for what is not served; an unknown group gets plain text. */
 export async function serveResource(ctx: RequestContext, config: Config): Promise<Response> {
   if (ctx.info.route === '') return unknownPath(ctx.info.path);
-  const [groupVersion, apis] = [groupVersionOf(ctx), servedApis(config)];
+  const [groupVersion, apis] = [groupVersionOf(ctx.info), servedApis(config)];
   const builtin = apis.get(groupVersion)?.get(ctx.info.resource);
   if (builtin !== undefined) return serveResolved(ctx, builtin, config);
   const response = isSingleOperation(ctx.info)
@@ -74,7 +72,7 @@ export async function serveResource(ctx: RequestContext, config: Config): Promis
  */
 async function serveByCachedDefinition(ctx: RequestContext, config: Config): Promise<Response | undefined> {
   const { policy } = ctx;
-  const groupVersion = groupVersionOf(ctx);
+  const groupVersion = groupVersionOf(ctx.info);
   const select = ({ aggregated, resources }: PolicyBundle): Resource | undefined =>
     aggregated.has(groupVersion) ? undefined : resources.get(groupVersion)?.get(ctx.info.resource);
   const resource = policy.follow('definition', select, (a, b) => a === b || policy.committed);
@@ -93,7 +91,7 @@ export async function confirmedBy(confirm: () => Promise<void>, serving: Promise
 }
 
 async function serveResolved(ctx: RequestContext, resource: Resource | undefined, config: Config): Promise<Response> {
-  const elsewhere = ctx.policy.bundle.aggregated.get(groupVersionOf(ctx));
+  const elsewhere = ctx.policy.bundle.aggregated.get(groupVersionOf(ctx.info));
   if (elsewhere !== undefined) {
     await ctx.policy.confirmOnce();
     return serveAggregated(ctx, elsewhere);

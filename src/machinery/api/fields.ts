@@ -2,7 +2,7 @@
 import { isObject, type JsonObject, type JsonValue } from './object.ts';
 
 /** The value at a path of keys, `undefined` where the path ends early. */
-export function at(value: JsonValue | undefined, ...path: string[]): JsonValue | undefined {
+export function atPath(value: JsonValue | undefined, path: readonly string[]): JsonValue | undefined {
   let current = value;
   for (const key of path) {
     if (!isObject(current) || !Object.hasOwn(current, key)) return undefined;
@@ -10,6 +10,12 @@ export function at(value: JsonValue | undefined, ...path: string[]): JsonValue |
   }
   return current;
 }
+
+/** {@link atPath} for keys that the code spells out. A user's path may be too long to spread. */
+export const at = (value: JsonValue | undefined, ...path: string[]): JsonValue | undefined => atPath(value, path);
+
+/** The keys of a path such as `.spec.replicas`. */
+export const pathKeys = (path: string): string[] => path.replace(/^\./, '').split('.');
 
 /** Whether a field is present at all: neither absent nor null. */
 export const present = (value: JsonValue | undefined): boolean => value !== undefined && value !== null;
@@ -69,3 +75,7 @@ export const objectsAt = (object: JsonObject, key: string): JsonObject[] => obje
 
 /** The group of an apiVersion, empty for the core group. */
 export const groupOf = (apiVersion: string): string => apiVersion.slice(0, Math.max(0, apiVersion.indexOf('/')));
+
+/** The apiVersion of a group and version. */
+export const groupVersionOf = ({ group, version }: { group: string; version: string }): string =>
+  group === '' ? version : `${group}/${version}`;

@@ -1,3 +1,6 @@
+import { mapOf, text, texts } from './fields.ts';
+import type { JsonObject } from './object.ts';
+
 declare const tenantBrand: unique symbol;
 /** A tenant's uid, made only where a request enters: whatever names a storage key takes one. */
 export type TenantUid = string & { readonly [tenantBrand]: true };
@@ -49,3 +52,23 @@ export const SERVER_USER: UserInfo = {
   groups: ['system:masters', 'system:authenticated'],
   extra: {},
 };
+
+/** authentication.k8s.io/v1 UserInfo. */
+export const userToJson = ({ name, uid, groups, extra }: UserInfo): JsonObject => ({
+  ...(name === '' ? {} : { username: name }),
+  ...(uid === undefined || uid === '' ? {} : { uid }),
+  ...(groups.length === 0 ? {} : { groups }),
+  ...(Object.keys(extra).length === 0 ? {} : { extra }),
+});
+
+/** The user that a review describes. Token reviews and access reviews have the name under different keys. */
+export function userFromJson(user: JsonObject, nameKey: 'username' | 'user'): UserInfo {
+  const uid = text(user.uid);
+  const extra = Object.entries(mapOf(user.extra)).map(([key, value]) => [key, texts(value)] as const);
+  return {
+    name: text(user[nameKey]),
+    ...(uid === '' ? {} : { uid }),
+    groups: texts(user.groups),
+    extra: Object.fromEntries(extra),
+  };
+}

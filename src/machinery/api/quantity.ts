@@ -251,3 +251,9 @@ export function unitsOf(text: string, exponent: number): bigint {
   const one = 10n ** BigInt(-shift);
   return q.unscaled < 0n ? -ceilDivide(-q.unscaled, one) : ceilDivide(q.unscaled, one);
 }
+
+/** A quantity as a number, near enough for a ratio. */
+export function approximateQuantity(text: string): number {
+  const { unscaled, exponent } = parseQuantity(text);
+  return Number(unscaled) * 10 ** exponent;
+}

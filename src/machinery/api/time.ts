@@ -93,11 +93,12 @@ function read(text: string, layout: string): { epochSeconds: number; fraction: s
   let rest = text;
   for (const [pattern, element] of STEPS[layout] as readonly [RegExp, string][]) {
     const found = pattern.exec(rest);
-    if (found === null) throw failure(text, layout, `cannot parse ${quote(rest)} as ${quote(element)}`);
+    if (found === null)
+      throw failure(text, layout, `cannot parse ${JSON.stringify(rest)} as ${JSON.stringify(element)}`);
     parts.push(found[0]);
     rest = rest.slice(found[0].length);
   }
-  if (rest !== '') throw failure(text, layout, `extra text: ${quote(rest)}`, '');
+  if (rest !== '') throw failure(text, layout, `extra text: ${JSON.stringify(rest)}`, '');
   const [year, , month, , day, , hour, , minute, , second, fraction = '', zone = 'Z'] = parts;
   const outOfRange = firstOutOfRange(
     Number(year),
@@ -137,10 +138,6 @@ function offsetSeconds(zone: string): number {
   return zone.startsWith('-') ? -seconds : seconds;
 }
 
-function failure(text: string, layout: string, why: string, as = ` as ${quote(layout)}`): TimeError {
-  return new TimeError(`parsing time ${quote(text)}${as}: ${why}`);
-}
-
-function quote(text: string): string {
-  return JSON.stringify(text);
+function failure(text: string, layout: string, why: string, as = ` as ${JSON.stringify(layout)}`): TimeError {
+  return new TimeError(`parsing time ${JSON.stringify(text)}${as}: ${why}`);
 }

@@ -1,11 +1,18 @@
+import { utf8Length } from '../../util/go-strings.ts';
 import { replaceMany } from '../../util/text-builder.ts';
-import type { JsonObject, JsonValue } from '../api/object.ts';
-import { deepCopy, deepEqual, isObject, membersInOrder, setKey } from '../api/object.ts';
+import {
+  deepCopy,
+  deepEqual,
+  isObject,
+  type JsonObject,
+  type JsonValue,
+  membersInOrder,
+  setKey,
+} from '../api/object.ts';
 import { jsonText, MAX_JSON_DEPTH, type ParsedValue } from '../codec/json.ts';
+import { jsonTypeName } from '../codec/json-type.ts';
 import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES, treeSize } from '../codec/limits.ts';
-import { utf8Length } from '../codec/utf8.ts';
 import { badRequest, requestEntityTooLarge, unprocessable } from '../status/status.ts';
-import { jsonTypeName } from './json-type.ts';
 import { Work } from './work.ts';
 
 /** Operations that one JSON patch may hold. */

@@ -1,7 +1,6 @@
-import type { JsonObject, JsonValue } from '../api/object.ts';
-import { isObject, membersInOrder, setKey } from '../api/object.ts';
+import { isObject, type JsonObject, type JsonValue, membersInOrder, setKey } from '../api/object.ts';
+import { jsonTypeName } from '../codec/json-type.ts';
 import { badRequest } from '../status/status.ts';
-import { jsonTypeName } from './json-type.ts';
 
 /**
  * Applies a JSON merge patch (RFC 7386) the way kube-apiserver does: `null` removes, objects merge, all else replaces; `null`s

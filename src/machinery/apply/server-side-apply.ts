@@ -1,13 +1,12 @@
 import { type Features, isEnabled } from '../api/features.ts';
 import { text } from '../api/fields.ts';
-import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
-import { deepCopy, deepEqual, isObject } from '../api/object.ts';
+import { deepCopy, deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
+import { jsonTypeName } from '../codec/json-type.ts';
 import { badRequest, plainError, requestEntityTooLarge } from '../status/status.ts';
 import { conflictError } from './conflicts.ts';
 import type { FieldSet } from './field-set.ts';
 import { difference, isEmptySet } from './field-set.ts';
-import { jsonTypeName } from './json-type.ts';
 import { KUBECTL, standingLastApplied, withLastApplied } from './last-applied.ts';
 import { ItemError } from './list-items.ts';
 import type { FieldManagerOptions } from './managed-fields.ts';

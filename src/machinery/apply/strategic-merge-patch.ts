@@ -1,12 +1,11 @@
-import type { JsonObject, JsonValue } from '../api/object.ts';
-import { isObject, setKey } from '../api/object.ts';
+import { isObject, type JsonObject, type JsonValue, setKey } from '../api/object.ts';
 import type { Release } from '../api/releases.ts';
 import type { Schema } from '../api/schema.ts';
 import { definition, resolve } from '../api/schema.ts';
+import { jsonTypeName } from '../codec/json-type.ts';
 import { MAX_VALUES } from '../codec/limits.ts';
 import { badRequest, plainError } from '../status/status.ts';
 import { goText } from './go-text.ts';
-import { jsonTypeName } from './json-type.ts';
 import type { KindType } from './kind-type.ts';
 import {
   checkOrder,

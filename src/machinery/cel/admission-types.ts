@@ -2,29 +2,29 @@ import { BOOL, type CelType, DYN, INT, listOf, mapOf, STRING, struct, TIMESTAMP 
 
 /** Types of the variables of admission expressions (k8s.io/apiserver, pkg/admission/plugin/cel/compile.go). */
 
-const of = (name: string, fields: Readonly<Record<string, CelType>>): CelType =>
+export const structOf = (name: string, fields: Readonly<Record<string, CelType>>): CelType =>
   struct(`kubernetes.${name}`, new Map(Object.entries(fields)));
-const strings = (...names: string[]): Record<string, CelType> =>
+export const strings = (...names: string[]): Record<string, CelType> =>
   Object.fromEntries(names.map((name) => [name, STRING]));
 
-const kind = of('GroupVersionKind', strings('group', 'version', 'kind'));
-const resource = of('GroupVersionResource', strings('group', 'version', 'resource'));
+const kind = structOf('GroupVersionKind', strings('group', 'version', 'kind'));
+const resource = structOf('GroupVersionResource', strings('group', 'version', 'resource'));
 const texts = listOf(STRING);
 const textMap = mapOf(STRING, STRING);
 
-export const requestType: CelType = of('AdmissionRequest', {
+export const requestType: CelType = structOf('AdmissionRequest', {
   ...strings('subResource', 'requestSubResource', 'name', 'namespace', 'operation'),
   kind,
   resource,
   requestKind: kind,
   requestResource: resource,
-  userInfo: of('UserInfo', { ...strings('username', 'uid'), groups: texts, extra: mapOf(STRING, texts) }),
+  userInfo: structOf('UserInfo', { ...strings('username', 'uid'), groups: texts, extra: mapOf(STRING, texts) }),
   dryRun: BOOL,
   options: DYN,
 });
 
-export const namespaceType: CelType = of('Namespace', {
-  metadata: of('NamespaceMetadata', {
+export const namespaceType: CelType = structOf('Namespace', {
+  metadata: structOf('NamespaceMetadata', {
     ...strings('name', 'generateName', 'namespace', 'UID', 'resourceVersion'),
     labels: textMap,
     annotations: textMap,
@@ -34,10 +34,13 @@ export const namespaceType: CelType = of('Namespace', {
     generation: INT,
     finalizers: texts,
   }),
-  spec: of('NamespaceSpec', { finalizers: texts }),
-  status: of('NamespaceStatus', {
+  spec: structOf('NamespaceSpec', { finalizers: texts }),
+  status: structOf('NamespaceStatus', {
     conditions: listOf(
-      of('NamespaceCondition', { ...strings('status', 'type', 'message', 'reason'), lastTransitionTime: TIMESTAMP }),
+      structOf('NamespaceCondition', {
+        ...strings('status', 'type', 'message', 'reason'),
+        lastTransitionTime: TIMESTAMP,
+      }),
     ),
     phase: STRING,
   }),

@@ -1,3 +1,4 @@
+import { aggregate } from '../../util/go-strings.ts';
 import { objects, text } from '../api/fields.ts';
 import type { JsonValue } from '../api/object.ts';
 import { type Evaluator, type Expression, type ExpressionCompiler, OutOfBudget } from './expressions.ts';
@@ -16,12 +17,6 @@ export const readConditions = (conditions: JsonValue | undefined, compiler: Expr
 
 /** What conditions say: all hold; one does not, and decides; or none is false and some failed. */
 export type Verdict = { matches: true } | { matches: false } | { error: string };
-
-/** Several errors as one, as Go's aggregates print them. */
-function aggregate(errors: readonly string[]): string {
-  const unique = [...new Set(errors)];
-  return unique.length === 1 ? unique[0]! : `[${unique.join(', ')}]`;
-}
 
 /** A condition that is false decides even where others fail. `failed` is called for each that fails. */
 export function matchConditions(

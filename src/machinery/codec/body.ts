@@ -1,3 +1,4 @@
+import { groupVersionOf } from '../api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import type { Release } from '../api/releases.ts';
 import { DEFAULT_RELEASE } from '../api/releases.ts';
@@ -275,10 +276,6 @@ function checkVersion(actual: GroupVersionKind, expected: Expected): void {
   throw badRequest(
     `the API version in the data (${groupVersionOf(actual)}) does not match the expected API version (${groupVersionOf(expected)})`,
   );
-}
-
-function groupVersionOf({ group, version }: { group: string; version: string }): string {
-  return group === '' ? version : `${group}/${version}`;
 }
 
 const SUMMARY_BYTES = 30;

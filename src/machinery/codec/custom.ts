@@ -1,5 +1,5 @@
 /** Types whose JSON form is not an object of their wire fields. */
-import type { JsonValue } from '../api/object.ts';
+import { isObject, type JsonValue } from '../api/object.ts';
 import { canonicalQuantity, canonicalResource, QuantityError } from '../api/quantity.ts';
 import { canonicalMicroTime, canonicalTime, TimeError } from '../api/time.ts';
 
@@ -69,7 +69,7 @@ export const schemaUnions: ReadonlyMap<string, { schema: string; alternative: Al
       `${EXTENSIONS}JSONSchemaPropsOrBool`,
       {
         schema: `${EXTENSIONS}JSONSchemaProps`,
-        alternative: (v) => (typeof v === 'boolean' ? 'keep' : isPlainObject(v) ? 'schema' : undefined),
+        alternative: (v) => (typeof v === 'boolean' ? 'keep' : isObject(v) ? 'schema' : undefined),
         refusal: 'boolean or JSON schema expected',
       },
     ],
@@ -77,7 +77,7 @@ export const schemaUnions: ReadonlyMap<string, { schema: string; alternative: Al
       `${EXTENSIONS}JSONSchemaPropsOrArray`,
       {
         schema: `${EXTENSIONS}JSONSchemaProps`,
-        alternative: (v) => (Array.isArray(v) ? 'schemas' : isPlainObject(v) ? 'schema' : undefined),
+        alternative: (v) => (Array.isArray(v) ? 'schemas' : isObject(v) ? 'schema' : undefined),
         refusal: 'array or JSON schema expected',
       },
     ],
@@ -85,7 +85,7 @@ export const schemaUnions: ReadonlyMap<string, { schema: string; alternative: Al
       `${EXTENSIONS}JSONSchemaPropsOrStringArray`,
       {
         schema: `${EXTENSIONS}JSONSchemaProps`,
-        alternative: (v) => (Array.isArray(v) ? 'keep' : isPlainObject(v) ? 'schema' : undefined),
+        alternative: (v) => (Array.isArray(v) ? 'keep' : isObject(v) ? 'schema' : undefined),
         refusal: 'array or JSON schema expected',
       },
     ],
@@ -95,10 +95,6 @@ export const schemaUnions: ReadonlyMap<string, { schema: string; alternative: Al
 /** Whether a message has a JSON form of its own. */
 export function isCustom(name: string): boolean {
   return readers.has(name) || schemaUnions.has(name);
-}
-
-function isPlainObject(value: JsonValue): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function refusing<T>(kind: new (message: string) => Error, read: () => T): T {

@@ -3,12 +3,21 @@
 import { base64Fault, toBase64 } from '../../util/base64.ts';
 import { isNumeric, throughJson } from '../../util/go-numbers.ts';
 import { replaceMany } from '../../util/text-builder.ts';
-import type { JsonObject, JsonValue } from '../api/object.ts';
-import { EmptyList, EmptyMap, membersInOrder, setKey, withPlainNumbers } from '../api/object.ts';
+import {
+  EmptyList,
+  EmptyMap,
+  isObject,
+  type JsonObject,
+  type JsonValue,
+  membersInOrder,
+  setKey,
+  withPlainNumbers,
+} from '../api/object.ts';
 import { quote } from '../status/status.ts';
 import { RAW_EXTENSION, Refused, readers, readResource, schemaUnions, WrongType } from './custom.ts';
 import type { ParsedValue } from './json.ts';
 import { asWritten, plainValue } from './json.ts';
+import { jsonTypeName } from './json-type.ts';
 import { MAX_FINDINGS, MAX_SHOWN_PATH, ValueBudget } from './limits.ts';
 import { LiteralCursor } from './literals.ts';
 import type { Field, Message, Scalar } from './plan.ts';
@@ -243,7 +252,7 @@ export class Decoder {
     } catch (error) {
       if (error instanceof Refused) throw new DecodeError(error.message);
       if (error instanceof WrongType) {
-        if (this.#restoring) throw new DecodeError(ofValue(jsonType(value), error.goType));
+        if (this.#restoring) throw new DecodeError(ofValue(jsonTypeName(value), error.goType));
         return this.#wrongType(value, error.goType);
       }
       throw error;
@@ -289,7 +298,7 @@ export class Decoder {
     if (this.#restoring) throw new DecodeError(restoreFault(value, wanted));
     const number = typeof value === 'number' || typeof value === 'bigint';
     const fractional = number && wanted.startsWith('int');
-    throw this.#error(fractional ? `number ${this.#literal(value)}` : jsonType(value), wanted);
+    throw this.#error(fractional ? `number ${this.#literal(value)}` : jsonTypeName(value), wanted);
   }
 
   #error(what: string, wanted: string): DecodeError {
@@ -311,12 +320,6 @@ function inGoOrder(plan: Message, value: JsonObject): [string, JsonValue][] {
 
 const ofValue = (what: string, wanted: string) => `json: cannot unmarshal ${what} into Go value of type ${wanted}`;
 
-function jsonType(value: JsonValue): string {
-  if (Array.isArray(value)) return 'array';
-  if (typeof value === 'boolean') return 'bool';
-  return typeof value === 'bigint' ? 'number' : typeof value;
-}
-
 /** Zeroes of what is no pointer are left out; always written ones come back when the object is put together. */
 function isOmitted(f: Field, value: JsonValue): boolean {
   if (f.pointer || f.scalar === undefined) return false;
@@ -327,7 +330,7 @@ function isOmitted(f: Field, value: JsonValue): boolean {
 function merge(before: JsonValue, after: JsonValue, f: Field, copies: Set<JsonObject>): JsonValue {
   if (after === null) return f.pointer || f.label !== 'one' || f.scalar === undefined ? after : before;
   const plan = f.scalar === undefined ? message(f.type, f.release) : undefined;
-  if (f.label === 'list' || plan?.custom || plan?.wraps || !isMap(before) || !isMap(after)) return after;
+  if (f.label === 'list' || plan?.custom || plan?.wraps || !isObject(before) || !isObject(after)) return after;
   if (f.label === 'one' && plan === undefined) return after;
   const out: JsonObject = copies.has(before) ? before : { ...before };
   copies.add(out);
@@ -341,10 +344,6 @@ function merge(before: JsonValue, after: JsonValue, f: Field, copies: Set<JsonOb
     );
   }
   return out;
-}
-
-function isMap(value: JsonValue): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;

@@ -13,15 +13,6 @@ export function decodeUtf8(bytes: Uint8Array): string {
   return utf8.decode(marked);
 }
 
-export function utf8Length(text: string): number {
-  let bytes = text.length;
-  for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i);
-    if (unit >= 0x80) bytes += unit < 0x800 || (unit & 0xf800) === 0xd800 ? 1 : 2;
-  }
-  return bytes;
-}
-
 /** The smallest code point that needs so many bytes. */
 const SMALLEST: readonly number[] = [0, 0, 0x80, 0x800, 0x10000];
 

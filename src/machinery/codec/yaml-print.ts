@@ -1,9 +1,9 @@
 import { floatText } from '../../util/go-numbers.ts';
+import { utf8Length } from '../../util/go-strings.ts';
 import { replaceMany, TextBuilder } from '../../util/text-builder.ts';
 import { isObject, type JsonObject, type JsonValue, WrittenNumber } from '../api/object.ts';
 import { levelsToIndent, YAML_WIDTH as WIDTH } from './indentation.ts';
 import { render, type Style } from './render.ts';
-import { utf8Length } from './utf8.ts';
 import { readsAsText } from './yaml-scalars.ts';
 
 /** Longer keys are written as complex ones. */

@@ -1,10 +1,11 @@
 import { fromBase64 } from '../../util/base64.ts';
 import { floatText, throughJson } from '../../util/go-numbers.ts';
+import { utf8Length } from '../../util/go-strings.ts';
 import { isObject, type JsonObject, type JsonValue, membersInOrder, setKey } from '../api/object.ts';
 import type { ParsedValue } from './json.ts';
 import { MAX_JSON_DEPTH, parsePlainJson, plainValue } from './json.ts';
 import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES } from './limits.ts';
-import { decodeUtf8, utf8Length } from './utf8.ts';
+import { decodeUtf8 } from './utf8.ts';
 import { type NodeKind, type Tag, YamlDocument } from './yaml-document.ts';
 import { decodeYaml } from './yaml-encoding.ts';
 import { goSyntax, YamlSyntaxError } from './yaml-faults.ts';

@@ -4,18 +4,14 @@
  */
 
 import { isInt64, type Numeric, numberText, throughJson, toInt64 } from '../../util/go-numbers.ts';
+import { NUMBER_FORMATS } from '../meta/formats.ts';
 import type { Structural } from '../meta/structural.ts';
 import { type StatusCause, shownNumber } from '../status/status.ts';
 import { causes } from './causes.ts';
 
-const FORMATS: Readonly<Record<string, readonly string[]>> = {
-  integer: ['int32', 'int64'],
-  number: ['float', 'double'],
-};
-
 /** The schema's format, or empty if its type does not support it. */
 export function formatOf({ type = '', format = '' }: Structural): string {
-  return format === '' || type === '' || type === 'string' || FORMATS[type]?.includes(format) ? format : '';
+  return format === '' || type === '' || type === 'string' || NUMBER_FORMATS[type]?.includes(format) ? format : '';
 }
 
 /** Whether a float counts as an integer: below 2^53, and whole or just above a positive whole number. */

@@ -41,6 +41,10 @@ export function oneOf(
   return [causes.notSupported(at, text(value), sorted ? [...known].sort() : known)];
 }
 
+/** A cause where a text is missing; otherwise as {@link oneOf}. */
+export const requiredOneOf: typeof oneOf = (value, at, known, sorted) =>
+  text(value) === '' ? [causes.required(at)] : oneOf(value, at, known, sorted);
+
 /** The first object of each name. */
 export const byName = (items: readonly JsonObject[]): Map<JsonValue | undefined, JsonObject> =>
   firstByKey(items, ({ name }) => name);
@@ -64,12 +68,20 @@ export const integer = (value: JsonValue | undefined): number => (isNumeric(valu
 export const each = (at: string, value: JsonValue, faults: readonly string[]): StatusCause[] =>
   faults.map((why) => causes.invalid(at, value, why));
 
+/** One cause for all that is wrong with a value. */
+export const joined = (at: string, value: JsonValue, faults: readonly string[]): StatusCause[] =>
+  faults.length === 0 ? [] : [causes.invalid(at, value, faults.join(','))];
+
 /** A cause where a text is missing; otherwise one for each thing that is wrong with it. */
 export const requiredText = (
   value: JsonValue | undefined,
   at: string,
   rule: (name: string) => string[],
 ): StatusCause[] => (text(value) === '' ? [causes.required(at)] : each(at, text(value), rule(text(value))));
+
+/** One cause for each thing that is wrong with the text at a key, if that is set. */
+export const optionalText = (object: JsonObject, key: string, at: string, rule: (name: string) => string[]) =>
+  has(object, key) ? each(`${at}.${key}`, text(object[key]), rule(text(object[key]))) : [];
 
 /** A cause for each of these texts that is missing. */
 export const missing = (object: JsonObject, at: string, keys: readonly string[]): StatusCause[] =>
@@ -107,4 +119,10 @@ export function domainPathFaults(at: string, value: string): StatusCause[] {
   const out = each(at, host, dnsSubdomainErrors(host));
   if (httpPath.test(path)) return out;
   return [...out, causes.invalid(at, path, `Invalid path (regex used for validation is '${HTTP_PATH}')`)];
+}
+
+/** A cause where a service account token would live too briefly or too long. */
+export function tokenLifetimeFaults(seconds: number | bigint, at: string): StatusCause[] {
+  if (seconds < 600) return [causes.invalid(at, seconds, 'may not specify a duration less than 10 minutes')];
+  return seconds > 2 ** 32 ? [causes.invalid(at, seconds, 'may not specify a duration larger than 2^32 seconds')] : [];
 }

@@ -54,7 +54,7 @@ export function hasFormat(text: string, format: string): boolean {
 const plain = (format: string) => (format.length > 64 ? '' : format.replaceAll('-', ''));
 
 /** Formats of the other types that have any. */
-const NUMBER_FORMATS: Readonly<Record<string, readonly string[]>> = {
+export const NUMBER_FORMATS: Readonly<Record<string, readonly string[]>> = {
   integer: ['int32', 'int64'],
   number: ['float', 'double'],
 };

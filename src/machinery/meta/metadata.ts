@@ -1,5 +1,6 @@
+import { utf8Length } from '../../util/go-strings.ts';
 import { isOn } from '../api/features.ts';
-import { mapOf } from '../api/fields.ts';
+import { mapOf, text } from '../api/fields.ts';
 import {
   deepEqual,
   isObject,
@@ -73,15 +74,6 @@ const looseFinalizers: ReadonlySet<string> = new Set([
   'node.k8s.io',
 ]);
 
-const byteLength = (text: string) => {
-  let bytes = text.length;
-  for (let i = 0; i < text.length; i++) {
-    const unit = text.charCodeAt(i);
-    if (unit > 0x7f) bytes += unit > 0x7ff && (unit < 0xd800 || unit > 0xdfff) ? 2 : 1;
-  }
-  return bytes;
-};
-
 const strings = (value: unknown): [string, string][] =>
   isObject(value) ? Object.entries(value).map(([k, v]): [string, string] => [k, String(v ?? '')]) : [];
 
@@ -101,7 +93,7 @@ export function validateAnnotations(annotations: unknown, field: string): Status
   let total = 0;
   for (const [key, value] of strings(annotations)) {
     for (const why of qualifiedNameErrors(key.toLowerCase())) out.push(causes.invalid(field, key, why));
-    total += byteLength(key) + byteLength(value);
+    total += utf8Length(key) + utf8Length(value);
   }
   if (total > ANNOTATIONS_LIMIT) out.push(causes.tooLong(field, ANNOTATIONS_LIMIT));
   return out;
@@ -124,8 +116,6 @@ export function templateMetadataFaults(metadata: JsonObject, at: string): Status
     ...others.map(([, shown]) => causes.forbidden(`${at}.${shown}`, 'cannot be set')),
   ];
 }
-
-const text = (value: unknown) => (typeof value === 'string' ? value : '');
 
 const NOT_EMPTY = 'must not be empty';
 
@@ -183,7 +173,7 @@ export const isPlainManager = (manager: string): boolean => PLAIN_MANAGER.test(m
 export function validateFieldManager(manager: string, field: string): StatusCause[] {
   const out: StatusCause[] = [];
   if (isPlainManager(manager)) return out;
-  if (byteLength(manager) > MANAGER_LIMIT) out.push(causes.tooLong(field, MANAGER_LIMIT));
+  if (utf8Length(manager) > MANAGER_LIMIT) out.push(causes.tooLong(field, MANAGER_LIMIT));
   let position = 0;
   // Each error quotes the name, which a query can make long.
   for (const char of manager.slice(0, 2 * MANAGER_LIMIT)) {
@@ -192,7 +182,7 @@ export function validateFieldManager(manager: string, field: string): StatusCaus
     if (/[\p{C}\p{Z}]/u.test(char) && char !== ' ') {
       out.push(causes.invalid(field, manager, `invalid character ${point} (at position ${position})`));
     }
-    position += byteLength(char);
+    position += utf8Length(char);
   }
   return out;
 }

@@ -63,7 +63,7 @@ export const serviceNameErrors = (name: string): string[] =>
   isOn('RelaxedServiceNameValidation') ? dnsLabelErrors(name) : dns1035LabelErrors(name);
 
 /** Whether a string can be one segment of a URL path. */
-export const pathSegment: NameRule = (name, prefix) => {
+export const pathSegment = (name: string, prefix = false): string[] => {
   if (!prefix && (name === '.' || name === '..')) return [`may not be '${name}'`];
   return ['/', '%'].filter((c) => name.includes(c)).map((c) => `may not contain '${c}'`);
 };

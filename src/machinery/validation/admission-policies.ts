@@ -3,7 +3,7 @@ import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/ob
 import { ExpressionCompiler } from '../cel/expressions.ts';
 import { JsonSyntaxError } from '../codec/json.ts';
 import { compilePath, PathError } from '../codec/jsonpath.ts';
-import { each, has, part, parts, requiredText, text, texts } from '../meta/checks.ts';
+import { each, has, joined, part, parts, requiredOneOf, requiredText, text, texts } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
@@ -39,11 +39,9 @@ function versionFaults(apiVersion: string, at: string): StatusCause[] {
     return [causes.invalid(at, apiVersion, `unexpected GroupVersion string: ${apiVersion}`)];
   }
   const [version = '', group = ''] = segments.reverse();
-  const groupFaults = group === '' ? [] : dnsSubdomainErrors(group);
-  const out = groupFaults.length === 0 ? [] : [causes.invalid(at, group, groupFaults.join(','))];
+  const out = group === '' ? [] : joined(at, group, dnsSubdomainErrors(group));
   if (version === '') return [...out, causes.invalid(at, apiVersion, 'version must be specified')];
-  const faults = dns1035LabelErrors(version);
-  return faults.length === 0 ? out : [...out, causes.invalid(at, version, faults.join(','))];
+  return [...out, ...joined(at, version, dns1035LabelErrors(version))];
 }
 
 function paramKindFaults(paramKind: JsonObject, at: string): StatusCause[] {
@@ -209,17 +207,13 @@ function mutatingFaults(object: KubeObject, old: KubeObject | undefined): Status
   const compiler = new ExpressionCompiler({ params: has(spec, 'paramKind'), composed: true });
   const mutations = parts(spec, 'mutations');
   const operations = mutatedOperationFaults(part(spec, 'matchConstraints'), 'spec.matchConstraints');
-  const reinvocation = text(spec.reinvocationPolicy);
   const out = [
     ...commonFaults(spec, operations, old && part(old, 'spec')),
     ...variableFaults(parts(spec, 'variables'), 'spec.variables', compiler),
     ...(mutations.length === 0 ? [causes.required('spec.mutations', 'mutations must contain at least one item')] : []),
     ...mutations.flatMap((m, i) => mutationFaults(m, `spec.mutations[${i}]`, compiler)),
   ];
-  const at = 'spec.reinvocationPolicy';
-  if (reinvocation === '') return [...out, causes.required(at)];
-  if (reinvocation === 'IfNeeded' || reinvocation === 'Never') return out;
-  return [...out, causes.notSupported(at, reinvocation, ['IfNeeded', 'Never'])];
+  return [...out, ...requiredOneOf(spec.reinvocationPolicy, 'spec.reinvocationPolicy', ['IfNeeded', 'Never'])];
 }
 
 function paramRefFaults(ref: JsonObject, at: string): StatusCause[] {
@@ -235,11 +229,7 @@ function paramRefFaults(ref: JsonObject, at: string): StatusCause[] {
     ...exclusive('selector'),
     ...(name === '' && !hasSelector ? [causes.required(at, 'one of name or selector must be specified')] : []),
   ];
-  const where = `${at}.parameterNotFoundAction`;
-  if (action === '') return [...out, causes.required(where)];
-  return action === 'Deny' || action === 'Allow'
-    ? out
-    : [...out, causes.notSupported(where, action, ['Deny', 'Allow'])];
+  return [...out, ...requiredOneOf(action, `${at}.parameterNotFoundAction`, ['Deny', 'Allow'], false)];
 }
 
 const ACTIONS = ['Audit', 'Deny', 'Warn'];

@@ -1,7 +1,7 @@
 import { repeatedIndexes } from '../../util/lists.ts';
 import type { JsonObject } from '../api/object.ts';
 import type { ExpressionCompiler } from '../cel/expressions.ts';
-import { each, has, oneOf, parts, text, texts } from '../meta/checks.ts';
+import { each, has, oneOf, parts, requiredText, text, texts } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
@@ -140,8 +140,7 @@ export function matchConditionFaults(
     const source = text(expression).trim();
     if (source === '') out.push(causes.required(`${at}[${i}].expression`));
     else out.push(...expressionFaults(source, `${at}[${i}].expression`, (s) => compiler.compile(s, ['bool'], true)));
-    if (text(name) === '') out.push(causes.required(`${at}[${i}].name`));
-    else out.push(...each(`${at}[${i}].name`, text(name), qualifiedNameErrors(text(name))));
+    out.push(...requiredText(name, `${at}[${i}].name`, qualifiedNameErrors));
     if (text(name) !== '' && again.has(i)) out.push(causes.duplicate(`${at}[${i}].name`, text(name)));
   }
   return out;

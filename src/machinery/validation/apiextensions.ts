@@ -9,7 +9,7 @@ import { MAX_PROPERTIES, widestObject } from '../extensions/schema-width.ts';
 import { shownSchema, shownVersions } from '../extensions/shown.ts';
 import { isUnreadable, type RawSchema, schemaAt, structuralFaults } from '../extensions/structural-rules.ts';
 import { bundleFault } from '../meta/ca-bundle.ts';
-import { oneOf, part, parts, text, unchanged } from '../meta/checks.ts';
+import { joined, part, parts, requiredOneOf, text, unchanged } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { columnFaults, conversionFaults, nameFaults, selectableFaults, subresourceFaults } from './definition-parts.ts';
@@ -127,9 +127,6 @@ function groupFaults(group: string): StatusCause[] {
   return [causes.invalid('spec.group', group, 'should be a domain with at least one dot')];
 }
 
-const enumFaults = (value: JsonValue | undefined, at: string, known: readonly string[]) =>
-  text(value) === '' ? [causes.required(at)] : oneOf(value, at, known, false);
-
 function versionsFaults(
   versions: JsonObject[],
   given: JsonValue | undefined,
@@ -139,8 +136,7 @@ function versionsFaults(
   const names = versions.map((v) => text(v.name));
   for (const [i, version] of versions.entries()) {
     const at = `spec.versions[${i}]`;
-    const errors = dns1035LabelErrors(names[i]!);
-    if (errors.length > 0) out.push(causes.invalid(`${at}.name`, names[i], errors.join(',')));
+    out.push(...joined(`${at}.name`, names[i]!, dns1035LabelErrors(names[i]!)));
     out.push(...versionFaults(version, shared, hasStatus(version.subresources), at));
   }
   const all = (): JsonValue => shownVersions(versions, shared) ?? (Array.isArray(given) ? given : null);
@@ -151,8 +147,7 @@ function versionsFaults(
     out.push(causes.invalid('spec.versions', all(), 'must have exactly one version marked as storage version'));
   }
   const [first = ''] = names;
-  const errors = first === '' ? [] : dns1035LabelErrors(first);
-  if (errors.length > 0) out.push(causes.invalid('spec.version', first, errors.join(',')));
+  if (first !== '') out.push(...joined('spec.version', first, dns1035LabelErrors(first)));
   return out;
 }
 
@@ -198,7 +193,7 @@ function specFaults(spec: JsonObject, old?: JsonObject): StatusCause[] {
   const hadSchemas = old === undefined || schemaPresence(parts(old, 'versions')).length === 0;
   return [
     ...groupFaults(text(spec.group)),
-    ...enumFaults(spec.scope, 'spec.scope', ['Cluster', 'Namespaced']),
+    ...requiredOneOf(spec.scope, 'spec.scope', ['Cluster', 'Namespaced']),
     ...(hadSchemas ? schemaPresence(versions) : []),
     ...versionsFaults(versions, spec.versions, shared),
     ...NAMES.filter((key) => text(names[key]) === '').map((key) => causes.required(`spec.names.${key}`)),

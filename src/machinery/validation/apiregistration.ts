@@ -1,6 +1,6 @@
 import { trimRight } from '../../util/go-strings.ts';
 import type { KubeObject } from '../api/object.ts';
-import { each, has, integer, oneOf, part, parts, text } from '../meta/checks.ts';
+import { each, has, integer, missing, oneOf, part, parts, text } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import type { Validator } from './validator.ts';
@@ -37,9 +37,7 @@ function validateService(object: KubeObject): StatusCause[] {
     return insecure ? [...out, causes.invalid('spec.insecureSkipTLSVerify', true, why)] : out;
   }
   const service = part(spec, 'service');
-  for (const key of ['namespace', 'name']) {
-    if (text(service[key]) === '') out.push(causes.required(`spec.service.${key}`));
-  }
+  out.push(...missing(service, 'spec.service', ['namespace', 'name']));
   const port = integer(service.port);
   if (port < 1 || port > 65535) out.push(causes.invalid('spec.service.port', port, PORT_RULE));
   if (!insecure || bundle === '') return out;

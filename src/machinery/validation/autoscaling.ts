@@ -20,7 +20,6 @@ const fieldOf: Readonly<Record<string, string>> = {
   Resource: 'resource',
   ContainerResource: 'containerResource',
 };
-const segment = (name: string) => pathSegment(name, false);
 
 /** How strictly the apiVersion of a reference is taken. */
 type Versions = 'any' | 'grouped' | 'well-formed';
@@ -35,8 +34,8 @@ function validateReference(ref: JsonObject, at: string, rule: Versions): StatusC
   const version = text(ref.apiVersion);
   const fault = versionFault(version, rule);
   return [
-    ...requiredText(ref.kind, `${at}.kind`, segment),
-    ...requiredText(ref.name, `${at}.name`, segment),
+    ...requiredText(ref.kind, `${at}.kind`, pathSegment),
+    ...requiredText(ref.name, `${at}.name`, pathSegment),
     ...(fault === undefined ? [] : [causes.invalid(`${at}.apiVersion`, version, fault)]),
   ];
 }
@@ -67,7 +66,7 @@ function validateTarget(source: JsonObject, at: string): StatusCause[] {
 function validateMetricName(source: JsonObject, at: string): StatusCause[] {
   const name = text(part(source, 'metric').name);
   if (name === '') return [causes.required(`${at}.metric.name`, 'must specify a metric name')];
-  return each(`${at}.metric.name`, name, segment(name));
+  return each(`${at}.metric.name`, name, pathSegment(name));
 }
 
 function validateUtilization(source: JsonObject, at: string): StatusCause[] {
@@ -264,9 +263,6 @@ function validateStatus(object: KubeObject): StatusCause[] {
 
 /** Horizontal pod autoscalers of any version. */
 export const autoscalingValidators: readonly [string, Validator][] = [
-  [
-    'autoscaling/horizontalpodautoscalers',
-    { create: (object) => validateAutoscaler(object), update: (object, old) => validateAutoscaler(object, old) },
-  ],
+  ['autoscaling/horizontalpodautoscalers', { create: validateAutoscaler, update: validateAutoscaler }],
   ['autoscaling/horizontalpodautoscalers/status', { update: validateStatus }],
 ];

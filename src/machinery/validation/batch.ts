@@ -1,6 +1,6 @@
 import { isOn } from '../api/features.ts';
 import { deepCopy, deepEqual, isObject, type JsonObject, type KubeObject, type ObjectMeta } from '../api/object.ts';
-import { copyFields, has, integer, nonNegative, oneOf, part, parts, text, unchanged } from '../meta/checks.ts';
+import { copyFields, has, integer, nonNegative, part, parts, requiredOneOf, text, unchanged } from '../meta/checks.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { isTimeZone, scheduleError } from './cron.ts';
@@ -182,9 +182,7 @@ function validateCronJob(cronJob: KubeObject, old?: KubeObject): StatusCause[] {
   if (typeof spec.timeZone === 'string' && before?.timeZone !== spec.timeZone) {
     out.push(...validateTimeZone(spec.timeZone));
   }
-  const policy = spec.concurrencyPolicy;
-  if (text(policy) === '') out.push(causes.required('spec.concurrencyPolicy'));
-  else out.push(...oneOf(policy, 'spec.concurrencyPolicy', CONCURRENCY));
+  out.push(...requiredOneOf(spec.concurrencyPolicy, 'spec.concurrencyPolicy', CONCURRENCY));
   out.push(...validateJobTemplate(job, at));
   if (has(job, 'selector')) {
     out.push(causes.invalid(`${at}.selector`, job.selector, '`selector` will be auto-generated'));

@@ -3,7 +3,7 @@ import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
 import { verifiedRequestOf } from '../certificates/requests.ts';
 import { readCertificate } from '../certificates/x509/certificate.ts';
 import { DerReader, orError, X509Error } from '../certificates/x509/der.ts';
-import { duplicates, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import { duplicates, integer, oneOf, part, parts, requiredOneOf, text, texts } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { signerFaults } from './signer-names.ts';
 import type { Validator } from './validator.ts';
@@ -66,8 +66,7 @@ function conditionFaults(object: KubeObject, lenient: Leniency): StatusCause[] {
     const type = text(condition.type);
     const out = type === '' && !lenient.untyped ? [causes.required(`${at}.type`)] : [];
     const known = VERDICTS.includes(type) ? ['True'] : ['False', 'True', 'Unknown'];
-    if (text(condition.status) === '') out.push(causes.required(`${at}.status`));
-    else out.push(...oneOf(condition.status, `${at}.status`, known));
+    out.push(...requiredOneOf(condition.status, `${at}.status`, known));
     const other = DECISIONS.find((decision) => decision !== type);
     if (!lenient.both && DECISIONS.includes(type) && other !== undefined && seen.has(other)) {
       out.push(causes.invalid(CONDITIONS, type, 'Approved and Denied conditions are mutually exclusive'));

@@ -1,6 +1,6 @@
+import { utf8Length } from '../../util/go-strings.ts';
 import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
-import { utf8Length } from '../codec/utf8.ts';
 import { each, has, integer, oneOf, parts, text } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { causes, type StatusCause } from '../status/status.ts';

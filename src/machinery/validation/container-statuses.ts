@@ -1,7 +1,7 @@
+import { utf8Length } from '../../util/go-strings.ts';
 import { isOn } from '../api/features.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
-import { utf8Length } from '../codec/utf8.ts';
 import { byName, has, integer, oneOf, part, parts, text } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { idFaults } from './security.ts';

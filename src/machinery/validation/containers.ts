@@ -1,7 +1,7 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
-import { each, has, oneOf, part, parts, text, textsAt } from '../meta/checks.ts';
+import { each, has, oneOf, part, parts, requiredOneOf, text, textsAt } from '../meta/checks.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
 import { counted } from '../status/cause-limit.ts';
 import { causes, quote, type StatusCause } from '../status/status.ts';
@@ -113,10 +113,8 @@ function resizeFaults(container: JsonObject, pod: JsonObject, path: string): Sta
     const [resource, restart] = [text(policy.resourceName), text(policy.restartPolicy)];
     const out = seen.has(resource) ? [causes.duplicate(`${at}[${i}]`, resource)] : [];
     seen.add(resource);
-    if (resource === '') out.push(causes.required(at));
-    else out.push(...oneOf(resource, at, ['cpu', 'memory']));
-    if (restart === '') out.push(causes.required(at));
-    else out.push(...oneOf(restart, at, ['NotRequired', 'RestartContainer']));
+    out.push(...requiredOneOf(resource, at, ['cpu', 'memory']));
+    out.push(...requiredOneOf(restart, at, ['NotRequired', 'RestartContainer']));
     if (pod.restartPolicy === 'Never' && restart !== 'NotRequired') {
       out.push(causes.invalid(at, restart, "must be 'NotRequired' when pod `restartPolicy` is 'Never'"));
     }

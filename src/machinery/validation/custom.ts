@@ -1,6 +1,8 @@
 import { floatText, isNumeric } from '../../util/go-numbers.ts';
-import { isObject, type JsonValue, type KubeObject } from '../api/object.ts';
+import { atPath, pathKeys } from '../api/fields.ts';
+import type { JsonValue, KubeObject } from '../api/object.ts';
 import type { CustomResource, Resource } from '../api/resource.ts';
+import { goType } from '../apply/go-text.ts';
 import { isFloatAt } from '../codec/floats.ts';
 import { jsonText } from '../codec/json.ts';
 import { embeddedFaults } from '../extensions/embedded.ts';
@@ -12,20 +14,7 @@ import { causes, type StatusCause } from '../status/status.ts';
 
 const MAX_INT32 = 2 ** 31 - 1;
 
-const goType = (value: JsonValue): string => {
-  if (value === null) return '<nil>';
-  if (typeof value === 'string') return 'string';
-  if (typeof value === 'boolean') return 'bool';
-  if (Array.isArray(value)) return '[]interface {}';
-  return isObject(value) ? 'map[string]interface {}' : 'float64';
-};
-
-function at(object: KubeObject, path: string): JsonValue | undefined {
-  let current: JsonValue | undefined = object;
-  for (const key of path.replace(/^\./, '').split('.'))
-    current = isObject(current) && Object.hasOwn(current, key) ? current[key] : undefined;
-  return current;
-}
+const at = (object: KubeObject, path: string): JsonValue | undefined => atPath(object, pathKeys(path));
 
 function accessorError(path: string, value: JsonValue, expected: string): string {
   const shown =

@@ -1,6 +1,6 @@
 import { isObject, type JsonObject } from '../api/object.ts';
 import { type RawSchema, schemaAt } from '../extensions/structural-rules.ts';
-import { oneOf, part, parts, text } from '../meta/checks.ts';
+import { part, parts, requiredOneOf, text, texts } from '../meta/checks.ts';
 import { dns1035LabelErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { reviewVersionFaults, webhookClientFaults } from './webhook-client.ts';
@@ -20,16 +20,15 @@ export function nameFaults(names: JsonObject, at: string): StatusCause[] {
     const prefix = mixed ? 'may have mixed case, but should otherwise match: ' : '';
     out.push(causes.invalid(path, value, prefix + errors.join(',')));
   };
-  const list = (key: string) => (Array.isArray(names[key]) ? names[key].map(text) : []);
   label(text(names.plural), `${at}.plural`, false);
   label(text(names.singular), `${at}.singular`, false);
   label(text(names.kind), `${at}.kind`, true);
   label(text(names.listKind), `${at}.listKind`, true);
-  for (const [i, name] of list('shortNames').entries()) label(name, `${at}.shortNames[${i}]`, false);
+  for (const [i, name] of texts(names, 'shortNames').entries()) label(name, `${at}.shortNames[${i}]`, false);
   if (text(names.kind) !== '' && names.kind === names.listKind) {
     out.push(causes.invalid(`${at}.listKind`, names.listKind, 'kind and listKind may not be the same'));
   }
-  for (const [i, name] of list('categories').entries()) label(name, `${at}.categories[${i}]`, false);
+  for (const [i, name] of texts(names, 'categories').entries()) label(name, `${at}.categories[${i}]`, false);
   return out;
 }
 
@@ -139,17 +138,13 @@ export function conversionFaults(spec: JsonObject): StatusCause[] {
   if (!isObject(conversion)) return [];
   const at = 'spec.conversion';
   const webhook = part(conversion, 'webhook');
-  const list = webhook.conversionReviewVersions;
-  const versions = (Array.isArray(list) ? list : []).map(text);
+  const versions = texts(webhook, 'conversionReviewVersions');
   const client = webhook.clientConfig;
   const clientAt = `${at}.webhookClientConfig`;
   if (conversion.strategy !== 'Webhook') {
     const why = 'should not be set when strategy is not set to Webhook';
-    const strategy = text(conversion.strategy);
     return [
-      ...(strategy === ''
-        ? [causes.required(`${at}.strategy`)]
-        : oneOf(strategy, `${at}.strategy`, ['None', 'Webhook'], false)),
+      ...requiredOneOf(conversion.strategy, `${at}.strategy`, ['None', 'Webhook'], false),
       ...(isObject(client) ? [causes.forbidden(clientAt, why)] : []),
       ...(versions.length > 0 ? [causes.forbidden(`${at}.conversionReviewVersions`, why)] : []),
     ];

@@ -1,3 +1,4 @@
+import { utf8Length } from '../../util/go-strings.ts';
 import { repeatedIndexes } from '../../util/lists.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { check } from '../cel/check.ts';
@@ -6,7 +7,6 @@ import { CompileError } from '../cel/environment.ts';
 import { shownType } from '../cel/expressions.ts';
 import { ANY, BOOL } from '../cel/types.ts';
 import { jsonText } from '../codec/json.ts';
-import { utf8Length } from '../codec/utf8.ts';
 import { duplicates, each, has, oneOf, part, parts, text, texts } from '../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';

@@ -1,7 +1,7 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
 import { deepEqual } from '../api/object.ts';
-import { each, has, integer, oneOf, part, parts, text, texts, unchanged } from '../meta/checks.ts';
+import { has, integer, oneOf, part, parts, requiredText, text, texts, unchanged } from '../meta/checks.ts';
 import { templateMetadataFaults } from '../meta/metadata.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
@@ -15,7 +15,7 @@ import {
 } from './device-checks.ts';
 import { driverNameFaults } from './persistent-sources.ts';
 import { isExtendedResource } from './resource-names.ts';
-import type { Validator } from './validator.ts';
+import { type Validator, withFixed } from './validator.ts';
 
 /** Claims of devices, their templates, and classes of devices (pkg/apis/resource/validation). */
 
@@ -40,10 +40,8 @@ function allocationFaults(request: JsonObject, at: string): StatusCause[] {
 }
 
 function wishFaults(request: JsonObject, at: string): StatusCause[] {
-  const name = text(request.deviceClassName);
-  const here = `${at}.deviceClassName`;
   return [
-    ...(name === '' ? [causes.required(here)] : each(here, name, dnsSubdomainErrors(name))),
+    ...requiredText(request.deviceClassName, `${at}.deviceClassName`, dnsSubdomainErrors),
     ...selectorFaults(request, at),
     ...allocationFaults(request, at),
     ...parts(request, 'tolerations').flatMap((one, i) => deviceTolerationFaults(one, `${at}.tolerations[${i}]`)),
@@ -183,10 +181,7 @@ export const deviceClaimValidators: readonly [string, Validator][] = [
   ],
   [
     'resource.k8s.io/resourceclaimtemplates',
-    {
-      create: templateFaults,
-      update: (object, old) => [...templateFaults(object), ...specStays('ResourceClaimTemplateSpec', object, old)],
-    },
+    withFixed(templateFaults, (object, old) => specStays('ResourceClaimTemplateSpec', object, old)),
   ],
   ['resource.k8s.io/deviceclasses', { create: classFaults, update: classFaults }],
 ];

@@ -1,6 +1,6 @@
+import { utf8Length } from '../../util/go-strings.ts';
 import { isOn } from '../api/features.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import { utf8Length } from '../codec/utf8.ts';
 import { each, has, integer, part, parts, text, unchanged } from '../meta/checks.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';

@@ -1,7 +1,7 @@
+import { utf8Length } from '../../util/go-strings.ts';
 import { isOn } from '../api/features.ts';
 import { deepEqual, flatKey, type JsonObject, type KubeObject } from '../api/object.ts';
-import { utf8Length } from '../codec/utf8.ts';
-import { has, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import { has, missing, part, parts, requiredOneOf, text, texts } from '../meta/checks.ts';
 import { addressText, parseCidr } from '../meta/cidr.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
@@ -48,11 +48,7 @@ function deviceNameFaults(device: JsonObject, at: string): StatusCause[] {
 const shareFaults = (device: JsonObject, at: string) =>
   has(device, 'shareID') ? uuidFaults(text(device.shareID), `${at}.shareID`) : [];
 
-function consumerFaults(consumer: JsonObject, at: string): StatusCause[] {
-  return ['resource', 'name', 'uid']
-    .filter((key) => text(consumer[key]) === '')
-    .map((key) => causes.required(`${at}.${key}`));
-}
+const consumerFaults = (consumer: JsonObject, at: string) => missing(consumer, at, ['resource', 'name', 'uid']);
 
 /** A device of a pool, and which share of it, as upstream shows them. */
 const deviceId = ({ driver, pool, device, shareID }: JsonObject): JsonObject => ({
@@ -111,9 +107,8 @@ function resultFaults(result: JsonObject, at: string, requests: Requests): Statu
 }
 
 function configFaults(config: JsonObject, at: string, requests: Requests): StatusCause[] {
-  const source = text(config.source);
   return [
-    ...(source === '' ? [causes.required(`${at}.source`)] : oneOf(source, `${at}.source`, ['FromClaim', 'FromClass'])),
+    ...requiredOneOf(config.source, `${at}.source`, ['FromClaim', 'FromClass']),
     ...requestListFaults(config, at, requests),
     ...deviceConfigurationFaults(config, at, false),
   ];

@@ -1,6 +1,6 @@
 import { repeatedIndexes } from '../../util/lists.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
-import { each, has, oneOf, part, parts, text, texts, unchanged } from '../meta/checks.ts';
+import { each, has, oneOf, optionalText, part, parts, requiredOneOf, text, texts, unchanged } from '../meta/checks.ts';
 import { addressErrors, canonicalAddressErrors } from '../meta/cidr.ts';
 import { isIPv4 } from '../meta/ip.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
@@ -65,14 +65,8 @@ function endpointFaults(endpoint: JsonObject, type: string, at: string): StatusC
   if (addresses.length === 0) out.push(causes.required(list, 'must contain at least 1 address'));
   else if (addresses.length > MAX_ADDRESSES) out.push(causes.tooMany(list, addresses.length, MAX_ADDRESSES));
   out.push(...addresses.flatMap((address, i) => addressFaults(type, address, list, i)));
-  if (has(endpoint, 'nodeName')) {
-    const node = text(endpoint.nodeName);
-    out.push(...each(`${at}.nodeName`, node, dnsSubdomainErrors(node)));
-  }
-  if (has(endpoint, 'hostname')) {
-    const host = text(endpoint.hostname);
-    out.push(...each(`${at}.hostname`, host, dnsLabelErrors(host)));
-  }
+  out.push(...optionalText(endpoint, 'nodeName', at, dnsSubdomainErrors));
+  out.push(...optionalText(endpoint, 'hostname', at, dnsLabelErrors));
   return has(endpoint, 'hints') ? [...out, ...hintFaults(part(endpoint, 'hints'), `${at}.hints`)] : out;
 }
 
@@ -90,20 +84,17 @@ function portsFaults(slice: KubeObject): StatusCause[] {
   return ports.flatMap((port, i) => {
     const at = `ports[${i}]`;
     const name = names[i]!;
-    const protocol = text(port.appProtocol);
     return [
       ...(name === '' ? [] : each(`${at}.name`, name, dnsLabelErrors(name))),
       ...(again.has(i) ? [causes.duplicate(`${at}.name`, name)] : []),
       ...oneOf(port.protocol, `${at}.protocol`, ['SCTP', 'TCP', 'UDP']),
-      ...(has(port, 'appProtocol') ? each(`${at}.appProtocol`, protocol, qualifiedNameErrors(protocol)) : []),
+      ...optionalText(port, 'appProtocol', at, qualifiedNameErrors),
     ];
   });
 }
 
 const headFaults = (slice: KubeObject): StatusCause[] => [
-  ...(text(slice.addressType) === ''
-    ? [causes.required('addressType')]
-    : oneOf(slice.addressType, 'addressType', ['FQDN', 'IPv4', 'IPv6'])),
+  ...requiredOneOf(slice.addressType, 'addressType', ['FQDN', 'IPv4', 'IPv6']),
   ...portsFaults(slice),
 ];
 

@@ -1,5 +1,5 @@
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
-import { each, has, integer, oneOf, part, parts, text } from '../meta/checks.ts';
+import { each, has, integer, oneOf, optionalText, part, parts, requiredOneOf, text } from '../meta/checks.ts';
 import { addressErrors, parseLeniently } from '../meta/cidr.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
@@ -43,10 +43,7 @@ function validateAddress(address: JsonObject, at: string): StatusCause[] {
   const [ip, host] = [text(address.ip), text(address.hostname)];
   const out = each(`${at}.ip`, ip, addressErrors(ip));
   if (host !== '') out.push(...each(`${at}.hostname`, host, dnsLabelErrors(host)));
-  if (has(address, 'nodeName')) {
-    const node = text(address.nodeName);
-    out.push(...each(`${at}.nodeName`, node, dnsSubdomainErrors(node)));
-  }
+  out.push(...optionalText(address, 'nodeName', at, dnsSubdomainErrors));
   return [...out, ...endpointAddressFaults(ip, `${at}.ip`)];
 }
 
@@ -55,10 +52,8 @@ function validatePort(port: JsonObject, named: boolean, at: string): StatusCause
   const out = named && name === '' ? [causes.required(`${at}.name`)] : [];
   if (name !== '') out.push(...each(`${at}.name`, name, dnsLabelErrors(name)));
   out.push(...portFaults(integer(port.port), `${at}.port`));
-  if (text(port.protocol) === '') out.push(causes.required(`${at}.protocol`));
-  else out.push(...oneOf(port.protocol, `${at}.protocol`, ['SCTP', 'TCP', 'UDP']));
-  if (!has(port, 'appProtocol')) return out;
-  return [...out, ...each(`${at}.appProtocol`, text(port.appProtocol), qualifiedNameErrors(text(port.appProtocol)))];
+  out.push(...requiredOneOf(port.protocol, `${at}.protocol`, ['SCTP', 'TCP', 'UDP']));
+  return [...out, ...optionalText(port, 'appProtocol', at, qualifiedNameErrors)];
 }
 
 function validateSubset(subset: JsonObject, at: string): StatusCause[] {

@@ -1,6 +1,6 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
-import { each, has, part, parts, text } from '../meta/checks.ts';
+import { each, has, part, parts, requiredText, text } from '../meta/checks.ts';
 import { configKeyErrors, dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { ENVIRONMENT_FIELDS, fieldReferenceFaults, resourceReferenceFaults } from './field-references.ts';
@@ -14,14 +14,13 @@ const nameErrors = (name: string) => (ENV_NAME.test(name) ? [] : [ENV_RULE]);
 function keyReferenceFaults(ref: JsonObject, at: string): StatusCause[] {
   const [name, key] = [text(ref.name), text(ref.key)];
   const out = each(`${at}.name`, name, dnsSubdomainErrors(name));
-  return [...out, ...(key === '' ? [causes.required(`${at}.key`)] : each(`${at}.key`, key, configKeyErrors(key)))];
+  return [...out, ...requiredText(key, `${at}.key`, configKeyErrors)];
 }
 
 function fileReferenceFaults(ref: JsonObject, at: string): StatusCause[] {
   const [key, volume, path] = [text(ref.key), text(ref.volumeName), text(ref.path)];
-  const out = key === '' ? [causes.required(`${at}.key`)] : each(`${at}.key`, key, nameErrors(key));
-  if (volume === '') out.push(causes.required(`${at}.volumeName`));
-  else out.push(...each(`${at}.volumeName`, volume, dnsLabelErrors(volume)));
+  const out = requiredText(key, `${at}.key`, nameErrors);
+  out.push(...requiredText(volume, `${at}.volumeName`, dnsLabelErrors));
   return [...out, ...(path === '' ? [causes.required(`${at}.path`)] : filePathFaults(path, `${at}.path`))];
 }
 
@@ -52,18 +51,14 @@ function validateSource(env: JsonObject, at: string): StatusCause[] {
 export function environmentFaults(container: JsonObject, at: string): StatusCause[] {
   const variables = parts(container, 'env').flatMap((env, i) => {
     const here = `${at}.env[${i}]`;
-    const name = text(env.name);
-    const out = name === '' ? [causes.required(`${here}.name`)] : each(`${here}.name`, name, nameErrors(name));
-    return [...out, ...validateSource(env, `${here}.valueFrom`)];
+    return [...requiredText(env.name, `${here}.name`, nameErrors), ...validateSource(env, `${here}.valueFrom`)];
   });
   const sources = parts(container, 'envFrom').flatMap((source, i) => {
     const prefix = text(source.prefix);
     const out = prefix === '' ? [] : each(`${at}.envFrom[${i}].prefix`, prefix, nameErrors(prefix));
     const present = ['configMapRef', 'secretRef'].filter((key) => has(source, key));
     for (const key of present) {
-      const name = text(part(source, key).name);
-      const field = `${at}.envFrom[${i}].${key}.name`;
-      out.push(...(name === '' ? [causes.required(field)] : each(field, name, dnsSubdomainErrors(name))));
+      out.push(...requiredText(part(source, key).name, `${at}.envFrom[${i}].${key}.name`, dnsSubdomainErrors));
     }
     if (present.length === 1) return out;
     const why =

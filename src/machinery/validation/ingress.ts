@@ -24,7 +24,6 @@ const WILDCARD = '\\*\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z
 const wildcardPattern = new RegExp(`^${WILDCARD}$`);
 const WILDCARD_RULE = `a wildcard DNS-1123 subdomain must start with '*.', followed by a valid DNS subdomain, which must consist of lower case alphanumeric characters, '-' or '.' and end with an alphanumeric character (e.g. '*.example.com', regex used for validation is '${WILDCARD}')`;
 const NO_ADDRESS = 'must be a DNS name, not an IP address';
-const segment = (name: string) => pathSegment(name, false);
 
 function hostErrors(host: string): string[] {
   if (!host.includes('*')) return dnsSubdomainErrors(host);
@@ -36,8 +35,8 @@ function validateReference(ref: JsonObject, at: string): StatusCause[] {
   const group = ref.apiGroup;
   return [
     ...(typeof group === 'string' ? each(`${at}.apiGroup`, group, dnsSubdomainErrors(group)) : []),
-    ...requiredText(ref.kind, `${at}.kind`, segment),
-    ...requiredText(ref.name, `${at}.name`, segment),
+    ...requiredText(ref.kind, `${at}.kind`, pathSegment),
+    ...requiredText(ref.name, `${at}.name`, pathSegment),
   ];
 }
 

@@ -3,18 +3,21 @@ import { isObject, type JsonValue } from '../api/object.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 
-const withValues: ReadonlySet<string> = new Set(['In', 'NotIn']);
-const withoutValues: ReadonlySet<string> = new Set(['Exists', 'DoesNotExist']);
+const OPERATORS: readonly string[] = ['In', 'NotIn', 'Exists', 'DoesNotExist'];
 
-function operatorFaults(operator: string, values: readonly JsonValue[], path: string): StatusCause[] {
-  if (withValues.has(operator)) {
-    if (values.length > 0) return [];
+/** A cause where values do not suit their operator; none for an unknown operator. */
+export function valuesFaults(operator: string, values: readonly JsonValue[], path: string): StatusCause[] {
+  if ((operator === 'In' || operator === 'NotIn') && values.length === 0) {
     return [causes.required(`${path}.values`, "must be specified when `operator` is 'In' or 'NotIn'")];
   }
-  if (withoutValues.has(operator)) {
-    if (values.length === 0) return [];
+  if ((operator === 'Exists' || operator === 'DoesNotExist') && values.length > 0) {
     return [causes.forbidden(`${path}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")];
   }
+  return [];
+}
+
+export function operatorFaults(operator: string, values: readonly JsonValue[], path: string): StatusCause[] {
+  if (OPERATORS.includes(operator)) return valuesFaults(operator, values, path);
   return [causes.invalid(`${path}.operator`, operator, 'not a valid selector operator')];
 }
 

@@ -142,3 +142,19 @@ export const flexFaults: Check = (source, at) => {
 export const partitionFaults =
   (name: string): Check =>
   (source, at) => [...missing(source, at, [name]), ...byteFaults(source.partition, `${at}.partition`, 1)];
+
+export const withKeys =
+  (...keys: string[]): Check =>
+  (source, at) =>
+    missing(source, at, keys);
+
+export const cephFaults: Check = (source, at) =>
+  texts(source, 'monitors').length === 0 ? [causes.required(`${at}.monitors`)] : [];
+
+export const rbdFaults: Check = (source, at) => [...cephFaults(source, at), ...missing(source, at, ['image'])];
+
+export function nfsFaults(source: JsonObject, at: string): StatusCause[] {
+  const out = missing(source, at, ['server', 'path']);
+  const path = text(source.path);
+  return path.startsWith('/') ? out : [...out, causes.invalid(`${at}.path`, path, 'must be an absolute path')];
+}

@@ -7,9 +7,7 @@ import { causes, type StatusCause } from '../status/status.ts';
 import { ingressValidators } from './ingress.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { portFaults, portNameErrors } from './ports.ts';
-import type { Validator } from './validator.ts';
-
-const segment = (name: string) => pathSegment(name, false);
+import { type Validator, withFixed } from './validator.ts';
 
 function validatePort(port: JsonObject, at: string): StatusCause[] {
   const out: StatusCause[] = [];
@@ -98,9 +96,9 @@ function validateParent(object: KubeObject): StatusCause[] {
   const [group, namespace] = [text(parent.group), text(parent.namespace)];
   return [
     ...(group === '' ? [] : each(`${at}.group`, group, dnsSubdomainErrors(group))),
-    ...requiredText(parent.resource, `${at}.resource`, segment),
-    ...requiredText(parent.name, `${at}.name`, segment),
-    ...each(`${at}.namespace`, namespace, segment(namespace)),
+    ...requiredText(parent.resource, `${at}.resource`, pathSegment),
+    ...requiredText(parent.name, `${at}.name`, pathSegment),
+    ...each(`${at}.namespace`, namespace, pathSegment(namespace)),
   ];
 }
 
@@ -145,13 +143,9 @@ export const networkingValidators: readonly [string, Validator][] = [
   ],
   [
     'networking.k8s.io/ipaddresses',
-    {
-      create: validateParent,
-      update: (object, old) => [
-        ...validateParent(object),
-        ...unchanged(parentOf(object), parentOf(old), 'spec.parentRef', 'ParentReference'),
-      ],
-    },
+    withFixed(validateParent, (object, old) =>
+      unchanged(parentOf(object), parentOf(old), 'spec.parentRef', 'ParentReference'),
+    ),
   ],
   ['networking.k8s.io/servicecidrs', { create: validateCidrs, update: validateCidrsChange }],
   ...ingressValidators,

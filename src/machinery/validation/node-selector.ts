@@ -3,32 +3,20 @@ import { each, parts, text, texts } from '../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
+import { operatorFaults } from './label-selector.ts';
 
 const BAD_OPERATOR = 'not a valid selector operator';
 
-function operatorFaults(operator: string, values: readonly string[], at: string): StatusCause[] {
-  switch (operator) {
-    case 'In':
-    case 'NotIn':
-      if (values.length > 0) return [];
-      return [causes.required(`${at}.values`, "must be specified when `operator` is 'In' or 'NotIn'")];
-    case 'Exists':
-    case 'DoesNotExist':
-      if (values.length === 0) return [];
-      return [causes.forbidden(`${at}.values`, "may not be specified when `operator` is 'Exists' or 'DoesNotExist'")];
-    case 'Gt':
-    case 'Lt':
-      if (values.length === 1) return [];
-      return [causes.required(`${at}.values`, "must be specified single value when `operator` is 'Lt' or 'Gt'")];
-    default:
-      return [causes.invalid(`${at}.operator`, operator, BAD_OPERATOR)];
-  }
+function nodeOperatorFaults(operator: string, values: readonly string[], at: string): StatusCause[] {
+  if (operator !== 'Gt' && operator !== 'Lt') return operatorFaults(operator, values, at);
+  if (values.length === 1) return [];
+  return [causes.required(`${at}.values`, "must be specified single value when `operator` is 'Lt' or 'Gt'")];
 }
 
 function validateExpression(expression: JsonObject, at: string, required: boolean): StatusCause[] {
   const [key, values] = [text(expression.key), texts(expression, 'values')];
   return [
-    ...operatorFaults(text(expression.operator), values, at),
+    ...nodeOperatorFaults(text(expression.operator), values, at),
     ...each(`${at}.key`, key, qualifiedNameErrors(key)),
     ...(required ? values.flatMap((value, i) => each(`${at}.values[${i}]`, value, labelValueErrors(value))) : []),
   ];

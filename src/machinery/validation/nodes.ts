@@ -1,6 +1,6 @@
 import { isOn } from '../api/features.ts';
 import type { JsonObject, KubeObject, ObjectMeta } from '../api/object.ts';
-import { each, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import { each, part, parts, requiredOneOf, text, texts } from '../meta/checks.ts';
 import { cidrErrors, parseCidr } from '../meta/cidr.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { structure } from '../meta/structures.ts';
@@ -24,8 +24,7 @@ function taintErrors(taints: readonly JsonObject[], path: string): StatusCause[]
     const out = each(`${at}.key`, key, qualifiedNameErrors(key));
     const wrong = labelValueErrors(value);
     if (wrong.length > 0) out.push(causes.invalid(`${at}.value`, value, wrong.join(';')));
-    if (effect === '') out.push(causes.required(`${at}.effect`));
-    else out.push(...oneOf(effect, `${at}.effect`, EFFECTS, false));
+    out.push(...requiredOneOf(effect, `${at}.effect`, EFFECTS, false));
     const pair = JSON.stringify([key, effect]);
     if (seen.has(pair)) {
       const { message, ...rest } = causes.duplicate(at, structure('Taint', taint));

@@ -1,17 +1,21 @@
 import type { JsonObject } from '../api/object.ts';
-import { each, has, missing, oneOf, part, text, texts } from '../meta/checks.ts';
+import { each, has, missing, oneOf, part, requiredText, text } from '../meta/checks.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import {
   azureDiskFaults,
+  cephFaults,
   cinderFaults,
   fibreChannelFaults,
   flexFaults,
   flockerFaults,
   iscsiFaults,
+  nfsFaults,
   partitionFaults,
   quobyteFaults,
+  rbdFaults,
   storageOsFaults,
+  withKeys,
 } from './network-volumes.ts';
 import { backstepFaults } from './paths.ts';
 
@@ -32,14 +36,6 @@ export function driverNameFaults(name: string, at: string): StatusCause[] {
   return [...out, ...each(at, name, dnsSubdomainErrors(name.toLowerCase()))];
 }
 
-const withKeys =
-  (...keys: string[]): Check =>
-  (source, at) =>
-    missing(source, at, keys);
-
-const monitors: Check = (source, at) =>
-  texts(source, 'monitors').length === 0 ? [causes.required(`${at}.monitors`)] : [];
-
 /** Secrets of persistent volumes are in a namespace of their own choice. */
 const withSecretNamespace =
   (check: Check): Check =>
@@ -54,16 +50,10 @@ function pathFaults(source: JsonObject, at: string): StatusCause[] {
   return backstepFaults(path, `${at}.path`);
 }
 
-function hostPathFaults(source: JsonObject, at: string): StatusCause[] {
+export function hostPathFaults(source: JsonObject, at: string): StatusCause[] {
   const out = pathFaults(source, at);
   if (text(source.path) === '' || !has(source, 'type')) return out;
   return [...out, ...oneOf(source.type, `${at}.type`, HOST_PATH_TYPES)];
-}
-
-function nfsFaults(source: JsonObject, at: string): StatusCause[] {
-  const out = missing(source, at, ['server', 'path']);
-  const path = text(source.path);
-  return path.startsWith('/') ? out : [...out, causes.invalid(`${at}.path`, path, 'must be an absolute path')];
 }
 
 function glusterFaults(source: JsonObject, at: string): StatusCause[] {
@@ -87,15 +77,10 @@ function iscsiVolumeFaults(source: JsonObject, at: string, name: string): Status
 
 const CSI_SECRETS: readonly string[] = ['controllerPublish', 'controllerExpand', 'nodePublish', 'nodeExpand'];
 
-function secretFaults(reference: JsonObject, at: string): StatusCause[] {
-  const [name, namespace] = [text(reference.name), text(reference.namespace)];
-  return [
-    ...(name === '' ? [causes.required(`${at}.name`)] : each(`${at}.name`, name, dnsSubdomainErrors(name))),
-    ...(namespace === ''
-      ? [causes.required(`${at}.namespace`)]
-      : each(`${at}.namespace`, namespace, dnsLabelErrors(namespace))),
-  ];
-}
+const secretFaults = (reference: JsonObject, at: string): StatusCause[] => [
+  ...requiredText(reference.name, `${at}.name`, dnsSubdomainErrors),
+  ...requiredText(reference.namespace, `${at}.namespace`, dnsLabelErrors),
+];
 
 function csiFaults(source: JsonObject, at: string): StatusCause[] {
   const secrets = CSI_SECRETS.map((use) => `${use}SecretRef`).filter((key) => has(source, key));
@@ -114,9 +99,9 @@ export const persistentSources: ReadonlyMap<string, Check> = new Map<string, Che
   ['glusterfs', glusterFaults],
   ['flocker', flockerFaults],
   ['nfs', nfsFaults],
-  ['rbd', (source, at, name) => [...monitors(source, at, name), ...missing(source, at, ['image'])]],
+  ['rbd', rbdFaults],
   ['quobyte', quobyteFaults],
-  ['cephfs', monitors],
+  ['cephfs', cephFaults],
   ['iscsi', iscsiVolumeFaults],
   ['cinder', withSecretNamespace(cinderFaults)],
   ['fc', fibreChannelFaults],

@@ -1,7 +1,7 @@
 import { isNumeric } from '../../util/go-numbers.ts';
 import { isOn } from '../api/features.ts';
 import type { JsonObject, ObjectMeta } from '../api/object.ts';
-import { each, has, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import { each, has, integer, oneOf, optionalText, part, parts, text, texts } from '../meta/checks.ts';
 import { addressErrors } from '../meta/cidr.ts';
 import { validateLabels } from '../meta/metadata.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
@@ -141,10 +141,7 @@ function deadlineFaults({ activeDeadlineSeconds: seconds }: JsonObject, at: stri
 
 function classFaults(spec: JsonObject, at: string): StatusCause[] {
   const out = nameFaults(spec, [['priorityClassName', dnsSubdomainErrors]], at);
-  if (has(spec, 'runtimeClassName')) {
-    const name = text(spec.runtimeClassName);
-    out.push(...each(`${at}.runtimeClassName`, name, dnsSubdomainErrors(name)));
-  }
+  out.push(...optionalText(spec, 'runtimeClassName', at, dnsSubdomainErrors));
   if (has(spec, 'preemptionPolicy')) {
     const policies = ['PreemptLowerPriority', 'Never'];
     if (spec.preemptionPolicy === '') out.push(causes.required(`${at}.preemptionPolicy`));

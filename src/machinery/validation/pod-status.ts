@@ -1,7 +1,7 @@
+import { utf8Length } from '../../util/go-strings.ts';
 import { repeatedIndexes } from '../../util/lists.ts';
 import { isOn } from '../api/features.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
-import { utf8Length } from '../codec/utf8.ts';
 import {
   byName,
   each,

@@ -2,7 +2,18 @@ import { isNumeric } from '../../util/go-numbers.ts';
 import { isOn } from '../api/features.ts';
 import type { JsonObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
-import { each, has, missing, oneOf, part, parts, text, texts, textsAt } from '../meta/checks.ts';
+import {
+  each,
+  has,
+  missing,
+  oneOf,
+  part,
+  parts,
+  requiredText,
+  text,
+  textsAt,
+  tokenLifetimeFaults,
+} from '../meta/checks.ts';
 import { templateMetadataFaults } from '../meta/metadata.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
@@ -10,27 +21,26 @@ import { isExempt } from './exemptions.ts';
 import { fieldReferenceFaults, resourceReferenceFaults, VOLUME_FIELDS } from './field-references.ts';
 import {
   azureDiskFaults,
+  cephFaults,
   cinderFaults,
   fibreChannelFaults,
   flexFaults,
   flockerFaults,
   iscsiFaults,
+  nfsFaults,
   partitionFaults,
   quobyteFaults,
+  rbdFaults,
   storageOsFaults,
+  withKeys,
 } from './network-volumes.ts';
-import { backstepFaults, fileModeFaults, filePathFaults } from './paths.ts';
-import { driverNameFaults } from './persistent-sources.ts';
+import { fileModeFaults, filePathFaults } from './paths.ts';
+import { driverNameFaults, hostPathFaults } from './persistent-sources.ts';
 import { checkPodCertificateProjection } from './pod-certificate-projection.ts';
 import { trustBundleProjectionErrors } from './trust-bundles.ts';
 import { claimSpecFaults } from './volumes.ts';
 
 const PULL_POLICIES = ['Always', 'IfNotPresent', 'Never'];
-const HOST_PATH_TYPES = [
-  ...['', 'BlockDevice', 'CharDevice', 'Directory', 'DirectoryOrCreate', 'File', 'FileOrCreate', 'Socket'],
-];
-const SHORTEST_TOKEN = 600;
-const LONGEST_TOKEN = 2 ** 32;
 
 const MAX_ISCSI_DEVICE = 64;
 const ISCSI_DEVICE_RULE =
@@ -44,11 +54,6 @@ interface VolumeContext {
   pod: string;
 }
 
-const withKeys =
-  (...keys: string[]): Check =>
-  (source, at) =>
-    missing(source, at, keys);
-
 function itemFaults(source: JsonObject, at: string): StatusCause[] {
   return parts(source, 'items').flatMap((item, i) => [
     ...missing(item, `${at}.items[${i}]`, ['key', 'path']),
@@ -56,9 +61,6 @@ function itemFaults(source: JsonObject, at: string): StatusCause[] {
     ...fileModeFaults(item.mode, `${at}.items[${i}].mode`),
   ]);
 }
-
-const monitors = (source: JsonObject, at: string) =>
-  texts(source, 'monitors').length === 0 ? [causes.required(`${at}.monitors`)] : [];
 
 const files =
   (name: string): Check =>
@@ -85,14 +87,7 @@ function downwardFaults(source: JsonObject, at: string): StatusCause[] {
 
 function tokenFaults(token: JsonObject, at: string, here: string): StatusCause[] {
   const seconds = isNumeric(token.expirationSeconds) ? token.expirationSeconds : 0;
-  const field = `${here}.expirationSeconds`;
-  const out: StatusCause[] = [];
-  if (seconds < SHORTEST_TOKEN) {
-    out.push(causes.invalid(field, seconds, 'may not specify a duration less than 10 minutes'));
-  }
-  if (seconds > LONGEST_TOKEN) {
-    out.push(causes.invalid(field, seconds, 'may not specify a duration larger than 2^32 seconds'));
-  }
+  const out = tokenLifetimeFaults(seconds, `${here}.expirationSeconds`);
   const path = text(token.path);
   return [...out, ...(path === '' ? [causes.required(`${at}.path`)] : filePathFaults(path, `${at}.path`))];
 }
@@ -136,19 +131,6 @@ function projectedFaults(volume: JsonObject, at: string): StatusCause[] {
     }
   }
   return out;
-}
-
-function hostPathFaults(source: JsonObject, at: string): StatusCause[] {
-  const path = text(source.path);
-  if (path === '') return [causes.required(`${at}.path`)];
-  const out = backstepFaults(path, `${at}.path`);
-  return has(source, 'type') ? [...out, ...oneOf(source.type, `${at}.type`, HOST_PATH_TYPES)] : out;
-}
-
-function nfsFaults(source: JsonObject, at: string): StatusCause[] {
-  const out = missing(source, at, ['server', 'path']);
-  const path = text(source.path);
-  return path.startsWith('/') ? out : [...out, causes.invalid(`${at}.path`, path, 'must be an absolute path')];
 }
 
 function csiFaults(source: JsonObject, at: string): StatusCause[] {
@@ -217,9 +199,9 @@ const sources: ReadonlyMap<string, Check> = new Map<string, Check>([
   ['glusterfs', withKeys('endpoints', 'path')],
   ['flocker', flockerFaults],
   ['persistentVolumeClaim', withKeys('claimName')],
-  ['rbd', (source, at) => [...monitors(source, at), ...missing(source, at, ['image'])]],
+  ['rbd', rbdFaults],
   ['cinder', cinderFaults],
-  ['cephfs', monitors],
+  ['cephfs', cephFaults],
   ['quobyte', quobyteFaults],
   [
     'downwardAPI',
@@ -270,8 +252,7 @@ export function podVolumes(
     const at = `${path}.volumes[${i}]`;
     const name = text(volume.name);
     const faults = sourceFaults(volume, at, { name, pod });
-    if (name === '') faults.push(causes.required(`${at}.name`));
-    else faults.push(...each(`${at}.name`, name, dnsLabelErrors(name)));
+    faults.push(...requiredText(name, `${at}.name`, dnsLabelErrors));
     if (good.has(name)) faults.push(causes.duplicate(`${at}.name`, name));
     if (faults.length === 0) good.set(name, volume);
     out.push(...faults);

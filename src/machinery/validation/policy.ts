@@ -4,18 +4,11 @@ import { causes, type StatusCause } from '../status/status.ts';
 import { conditionFaults } from './conditions.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import type { Validator } from './validator.ts';
-
-const PERCENT_RULE =
-  "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is '[0-9]+%')";
+import { atMostAll, intOrPercent } from './workloads.ts';
 
 /** Causes in a number or percentage of pods, of which there is no more than all. */
 function shareFaults(value: JsonValue | undefined, at: string): StatusCause[] {
-  if (typeof value === 'number') {
-    return value < 0 ? [causes.invalid(at, value, 'must be greater than or equal to 0')] : [];
-  }
-  if (typeof value !== 'string') return [];
-  if (!/^[0-9]+%$/.test(value)) return [causes.invalid(at, value, PERCENT_RULE)];
-  return Number.parseInt(value, 10) > 100 ? [causes.invalid(at, value, 'must not be greater than 100%')] : [];
+  return [...intOrPercent(value, at), ...atMostAll(value, at)];
 }
 
 /** The spec as upstream shows it: all fields, under the names of its internal type. */

@@ -1,5 +1,5 @@
 import { deepEqual, type JsonObject, type KubeObject } from '../api/object.ts';
-import { compareQuantities, parseQuantity } from '../api/quantity.ts';
+import { approximateQuantity, compareQuantities } from '../api/quantity.ts';
 import { each, has, part, parts, text, texts } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { structure } from '../meta/structures.ts';
@@ -58,17 +58,12 @@ const orders: readonly Order[] = [
   { bounds: ['default', 'max'], names: ['default', 'max'], at: 'default', shown: 'max' },
 ];
 
-const numberOf = (value: string) => {
-  const { unscaled, exponent } = parseQuantity(value);
-  return Number(unscaled) * 10 ** exponent;
-};
-
 function ratioFaults(ratio: string, min: string | undefined, max: string | undefined, at: string): StatusCause[] {
   const out: StatusCause[] = [];
   if (exceeds('1', ratio)) out.push(causes.invalid(at, ratio, `ratio ${ratio} is less than 1`));
   if (min === undefined || max === undefined) return out;
-  const most = numberOf(max) / numberOf(min);
-  if (numberOf(ratio) <= most || Number.isNaN(most)) return out;
+  const most = approximateQuantity(max) / approximateQuantity(min);
+  if (approximateQuantity(ratio) <= most || Number.isNaN(most)) return out;
   return [...out, causes.invalid(at, ratio, `ratio ${ratio} is greater than max/min = ${most.toFixed(6)}`)];
 }
 

@@ -7,7 +7,7 @@ import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { resourceFaults } from './containers.ts';
 import { tolerationFaults } from './pod-scheduling.ts';
-import type { Validator } from './validator.ts';
+import { type Validator, withFixed } from './validator.ts';
 
 const LIST_KEYS = ['key', 'operator', 'value', 'effect'];
 
@@ -35,12 +35,6 @@ function validateClass(object: KubeObject): StatusCause[] {
 export const runtimeClassValidators: readonly [string, Validator][] = [
   [
     'node.k8s.io/runtimeclasses',
-    {
-      create: validateClass,
-      update: (object, old) => [
-        ...validateClass(object),
-        ...unchanged(text(object.handler), text(old.handler), 'handler'),
-      ],
-    },
+    withFixed(validateClass, (object, old) => unchanged(text(object.handler), text(old.handler), 'handler')),
   ],
 ];

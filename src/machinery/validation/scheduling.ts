@@ -1,5 +1,5 @@
 import type { KubeObject } from '../api/object.ts';
-import { has, integer, oneOf, text, unchanged } from '../meta/checks.ts';
+import { has, integer, requiredOneOf, unchanged } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import type { Validator } from './validator.ts';
 
@@ -30,8 +30,8 @@ function validatePriority(object: KubeObject): StatusCause[] {
     out.push(causes.forbidden('value', `maximum allowed value of a user defined priority is ${HIGHEST}`));
   }
   if (!has(object, 'preemptionPolicy')) return out;
-  if (text(object.preemptionPolicy) === '') return [...out, causes.required('preemptionPolicy')];
-  return [...out, ...oneOf(object.preemptionPolicy, 'preemptionPolicy', ['PreemptLowerPriority', 'Never'], false)];
+  const known = ['PreemptLowerPriority', 'Never'];
+  return [...out, ...requiredOneOf(object.preemptionPolicy, 'preemptionPolicy', known, false)];
 }
 
 /** Priority classes. */

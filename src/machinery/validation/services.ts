@@ -1,5 +1,5 @@
-import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
-import { each, has, integer, oneOf, part, parts, text, texts } from '../meta/checks.ts';
+import type { JsonObject, KubeObject } from '../api/object.ts';
+import { each, has, integer, oneOf, optionalText, part, parts, requiredOneOf, text, texts } from '../meta/checks.ts';
 import { addressErrors, cidrErrors } from '../meta/cidr.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { validateLabels } from '../meta/metadata.ts';
@@ -23,11 +23,6 @@ const isHeadless = (spec: JsonObject) => texts(spec, 'clusterIPs').join() === 'N
 const isBalancer = ({ type }: JsonObject) => type === 'LoadBalancer';
 const needsHealthCheck = (spec: JsonObject) => isBalancer(spec) && spec.externalTrafficPolicy === 'Local';
 
-/** One cause where a text that has to be there is missing or none of those that are known. */
-function choice(value: JsonValue | undefined, at: string, known: readonly string[]): StatusCause[] {
-  return text(value) === '' ? [causes.required(at)] : oneOf(value, at, known);
-}
-
 function validatePort(port: JsonObject, named: boolean, names: Set<string>, at: string): StatusCause[] {
   const out: StatusCause[] = [];
   const name = text(port.name);
@@ -38,13 +33,15 @@ function validatePort(port: JsonObject, named: boolean, names: Set<string>, at: 
     if (names.has(name)) out.push(causes.duplicate(`${at}.name`, name));
     names.add(name);
   }
-  out.push(...portFaults(port.port, `${at}.port`), ...choice(port.protocol, `${at}.protocol`, ['SCTP', 'TCP', 'UDP']));
+  out.push(
+    ...portFaults(port.port, `${at}.port`),
+    ...requiredOneOf(port.protocol, `${at}.protocol`, ['SCTP', 'TCP', 'UDP']),
+  );
   const { targetPort } = port;
   if (typeof targetPort === 'number') out.push(...portFaults(targetPort, `${at}.targetPort`));
   else if (typeof targetPort === 'string')
     out.push(...each(`${at}.targetPort`, targetPort, portNameErrors(targetPort)));
-  if (!has(port, 'appProtocol')) return out;
-  return [...out, ...each(`${at}.appProtocol`, text(port.appProtocol), qualifiedNameErrors(text(port.appProtocol)))];
+  return [...out, ...optionalText(port, 'appProtocol', at, qualifiedNameErrors)];
 }
 
 function validatePorts(spec: JsonObject): StatusCause[] {
@@ -86,7 +83,7 @@ function validateAffinity(spec: JsonObject): StatusCause[] {
     if (!has(spec, 'sessionAffinityConfig')) return [];
     return [causes.forbidden(at, 'must not be set when session affinity is None')];
   }
-  if (affinity !== 'ClientIP') return choice(affinity, 'spec.sessionAffinity', ['ClientIP', 'None']);
+  if (affinity !== 'ClientIP') return requiredOneOf(affinity, 'spec.sessionAffinity', ['ClientIP', 'None']);
   const config = part(spec, 'sessionAffinityConfig');
   const when = 'when session affinity type is ClientIP';
   if (!has(spec, 'sessionAffinityConfig')) return [causes.required(at, when)];
@@ -168,7 +165,7 @@ function validateTraffic(spec: JsonObject): StatusCause[] {
     type === 'NodePort' || isBalancer(spec) || (type === 'ClusterIP' && texts(spec, 'externalIPs').length > 0);
   const out: StatusCause[] = [];
   const at = 'spec.externalTrafficPolicy';
-  if (exposed) out.push(...choice(policy, at, POLICIES));
+  if (exposed) out.push(...requiredOneOf(policy, at, POLICIES));
   else if (text(policy) !== '') {
     out.push(causes.invalid(at, policy, 'may only be set for externally-accessible services'));
   }
@@ -205,7 +202,7 @@ function validateService(service: KubeObject, old?: KubeObject): StatusCause[] {
     ...validateLabels(spec.selector, 'spec.selector'),
     ...validateAffinity(spec),
     ...validateExternalIPs(spec, part(old ?? {}, 'spec')),
-    ...choice(spec.type, 'spec.type', TYPES),
+    ...requiredOneOf(spec.type, 'spec.type', TYPES),
     ...validatePortNumbers(spec),
     ...validateSourceRanges(service, old),
     ...validateBalancer(spec),

@@ -1,6 +1,6 @@
 import { condition } from '../api/fields.ts';
 import type { JsonObject, KubeObject } from '../api/object.ts';
-import { part, text, unchanged } from '../meta/checks.ts';
+import { joined, part, text, unchanged } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { conditionFaults } from './conditions.ts';
@@ -15,13 +15,11 @@ function targetOf(object: KubeObject): { group: string; resource: string } {
 
 function validateMigration(object: KubeObject): StatusCause[] {
   const { group, resource } = targetOf(object);
-  const joined = (key: string, value: string, errors: string[]) =>
-    errors.length === 0 ? [] : [causes.invalid(`spec.resource.${key}`, value, errors.join(','))];
   return [
     ...(resource === ''
       ? [causes.required('spec.resource.resource', 'resource is required to be set')]
-      : joined('resource', resource, dns1035LabelErrors(resource))),
-    ...(group === '' ? [] : joined('group', group, dnsSubdomainErrors(group))),
+      : joined('spec.resource.resource', resource, dns1035LabelErrors(resource))),
+    ...(group === '' ? [] : joined('spec.resource.group', group, dnsSubdomainErrors(group))),
   ];
 }
 

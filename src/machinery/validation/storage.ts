@@ -1,9 +1,9 @@
 import { isNumeric } from '../../util/go-numbers.ts';
+import { utf8Length } from '../../util/go-strings.ts';
 import { repeatedIndexes } from '../../util/lists.ts';
 import { isOn } from '../api/features.ts';
 import { deepEqual, inKeyOrder, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { compareQuantities } from '../api/quantity.ts';
-import { utf8Length } from '../codec/utf8.ts';
 import {
   duplicates,
   each,
@@ -15,6 +15,7 @@ import {
   parts,
   text,
   texts,
+  tokenLifetimeFaults,
   unchanged,
 } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
@@ -22,15 +23,13 @@ import { dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { labelSelectorFaults } from './label-selector.ts';
 import { driverNameFaults } from './persistent-sources.ts';
-import type { Validator } from './validator.ts';
+import { type Validator, withFixed } from './validator.ts';
 import { inlineVolumeFaults } from './volumes.ts';
 
 const MAX_PARAMETERS = 512;
 const MAX_PARAMETER_BYTES = 262144;
 const MAX_MESSAGE = 1024;
 const MAX_NODE_ID = 256;
-const MIN_TOKEN_SECONDS = 600;
-const MAX_TOKEN_SECONDS = 2 ** 32;
 const MAX_INT32 = 2147483647;
 const utf8 = new TextEncoder();
 
@@ -197,13 +196,7 @@ function tokenFaults(spec: JsonObject): StatusCause[] {
     if (seen.has(audience)) return [causes.duplicate(`${at}.audience`, audience)];
     seen.add(audience);
     const { expirationSeconds: seconds } = request;
-    if (!isNumeric(seconds)) return [];
-    const here = `${at}.expirationSeconds`;
-    if (seconds < MIN_TOKEN_SECONDS) {
-      return [causes.invalid(here, seconds, 'may not specify a duration less than 10 minutes')];
-    }
-    if (seconds <= MAX_TOKEN_SECONDS) return [];
-    return [causes.invalid(here, seconds, 'may not specify a duration larger than 2^32 seconds')];
+    return isNumeric(seconds) ? tokenLifetimeFaults(seconds, `${at}.expirationSeconds`) : [];
   });
 }
 
@@ -262,50 +255,30 @@ const specOf = (object: KubeObject, key: string): JsonValue | undefined => part(
 export const storageValidators: readonly [string, Validator][] = [
   [
     'storage.k8s.io/storageclasses',
-    {
-      create: validateClass,
-      update: (object, old) => [
-        ...validateClass(object),
-        ...FIXED.flatMap((key) => unchanged(object[key], old[key], key)),
-      ],
-    },
+    withFixed(validateClass, (object, old) => FIXED.flatMap((key) => unchanged(object[key], old[key], key))),
   ],
   [
     'storage.k8s.io/volumeattachments',
-    {
-      create: validateAttachment,
-      update: (object, old) => [
-        ...validateAttachment(object),
-        ...unchanged(object.spec, old.spec, 'spec', 'VolumeAttachmentSpec'),
-      ],
-    },
+    withFixed(validateAttachment, (object, old) => unchanged(object.spec, old.spec, 'spec', 'VolumeAttachmentSpec')),
   ],
   ['storage.k8s.io/volumeattachments/status', { update: attachmentStatusFaults }],
   ['storage.k8s.io/csinodes', { create: validateNode, update: validateNodeChange }],
   [
     'storage.k8s.io/csidrivers',
-    {
-      create: validateDriver,
-      update: (object, old) => [
-        ...validateDriver(object),
-        ...unchanged(specOf(object, 'attachRequired'), specOf(old, 'attachRequired'), 'spec.attachedRequired'),
-        ...unchanged(
-          specOf(object, 'volumeLifecycleModes'),
-          specOf(old, 'volumeLifecycleModes'),
-          'spec.volumeLifecycleModes',
-        ),
-      ],
-    },
+    withFixed(validateDriver, (object, old) => [
+      ...unchanged(specOf(object, 'attachRequired'), specOf(old, 'attachRequired'), 'spec.attachedRequired'),
+      ...unchanged(
+        specOf(object, 'volumeLifecycleModes'),
+        specOf(old, 'volumeLifecycleModes'),
+        'spec.volumeLifecycleModes',
+      ),
+    ]),
   ],
   [
     'storage.k8s.io/csistoragecapacities',
-    {
-      create: validateCapacity,
-      update: (object, old) => [
-        ...validateCapacity(object),
-        ...['nodeTopology', 'storageClassName'].flatMap((key) => unchanged(object[key], old[key], key)),
-      ],
-    },
+    withFixed(validateCapacity, (object, old) =>
+      ['nodeTopology', 'storageClassName'].flatMap((key) => unchanged(object[key], old[key], key)),
+    ),
   ],
   [
     'storage.k8s.io/volumeattributesclasses',

@@ -12,3 +12,9 @@ export interface Validator {
   /** The metadata of a new object that is looked at, where that is not all of it. */
   metadata?: (object: KubeObject) => ObjectMeta;
 }
+
+/** A validator that checks an update as it does a new object, and then what may not change. */
+export const withFixed = (
+  create: NonNullable<Validator['create']>,
+  fixed: NonNullable<Validator['update']>,
+): Validator => ({ create, update: (object, old) => [...create(object), ...fixed(object, old)] });

@@ -1,7 +1,7 @@
 import { isOn } from '../api/features.ts';
 import { deepCopy, deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { compareQuantities, unitsOf } from '../api/quantity.ts';
-import { each, has, missing, oneOf, part, text, texts, unchanged } from '../meta/checks.ts';
+import { copyFields, each, has, missing, oneOf, part, text, texts, unchanged } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { structure, structureDiff } from '../meta/structures.ts';
@@ -222,17 +222,13 @@ const BETA_CLASS = 'volume.beta.kubernetes.io/storage-class';
 /** The old and the new spec, alike in all that an update may change. */
 function leveledClaims(object: KubeObject, previous: KubeObject): [old: JsonObject, spec: JsonObject] {
   const [spec, old] = [deepCopy(part(object, 'spec')), { ...part(previous, 'spec') }];
-  const take = (key: string) => {
-    if (old[key] === undefined) delete spec[key];
-    else spec[key] = old[key];
-  };
   if (text(old.volumeName) === '' && has(spec, 'volumeName')) old.volumeName = spec.volumeName!;
   const before = previous.metadata.annotations?.[BETA_CLASS];
   if (!has(old, 'storageClassName') && has(spec, 'storageClassName')) {
-    if (before === undefined || before === spec.storageClassName) take('storageClassName');
+    if (before === undefined || before === spec.storageClassName) copyFields(old, spec, ['storageClassName']);
   }
   if (part(object, 'status').phase !== 'Bound') return [old, spec];
-  take('volumeAttributesClassName');
+  copyFields(old, spec, ['volumeAttributesClassName']);
   const requests = part(part(spec, 'resources'), 'requests');
   const { storage } = part(part(old, 'resources'), 'requests');
   if (storage !== undefined && requests.storage !== undefined) requests.storage = storage;

@@ -52,13 +52,13 @@ const PERCENT_RULE =
 /** What is neither a number nor a percentage counts for nothing. */
 const amountOf = (value: JsonValue | undefined) => Number.parseInt(String(value ?? 0), 10) || 0;
 
-function intOrPercent(value: JsonValue | undefined, at: string): StatusCause[] {
+export function intOrPercent(value: JsonValue | undefined, at: string): StatusCause[] {
   if (typeof value === 'string' && !PERCENT.test(value)) return [causes.invalid(at, value, PERCENT_RULE)];
   if (typeof value === 'number' && value < 0) return [causes.invalid(at, value, 'must be greater than or equal to 0')];
   return [];
 }
 
-function atMostAll(value: JsonValue | undefined, at: string): StatusCause[] {
+export function atMostAll(value: JsonValue | undefined, at: string): StatusCause[] {
   if (typeof value !== 'string' || !PERCENT.test(value) || amountOf(value) <= 100) return [];
   return [causes.invalid(at, value, 'must not be greater than 100%')];
 }

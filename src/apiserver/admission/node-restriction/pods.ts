@@ -11,7 +11,6 @@ const pods = builtinRow('v1', 'pods');
 const nodes = builtinRow('v1', 'nodes');
 const MIRROR = 'kubernetes.io/config.mirror';
 
-const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
 const nodeNameOf = ({ spec }: KubeObject): string => text(mapOf(spec).nodeName);
 
 /** Volumes that lead to an object of the API, with what upstream calls that. */
@@ -60,21 +59,21 @@ async function restrictOwner(attributes: Attributes, node: string, pod: KubeObje
   const own = JSON.stringify(node);
   const [owner, ...more] = pod.metadata.ownerReferences ?? [];
   if (more.length > 0) {
-    throw refuse(attributes, `node ${own} can only create pods with a single owner reference set to itself`);
+    throw refusal(attributes, `node ${own} can only create pods with a single owner reference set to itself`);
   }
   if (owner?.apiVersion !== 'v1' || owner.kind !== 'Node' || owner.name !== node) {
-    throw refuse(attributes, `node ${own} can only create pods with an owner reference set to itself`);
+    throw refusal(attributes, `node ${own} can only create pods with an owner reference set to itself`);
   }
   if (owner.controller !== true) {
-    throw refuse(attributes, `node ${own} can only create pods with a controller owner reference set to itself`);
+    throw refusal(attributes, `node ${own} can only create pods with a controller owner reference set to itself`);
   }
   if (owner.blockOwnerDeletion === true) {
-    throw refuse(attributes, `node ${own} must not set blockOwnerDeletion on an owner reference`);
+    throw refusal(attributes, `node ${own} must not set blockOwnerDeletion on an owner reference`);
   }
   const found = await lookUp(attributes.ctx, nodes, '', node);
   if (found === undefined) throw notFound({ group: '', name: 'node' }, node);
   if (owner.uid !== found.metadata.uid) {
-    throw refuse(attributes, `node ${node} UID mismatch: expected ${owner.uid} got ${found.metadata.uid}`);
+    throw refusal(attributes, `node ${node} UID mismatch: expected ${owner.uid} got ${found.metadata.uid}`);
   }
 }
 
@@ -83,14 +82,14 @@ async function restrictCreate(attributes: Attributes, node: string): Promise<voi
   const own = JSON.stringify(node);
   if (pod.metadata.annotations?.[MIRROR] === undefined) {
     const why = `pod does not have "${MIRROR}" annotation, node ${own} can only create mirror pods`;
-    throw refuse(attributes, why);
+    throw refusal(attributes, why);
   }
   if (nodeNameOf(pod) !== node) {
-    throw refuse(attributes, `node ${own} can only create pods with spec.nodeName set to itself`);
+    throw refusal(attributes, `node ${own} can only create pods with spec.nodeName set to itself`);
   }
   await restrictOwner(attributes, node, pod);
   const reference = referenceOf(pod);
-  if (reference !== undefined) throw refuse(attributes, `node ${own} can not create pods that reference ${reference}`);
+  if (reference !== undefined) throw refusal(attributes, `node ${own} can not create pods that reference ${reference}`);
 }
 
 const claimsOf = (status: JsonObject): JsonValue =>
@@ -99,37 +98,37 @@ const claimsOf = (status: JsonObject): JsonValue =>
 function restrictStatus(attributes: Attributes, node: string): void {
   const { operation, object, old } = attributes;
   const own = JSON.stringify(node);
-  if (operation !== 'UPDATE') throw refuse(attributes, `unexpected operation ${JSON.stringify(operation)}`);
+  if (operation !== 'UPDATE') throw refusal(attributes, `unexpected operation ${JSON.stringify(operation)}`);
   if (nodeNameOf(old!) !== node) {
-    throw refuse(attributes, `node ${own} can only update pod status for pods with spec.nodeName set to itself`);
+    throw refusal(attributes, `node ${own} can only update pod status for pods with spec.nodeName set to itself`);
   }
   if (!deepEqual(object!.metadata.labels ?? {}, old!.metadata.labels ?? {})) {
-    throw refuse(attributes, `node ${own} cannot update labels through pod status`);
+    throw refusal(attributes, `node ${own} cannot update labels through pod status`);
   }
   const [now, before] = [mapOf(object!.status), mapOf(old!.status)];
   if (!deepEqual(claimsOf(now), claimsOf(before))) {
-    throw refuse(attributes, `node ${own} cannot update resource claim statues`);
+    throw refusal(attributes, `node ${own} cannot update resource claim statues`);
   }
   if (!deepEqual(now.extendedResourceClaimStatus ?? null, before.extendedResourceClaimStatus ?? null)) {
-    throw refuse(attributes, `node ${own} cannot update extended resource claim status`);
+    throw refusal(attributes, `node ${own} cannot update extended resource claim status`);
   }
   const allocatable = (status: JsonObject) => objects(status.nodeAllocatableResourceClaimStatuses);
   if (
     isEnabled(attributes.ctx.config, 'NodeKeepsAllocatableClaims') &&
     !deepEqual(allocatable(now), allocatable(before))
   ) {
-    throw refuse(attributes, `node ${own} cannot update node allocatable resource claim statuses`);
+    throw refusal(attributes, `node ${own} cannot update node allocatable resource claim statuses`);
   }
 }
 
 async function restrictEviction(attributes: Attributes, node: string): Promise<void> {
   const { ctx, namespace, object } = attributes;
   const name = attributes.name === '' ? (object?.metadata.name ?? '') : attributes.name;
-  if (name === '') throw refuse(attributes, 'could not determine pod from request data');
+  if (name === '') throw refusal(attributes, 'could not determine pod from request data');
   const pod = await lookUp(ctx, pods, namespace, name);
   if (pod === undefined) throw notFound({ group: '', name: 'pod' }, name);
   if (nodeNameOf(pod) === node) return;
-  throw refuse(attributes, `node ${node} can only evict pods with spec.nodeName set to itself`);
+  throw refusal(attributes, `node ${node} can only evict pods with spec.nodeName set to itself`);
 }
 
 /** A node makes mirror pods of its own, tells the status of its pods, and lets them go. */
@@ -140,12 +139,12 @@ export async function restrictPod(attributes: Attributes, node: string): Promise
   else if (subresource === 'eviction') await restrictEviction(attributes, node);
   else if (subresource !== '') {
     const why = `unexpected pod subresource ${JSON.stringify(subresource)}, only 'status' and 'eviction' are allowed`;
-    throw refuse(attributes, why);
+    throw refusal(attributes, why);
   } else if (operation === 'CREATE') await restrictCreate(attributes, node);
   else if (operation !== 'DELETE') {
     const why = `unexpected operation ${JSON.stringify(operation)}, node ${own} can only create and delete mirror pods`;
-    throw refuse(attributes, why);
+    throw refusal(attributes, why);
   } else if (old === undefined || nodeNameOf(old) !== node) {
-    throw refuse(attributes, `node ${own} can only delete pods with spec.nodeName set to itself`);
+    throw refusal(attributes, `node ${own} can only delete pods with spec.nodeName set to itself`);
   }
 }

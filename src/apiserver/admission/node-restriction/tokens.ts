@@ -3,7 +3,7 @@ import { mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { notFound } from '../../../machinery/status/status.ts';
-import { aggregate } from '../../authz/rbac.ts';
+import { aggregate } from '../../../util/go-strings.ts';
 import type { Attributes } from '../../context/context.ts';
 import { refusal } from '../chain.ts';
 import { builtinRow, lookUp } from '../lookup.ts';
@@ -13,8 +13,6 @@ const pods = builtinRow('v1', 'pods');
 const claims = builtinRow('v1', 'persistentvolumeclaims');
 const volumes = builtinRow('v1', 'persistentvolumes');
 const drivers = builtinRow('storage.k8s.io/v1', 'csidrivers');
-
-const refuse = (attributes: Attributes, why: string) => refusal(attributes, why);
 
 /** Volume types of old that drivers serve by now, with the driver of each. */
 const migrated: Readonly<Record<string, string>> = {
@@ -71,23 +69,23 @@ async function refersTo(attributes: Attributes, pod: KubeObject, audience: strin
     }
   }
   if (missing.length === 0) return false;
-  throw refuse(attributes, `error validating audience ${JSON.stringify(audience)}: ${aggregate(missing)}`);
+  throw refusal(attributes, `error validating audience ${JSON.stringify(audience)}: ${aggregate(missing)}`);
 }
 
 async function restrictAudience(attributes: Attributes, pod: KubeObject, audiences: readonly string[]): Promise<void> {
   const { ctx, namespace, name } = attributes;
-  if (audiences.length > 1) throw refuse(attributes, 'node may only request 0 or 1 audiences');
+  if (audiences.length > 1) throw refusal(attributes, 'node may only request 0 or 1 audiences');
   const [audience = ''] = audiences;
   if (await refersTo(attributes, pod, audience)) return;
   const verb = 'request-serviceaccounts-token-audience';
   await requireAny(ctx, [{ verb, version: 'v1', resource: audience, namespace, name }], () => {
     if (isEnabled(ctx.config, 'ShortAudienceRefusal'))
-      return refuse(
+      return refusal(
         attributes,
         `${ctx.user.name} is not authorized to request tokens for audience ${JSON.stringify(audience)}`,
       );
     const missing = `audience ${JSON.stringify(audience)} not found in pod spec volume`;
-    return refuse(attributes, `${missing}, ${ctx.user.name} is not authorized to request tokens for this audience`);
+    return refusal(attributes, `${missing}, ${ctx.user.name} is not authorized to request tokens for this audience`);
   });
 }
 
@@ -98,17 +96,17 @@ export async function restrictToken(attributes: Attributes, node: string): Promi
   const spec = mapOf(object?.spec);
   const { apiVersion, kind, name, uid } = mapOf(spec.boundObjectRef);
   if (apiVersion !== 'v1' || kind !== 'Pod' || text(name) === '') {
-    throw refuse(attributes, 'node requested token not bound to a pod');
+    throw refusal(attributes, 'node requested token not bound to a pod');
   }
-  if (text(uid) === '') throw refuse(attributes, 'node requested token with a pod binding without a uid');
+  if (text(uid) === '') throw refusal(attributes, 'node requested token with a pod binding without a uid');
   const pod = await lookUp(ctx, pods, namespace, text(name));
   if (pod === undefined) throw notFound({ group: '', name: 'pod' }, text(name));
   if (uid !== pod.metadata.uid) {
     const why = `the UID in the bound object reference (${text(uid)}) does not match the UID in record`;
-    throw refuse(attributes, `${why}. The object might have been deleted and then recreated`);
+    throw refusal(attributes, `${why}. The object might have been deleted and then recreated`);
   }
   if (text(mapOf(pod.spec).nodeName) !== node) {
-    throw refuse(attributes, 'node requested token bound to a pod scheduled on a different node');
+    throw refusal(attributes, 'node requested token bound to a pod scheduled on a different node');
   }
   if (isEnabled(attributes.ctx.config, 'ServiceAccountNodeAudienceRestriction'))
     await restrictAudience(attributes, pod, texts(spec.audiences));

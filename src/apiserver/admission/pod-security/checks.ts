@@ -6,8 +6,8 @@ import { type Fault, type Pod, plural, quoted, setters, sorted } from './faults.
 /** Looks at a pod (or the template of one); a fault where it does more than the check allows. */
 export type Check = (pod: Pod) => Fault | undefined;
 
-const contextOf = (part: JsonObject): JsonObject => mapOf(part.securityContext);
-const namesOf = (containers: readonly JsonObject[]): string[] => containers.map(({ name }) => text(name));
+export const contextOf = (part: JsonObject): JsonObject => mapOf(part.securityContext);
+export const namesOf = (containers: readonly JsonObject[]): string[] => containers.map(({ name }) => text(name));
 const containers = (names: readonly string[]) => `${plural('container', 'containers', names.length)} ${quoted(names)}`;
 
 /** Containers whose own words are against a check, by name. */

@@ -1,15 +1,13 @@
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { containersOf } from '../pods.ts';
-import type { Check } from './checks.ts';
+import { type Check, contextOf, namesOf } from './checks.ts';
 import { type Pod, plural, quoted, setters, sorted } from './faults.ts';
 
 /** Checks of AppArmor, seccomp and SELinux: profiles that the pod sets as a whole, and containers for themselves. */
 
-const contextOf = (part: JsonObject): JsonObject => mapOf(part.securityContext);
 const annotationsOf = ({ metadata }: Pod): Record<string, string> =>
   Object.fromEntries(Object.entries(mapOf(metadata.annotations)).map(([key, value]) => [key, text(value)]));
-const namesOf = (containers: readonly JsonObject[]) => containers.map(({ name }) => text(name));
 
 const PROFILE_TYPES: ReadonlySet<string> = new Set(['RuntimeDefault', 'Localhost']);
 const APP_ARMOR_PREFIX = 'container.apparmor.security.beta.kubernetes.io/';

@@ -1,6 +1,6 @@
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at } from '../../../machinery/api/fields.ts';
-import type { UserInfo } from '../../../machinery/api/identity.ts';
+import { type UserInfo, userToJson } from '../../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { releaseOf } from '../../../machinery/api/releases.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
@@ -25,15 +25,6 @@ function filled(object: Readonly<Record<string, JsonValue | undefined>>): JsonOb
   return Object.fromEntries(entries) as JsonObject;
 }
 
-function userOf({ name, uid, groups, extra }: UserInfo): JsonObject {
-  return filled({
-    username: name,
-    uid,
-    groups: groups.length > 0 ? groups : undefined,
-    extra: Object.keys(extra).length > 0 ? extra : undefined,
-  });
-}
-
 /** The kind of what a request brings: the resource's, or that of a subresource that has its own. */
 function kindOf(row: Resource, subresource: string): JsonObject {
   const { group, version, kind } = row.subresources.get(subresource) ?? row;
@@ -54,7 +45,7 @@ export function requestOf(attributes: Attributes, row: Resource): JsonObject {
     name: name || (object?.metadata.name ?? ''),
     namespace,
     operation,
-    userInfo: userOf(ctx.user),
+    userInfo: userToJson(ctx.user),
     dryRun,
     options: operationOptions(attributes),
   });

@@ -1,25 +1,16 @@
-import { at, mapOf, text } from '../../../machinery/api/fields.ts';
+import { mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities, wholeUp } from '../../../machinery/api/quantity.ts';
 import { listOf, type ResourceList } from '../../../machinery/api/resource-lists.ts';
+import { attributesClassesOf } from '../../resources/controlled.ts';
+import { storageClassOf } from '../default-classes.ts';
 import { type Evaluator, requirementHolds } from './evaluator.ts';
 
 const CLASS_SUFFIX = '.storageclass.storage.k8s.io/';
-const CLASS_ANNOTATION = 'volume.beta.kubernetes.io/storage-class';
 const PER_CLASS: readonly string[] = ['persistentvolumeclaims', 'requests.storage'];
 
-const classOf = ({ metadata, spec }: KubeObject): string =>
-  metadata.annotations?.[CLASS_ANNOTATION] ?? text(mapOf(spec).storageClassName);
-
 /** Volume attributes classes that a claim has, had, or is to have. */
-function attributeClasses({ spec, status }: KubeObject): string[] {
-  const names = [
-    at(spec, 'volumeAttributesClassName'),
-    at(status, 'currentVolumeAttributesClassName'),
-    at(status, 'modifyVolumeStatus', 'targetVolumeAttributesClassName'),
-  ];
-  return [...new Set(names.map(text).filter((name) => name !== ''))].sort();
-}
+const attributeClasses = (claim: KubeObject): string[] => [...new Set(attributesClassesOf(claim))].sort();
 
 const allocated = ({ status }: KubeObject): string | undefined => listOf(mapOf(status).allocatedResources).storage;
 
@@ -56,7 +47,7 @@ export const claims: Evaluator = {
     const own: ResourceList = { persistentvolumeclaims: '1' };
     const storage = storageOf(claim);
     if (storage !== undefined) own['requests.storage'] = storage;
-    const name = classOf(claim);
+    const name = storageClassOf(claim) ?? '';
     const byClass = Object.entries(own).map(([part, amount]) => [`${name}${CLASS_SUFFIX}${part}`, amount]);
     return { 'count/persistentvolumeclaims': '1', ...own, ...(name === '' ? {} : Object.fromEntries(byClass)) };
   },

@@ -1,34 +1,32 @@
 import { mapOf as fieldsOf, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
+import { strings, structOf } from '../../../machinery/cel/admission-types.ts';
 import { spendOnMessage } from '../../../machinery/cel/expressions.ts';
 import { dynValue } from '../../../machinery/cel/json-values.ts';
 import { environmentWith } from '../../../machinery/cel/kubernetes.ts';
-import { type CelType, listOf, mapOf, STRING, struct } from '../../../machinery/cel/types.ts';
+import { listOf, mapOf, STRING } from '../../../machinery/cel/types.ts';
 import { bounded, temporary } from '../../../util/work-meter.ts';
 import { compileSetting, type SettingExpression } from '../expression-program.ts';
 
 /** Cost at which an expression ends (k8s.io/apiserver, pkg/apis/cel, PerCallLimit). */
 const CALL_LIMIT = 1_000_000;
 
-const of = (name: string, fields: Readonly<Record<string, CelType>>): CelType =>
-  struct(`kubernetes.${name}`, new Map(Object.entries(fields)));
-const strings = (...names: string[]) => Object.fromEntries(names.map((name) => [name, STRING]));
-const requirement = of('SelectorRequirement', { ...strings('key', 'operator'), values: listOf(STRING) });
-const selector = (name: string) => of(name, { rawSelector: STRING, requirements: listOf(requirement) });
+const requirement = structOf('SelectorRequirement', { ...strings('key', 'operator'), values: listOf(STRING) });
+const selector = (name: string) => structOf(name, { rawSelector: STRING, requirements: listOf(requirement) });
 
 /** The variable of match conditions: the spec of the SubjectAccessReview (k8s.io/apiserver, pkg/authorization/cel). */
 const environment = environmentWith(
   {
-    request: of('SubjectAccessReviewSpec', {
+    request: structOf('SubjectAccessReviewSpec', {
       ...strings('user', 'uid'),
       groups: listOf(STRING),
       extra: mapOf(STRING, listOf(STRING)),
-      resourceAttributes: of('ResourceAttributes', {
+      resourceAttributes: structOf('ResourceAttributes', {
         ...strings('namespace', 'verb', 'group', 'version', 'resource', 'subresource', 'name'),
         fieldSelector: selector('FieldSelectorAttributes'),
         labelSelector: selector('LabelSelectorAttributes'),
       }),
-      nonResourceAttributes: of('NonResourceAttributes', strings('path', 'verb')),
+      nonResourceAttributes: structOf('NonResourceAttributes', strings('path', 'verb')),
     }),
   },
   true,

@@ -1,5 +1,6 @@
 /** Sends a document that is encoded piece by piece: cached if it is small enough, otherwise streamed. */
 
+import { concatBytes } from '../../../util/bytes.ts';
 import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
 import { bufferedResponse } from '../../request/buffered-response.ts';
 import { GZIP_THRESHOLD, gzipInit } from '../../request/compression.ts';
@@ -24,16 +25,6 @@ export interface Representation {
   pieces(): Iterable<Uint8Array>;
 }
 
-function concat(chunks: readonly Uint8Array[]): Uint8Array {
-  const out = new Uint8Array(chunks.reduce((sum, { length }) => sum + length, 0));
-  let offset = 0;
-  for (const chunk of chunks) {
-    out.set(chunk, offset);
-    offset += chunk.length;
-  }
-  return out;
-}
-
 class PieceSource implements BodySource {
   bytes = 0;
   #pieces: Iterator<Uint8Array> | undefined;
@@ -56,7 +47,7 @@ class PieceSource implements BodySource {
       if (next.done) break;
       pieces.push(next.value);
     }
-    return pieces.length === 1 ? pieces[0]! : concat(pieces);
+    return pieces.length === 1 ? pieces[0]! : concatBytes(pieces);
   }
 
   async read(): Promise<Uint8Array | undefined> {
@@ -129,7 +120,7 @@ export async function documentResponse(
     for (let size = 0; size <= MAX_CACHED; size += start.at(-1)!.length) {
       const chunk = await source.read();
       if (chunk === undefined) {
-        const body = concat(start);
+        const body = concatBytes(start);
         bodies.set(keyOf(gzip), body);
         return whole(body, gzip);
       }

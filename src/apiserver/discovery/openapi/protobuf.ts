@@ -26,13 +26,6 @@ const bool: Field = (writer, number, value) => {
 const int: Field = (writer, number, value) => writer.integer(number, isNumeric(value) ? value : Number(value));
 const double: Field = (writer, number, value) => writer.double(number, Number(value));
 
-/** A value of any shape, as YAML text. */
-const any: Field = (writer, number, value) => {
-  const mark = writer.mark();
-  writer.string(2, gnosticYaml(value));
-  writer.message(number, mark);
-};
-
 const repeated =
   (element: Field): Field =>
   (writer, number, value) => {
@@ -47,6 +40,9 @@ const wrapped =
     field(writer, inner, value);
     writer.message(number, mark);
   };
+
+/** A value of any shape, as YAML text. */
+const any = wrapped(2, (writer, number, value) => writer.string(number, gnosticYaml(value)));
 
 function writeNamed(writer: Writer, number: number, name: string, value: JsonValue, field: Field): void {
   const mark = writer.mark();

@@ -3,9 +3,8 @@
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import { levelsToIndent } from '../../../machinery/codec/indentation.ts';
 import { jsonText } from '../../../machinery/codec/json.ts';
-import { utf8Length } from '../../../machinery/codec/utf8.ts';
 import { doubleQuoted, literal, MAX_SIMPLE_KEY_BYTES, stringStyle } from '../../../machinery/codec/yaml-print.ts';
-import { compareText } from '../../../util/go-strings.ts';
+import { compareText, utf8Length } from '../../../util/go-strings.ts';
 import { replaceMany, TextBuilder } from '../../../util/text-builder.ts';
 
 const STEP = 4;

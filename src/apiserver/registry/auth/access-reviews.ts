@@ -1,6 +1,6 @@
 import { isOn, withGates } from '../../../machinery/api/features.ts';
 import { objects, text, texts } from '../../../machinery/api/fields.ts';
-import type { UserInfo } from '../../../machinery/api/identity.ts';
+import { type UserInfo, userFromJson } from '../../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { distinctCauses } from '../../../machinery/meta/distinct-causes.ts';
 import { badRequest, causes, invalid, type StatusCause } from '../../../machinery/status/status.ts';
@@ -82,17 +82,6 @@ function metadataFaults(body: KubeObject, spec: JsonObject, review: AccessReview
     faults.push(causes.invalid('spec.nonResourceAttributes', shownPath(path), 'disallowed on this kind of request'));
   }
   return faults;
-}
-
-function subjectOf(spec: JsonObject): UserInfo {
-  const extra = Object.entries(object(spec.extra) ?? {}).map(([key, value]) => [key, texts(value)] as const);
-  const uid = text(spec.uid);
-  return {
-    name: text(spec.user),
-    ...(uid === '' ? {} : { uid }),
-    groups: texts(spec.groups),
-    extra: Object.fromEntries(extra),
-  };
 }
 
 /** Selectors of a review that could be read, and notes on what could not. */
@@ -181,7 +170,7 @@ async function accessReview(ctx: RequestContext, body: KubeObject, review: Acces
     distinctCauses([...specFaults(spec, review), ...metadataFaults(body, spec, review, namespace)]),
   );
   if (faults.length > 0) throw invalid({ group: GROUP, name: '' }, '', faults);
-  const { attributes, notes } = reviewAttributes(spec, review.named ? subjectOf(spec) : ctx.user);
+  const { attributes, notes } = reviewAttributes(spec, review.named ? userFromJson(spec, 'user') : ctx.user);
   const policy = await currentPolicy(ctx);
   const forKubelet = review.named ? kubeletClientVerdict(attributes) : undefined;
   const { decision, reason, error } = forKubelet ?? (await authorize(attributes, policy.data()));

@@ -1,11 +1,13 @@
+import { text } from '../../../machinery/api/fields.ts';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { isObject, type KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { shortened } from '../../../machinery/status/cause-limit.ts';
 import { badRequest, forbidden, notFound, plainError } from '../../../machinery/status/status.ts';
-import { onlyCollectionFields } from '../../admission/permission.ts';
+import { aggregate } from '../../../util/go-strings.ts';
+import { onlyCollectionFields, question } from '../../admission/permission.ts';
 import { authorize, isSuperuser } from '../../authz/index.ts';
-import { aggregate, grantsFor } from '../../authz/rbac.ts';
+import { grantsFor } from '../../authz/rbac.ts';
 import type { RequestContext } from '../../context/context.ts';
 import type { PolicyBundle } from '../../policy/bundle.ts';
 import { type PolicyRule, policyRules } from '../../policy/rbac-index.ts';
@@ -17,8 +19,6 @@ const everything: PolicyRule[] = [
   { verbs: ['*'], apiGroups: ['*'], resources: ['*'], resourceNames: [], nonResourceURLs: [] },
   { verbs: ['*'], apiGroups: [], resources: [], resourceNames: [], nonResourceURLs: ['*'] },
 ];
-
-const text = (value: unknown): string => (typeof value === 'string' ? value : '');
 
 /** Released at this path. */
 export const uncoveredRules = (owned: readonly PolicyRule[], wanted: readonly PolicyRule[]): PolicyRule[] =>
@@ -109,18 +109,7 @@ interface Check {
 
 async function may(check: Check, bundle: PolicyBundle, verb: string, resource: string, name: string): Promise<boolean> {
   const { ctx } = check;
-  const attributes = {
-    user: ctx.user,
-    verb,
-    isResourceRequest: true,
-    path: '',
-    group: GROUP,
-    version: '*',
-    resource,
-    subresource: '',
-    namespace: ctx.info.namespace,
-    name,
-  };
+  const attributes = question(ctx, { verb, group: GROUP, resource, namespace: ctx.info.namespace, name });
   return (await authorize(attributes, ctx.policy.data(bundle))).decision === 'allow';
 }
 

@@ -1,6 +1,7 @@
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import { tokenLifetimeFaults } from '../../../machinery/meta/checks.ts';
 import { badRequest, causes, conflict, invalid, notFound, type StatusCause } from '../../../machinery/status/status.ts';
 import { apiAudiences } from '../../authn/audiences.ts';
 import { signToken } from '../../authn/service-account-keys.ts';
@@ -14,8 +15,6 @@ import { attestationsOf, isWebhookRef, strayAttestationFault, webhookTokenFaults
 const GROUP = 'authentication.k8s.io';
 const kind = { group: GROUP, name: 'TokenRequest' };
 const DEFAULT_SECONDS = 3600;
-const MIN_SECONDS = 600;
-const MAX_SECONDS = 2 ** 32;
 /** Pod-bound tokens for the server asked with this life live for a year, and warn after it (KEP-1205 migration). */
 const WARN_ONLY_SECONDS = 3607;
 const EXTENDED_SECONDS = 365 * 24 * 3600;
@@ -87,15 +86,7 @@ function groupVersion(apiVersion: string): [string, string] {
   return second === undefined ? ['', first] : [first, second];
 }
 
-function lifetimeFaults(seconds: number): StatusCause[] {
-  const field = 'spec.expirationSeconds';
-  const faults: StatusCause[] = [];
-  if (seconds < MIN_SECONDS)
-    faults.push(causes.invalid(field, seconds, 'may not specify a duration less than 10 minutes'));
-  if (seconds > MAX_SECONDS)
-    faults.push(causes.invalid(field, seconds, 'may not specify a duration larger than 2^32 seconds'));
-  return faults;
-}
+const lifetimeFaults = (seconds: number): StatusCause[] => tokenLifetimeFaults(seconds, 'spec.expirationSeconds');
 
 /** A token is never bound to a webhook configuration, because that gate cannot be turned on. */
 const isWebhookBound = (config: Config, ref: JsonObject | undefined): boolean =>

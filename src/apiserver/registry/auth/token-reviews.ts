@@ -1,5 +1,6 @@
-import type { UserInfo } from '../../../machinery/api/identity.ts';
-import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import { mapOf, text, texts } from '../../../machinery/api/fields.ts';
+import { userToJson } from '../../../machinery/api/identity.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import { badRequest, StatusError } from '../../../machinery/status/status.ts';
 import { anonymous } from '../../authn/anonymous.ts';
 import { apiAudiences } from '../../authn/audiences.ts';
@@ -10,23 +11,13 @@ import type { RequestContext } from '../../context/context.ts';
 
 const API_VERSION = 'authentication.k8s.io/v1';
 
-/** authentication.k8s.io/v1 UserInfo. */
-function userInfo({ name, uid, groups, extra }: UserInfo): JsonObject {
-  return {
-    ...(name === '' ? {} : { username: name }),
-    ...(uid === undefined || uid === '' ? {} : { uid }),
-    ...(groups.length === 0 ? {} : { groups }),
-    ...(Object.keys(extra).length === 0 ? {} : { extra }),
-  };
-}
-
 /** SelfSubjectReview: who the server thinks the asker is; all of the body is ignored. */
 export async function selfSubjectReview(ctx: RequestContext): Promise<KubeObject> {
   return {
     kind: 'SelfSubjectReview',
     apiVersion: API_VERSION,
     metadata: { creationTimestamp: `${ctx.now().toISOString().slice(0, 19)}Z` },
-    status: { userInfo: userInfo(ctx.user) },
+    status: { userInfo: userToJson(ctx.user) },
   };
 }
 
@@ -64,18 +55,17 @@ async function identityOf(
 
 /** TokenReview: who a token is and for which of the audiences it is good; a bad one is told in `status.error`. */
 export async function tokenReview(config: Config, ctx: RequestContext, body: KubeObject): Promise<KubeObject> {
-  const spec = isObject(body.spec) ? body.spec : {};
-  const token = typeof spec.token === 'string' ? spec.token : '';
+  const spec = mapOf(body.spec);
+  const token = text(spec.token);
   if (token === '') throw badRequest('token is required for TokenReview in authentication');
-  const isText = (v: JsonValue): v is string => typeof v === 'string';
-  const asked = Array.isArray(spec.audiences) ? spec.audiences.filter(isText) : [];
+  const asked = texts(spec.audiences);
   const audiences = asked.length === 0 ? apiAudiences({ config }) : asked;
   const found = await identityOf(config, ctx, token, audiences);
   // What the sender put into the status stays where nothing takes its place.
-  const { authenticated: _, ...sent } = isObject(body.status) ? body.status : {};
+  const { authenticated: _, ...sent } = mapOf(body.status);
   const status =
     'user' in found
-      ? { ...sent, authenticated: true, user: userInfo(found.user), audiences: found.audiences }
+      ? { ...sent, authenticated: true, user: userToJson(found.user), audiences: found.audiences }
       : { user: {}, ...sent, ...found };
   return { ...body, status };
 }

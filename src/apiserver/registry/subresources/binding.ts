@@ -9,6 +9,7 @@ import { validateAnnotations, validateLabels } from '../../../machinery/meta/met
 import { dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
 import { badRequest, causes, conflict, invalid, plainError } from '../../../machinery/status/status.ts';
 import { podAnnotationChanges, podAnnotationFaults } from '../../../machinery/validation/pod-annotations.ts';
+import { aggregate } from '../../../util/go-strings.ts';
 import { readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { writeOptions } from '../../request/options.ts';
@@ -101,8 +102,7 @@ function validateBinding(binding: KubeObject, gates: Features | undefined): void
     ...validateAnnotations(binding.metadata.annotations, ANNOTATIONS),
     ...validateLabels(binding.metadata.labels, 'metadata.labels'),
   ];
-  const lines = [...new Set(faults.map(({ field, message }) => `${field}: ${message}`))];
-  if (lines.length > 0) throw plainError(lines.length === 1 ? lines[0]! : `[${lines.join(', ')}]`);
+  if (faults.length > 0) throw plainError(aggregate(faults.map(({ field, message }) => `${field}: ${message}`)));
 }
 
 /** Admission does not see the bound pod, so a Binding may change only the annotations that an update may. Throws 422. */

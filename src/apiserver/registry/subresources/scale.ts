@@ -1,11 +1,10 @@
 import { isEnabled } from '../../../machinery/api/features.ts';
-import { objectAt, objectsAt } from '../../../machinery/api/fields.ts';
+import { atPath, objectAt, objectsAt, pathKeys } from '../../../machinery/api/fields.ts';
 import {
   deepCopy,
   deepEqual,
   isObject,
   type JsonObject,
-  type JsonValue,
   type KubeObject,
   setKey,
 } from '../../../machinery/api/object.ts';
@@ -41,14 +40,6 @@ function scaleRow({ custom: _, ...resource }: Resource): Resource {
   return { ...resource, group: 'autoscaling', version: 'v1', groupVersion: 'autoscaling/v1', kind: 'Scale' };
 }
 
-const split = (path: string): string[] => path.replace(/^\./, '').split('.');
-
-function at(object: JsonValue | undefined, path: readonly string[]): JsonValue | undefined {
-  let current = object;
-  for (const key of path) current = isObject(current) && Object.hasOwn(current, key) ? current[key] : undefined;
-  return current;
-}
-
 const specPathOf = (resource: Resource): string => resource.custom?.scale?.specReplicasPath ?? 'spec.replicas';
 const replicasPaths = ({ custom, groupVersion }: Resource): ReplicasPaths =>
   custom?.replicasPaths ?? { [groupVersion]: 'spec.replicas' };
@@ -78,7 +69,7 @@ export function selectorText(selector: JsonObject): string {
 function selectorOf(resource: Resource, parent: KubeObject): string {
   const { labelSelectorPath } = resource.custom?.scale ?? {};
   if (resource.custom !== undefined) {
-    const text = labelSelectorPath === undefined ? undefined : at(parent, split(labelSelectorPath));
+    const text = labelSelectorPath === undefined ? undefined : atPath(parent, pathKeys(labelSelectorPath));
     return typeof text === 'string' ? text : '';
   }
   const selector = objectAt(objectAt(parent, 'spec'), 'selector');
@@ -86,7 +77,7 @@ function selectorOf(resource: Resource, parent: KubeObject): string {
 }
 
 const lacksReplicas = (resource: Resource, parent: KubeObject): boolean =>
-  resource.custom !== undefined && at(parent, split(specPathOf(resource))) === undefined;
+  resource.custom !== undefined && atPath(parent, pathKeys(specPathOf(resource))) === undefined;
 
 /** Throws 500 where a custom resource has no replicas to show. */
 function requireReplicas(resource: Resource, parent: KubeObject): void {
@@ -96,8 +87,8 @@ function requireReplicas(resource: Resource, parent: KubeObject): void {
 
 /** The Scale that a parent shows. */
 function scaleOf(resource: Resource, parent: KubeObject): KubeObject {
-  const replicas = at(parent, split(specPathOf(resource)));
-  const current = at(parent, split(resource.custom?.scale?.statusReplicasPath ?? 'status.replicas'));
+  const replicas = atPath(parent, pathKeys(specPathOf(resource)));
+  const current = atPath(parent, pathKeys(resource.custom?.scale?.statusReplicasPath ?? 'status.replicas'));
   const selector = selectorOf(resource, parent);
   const { name, namespace, uid, resourceVersion, creationTimestamp } = parent.metadata;
   return {
@@ -117,10 +108,10 @@ function scaleOf(resource: Resource, parent: KubeObject): KubeObject {
 
 function withReplicas(resource: Resource, parent: KubeObject, scale: KubeObject): KubeObject {
   const out = deepCopy(parent);
-  const path = split(specPathOf(resource));
+  const path = pathKeys(specPathOf(resource));
   let target: JsonObject = out;
   for (const key of path.slice(0, -1)) {
-    if (!isObject(at(target, [key]))) setKey(target, key, {});
+    if (!isObject(atPath(target, [key]))) setKey(target, key, {});
     target = target[key] as JsonObject;
   }
   setKey(target, path.at(-1)!, objectAt(scale, 'spec').replicas ?? 0);

@@ -1,6 +1,7 @@
 import { APP_ARMOR_ANNOTATION } from '../../../machinery/api/annotations.ts';
 import { mapOf, objectAt, objectsAt, text as textOf, texts, at as valueAt } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject } from '../../../machinery/api/object.ts';
+import { containersOf } from '../../../machinery/validation/visit.ts';
 import { isNumeric } from '../../../util/go-numbers.ts';
 import { repeatedIndexes } from '../../../util/lists.ts';
 import { APP_ARMOR_ADVICE, appArmorOf } from '../../resources/strategies/app-armor.ts';
@@ -13,10 +14,6 @@ import { volumeWarnings } from './volumes.ts';
 interface PortAt {
   at: string;
   port: JsonObject;
-}
-interface ContainerAt {
-  at: string;
-  container: JsonObject;
 }
 
 /** Annotations of pods that have lost their meaning; the second of a row is the beginning of further ones. */
@@ -71,11 +68,9 @@ function annotationWarnings(
 }
 
 function specWarnings(spec: JsonObject, at: string, annotated: AnnotationWarnings): string[] {
-  const containers: ContainerAt[] = ['initContainers', 'containers', 'ephemeralContainers'].flatMap((list) =>
-    objectsAt(spec, list).map((container, i) => ({ container, at: `${at}.${list}[${i}]` })),
-  );
-  const ports = containers.flatMap((one) =>
-    objectsAt(one.container, 'ports').map((port, i) => ({ port, at: `${one.at}.ports[${i}]` })),
+  const containers = containersOf(spec, at);
+  const ports = containers.flatMap(([container, path]) =>
+    objectsAt(container, 'ports').map((port, i) => ({ port, at: `${path}.ports[${i}]` })),
   );
   const grace = spec.terminationGracePeriodSeconds;
   const aliases = objectsAt(spec, 'hostAliases');
@@ -88,7 +83,7 @@ function specWarnings(spec: JsonObject, at: string, annotated: AnnotationWarning
     ),
     ...fractionWarnings(spec.overhead, `${at}.overhead`, ['memory', 'ephemeral-storage']),
     ...annotated(),
-    ...containers.flatMap(({ container, at: path }) => [
+    ...containers.flatMap(([container, path]) => [
       ...annotated(container),
       ...containerResourceWarnings(container, path),
       ...environmentWarnings(objectsAt(container, 'env'), `${path}.env`),

@@ -1,5 +1,5 @@
 /** Wakes HorizontalPodAutoscalers. Items are `NAMESPACE/NAME`, or `:TERM` for all that have an index term. */
-import { at, condition, int, mapOf, text } from '../../../machinery/api/fields.ts';
+import { at, condition, int, mapOf, pathKeys, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
@@ -25,16 +25,14 @@ export const autoscalerWork = (subject: string): WorkItem => controllerWork('hor
 
 const wake = (term: string): WorkItem => ({ ...autoscalerWork(`:${term}`), ifTerm: term });
 
-const keysOf = (path: string): string[] => path.replace(/^\./, '').split('.');
-
 /** The first pod and the last one decide whether selectors overlap. Other changes of the count wait for the next poll. */
 export function scaleTarget(change: WorkloadChange): Triggered {
   const { object, old, scale } = change;
   const hasPods = (one: KubeObject): boolean =>
-    int(at(one, ...keysOf(scale?.statusReplicasPath ?? 'status.replicas'))) > 0;
+    int(at(one, ...pathKeys(scale?.statusReplicasPath ?? 'status.replicas'))) > 0;
   const paths = [scale?.specReplicasPath ?? 'spec.replicas', scale?.labelSelectorPath ?? 'spec.selector'];
   const changed =
-    old === undefined || hasPods(object) !== hasPods(old) || paths.some((path) => edited(change, ...keysOf(path)));
+    old === undefined || hasPods(object) !== hasPods(old) || paths.some((path) => edited(change, ...pathKeys(path)));
   return [changed && wake(targetTerm(object.metadata.namespace, groupKindOf(object), object.metadata.name))];
 }
 
