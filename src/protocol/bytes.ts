@@ -160,6 +160,14 @@ export class Reader {
     return value;
   }
 
+  /** A count, and so many items. */
+  list<T>(read: (reader: Reader) => T): T[] {
+    const count = this.varint();
+    const items: T[] = [];
+    for (let i = 0; i < count; i++) items.push(read(this));
+    return items;
+  }
+
   f64(): number {
     const at = this.#take(8);
     for (let i = 0; i < 8; i++) doubleBytes[i] = this.#bytes[at + i]!;

@@ -147,7 +147,7 @@ export function decodeCommand(entry: Uint8Array): Command {
   if (kind === KIND.batch) return readBatch(reader, level, time);
   if (kind === KIND.compact) return { kind: 'compact', time, revision: reader.f64(), logFloor: reader.f64() };
   if (kind === KIND.level) return { kind: 'level', time, level: reader.varint() };
-  const items = list(reader, () => ({ key: reader.string(), revision: reader.f64() }));
+  const items = reader.list(() => ({ key: reader.string(), revision: reader.f64() }));
   return { kind: 'expire', time, items };
 }
 
@@ -191,7 +191,7 @@ export function withRiders(entry: Uint8Array, riders: readonly Uint8Array[]): Ui
 function splitProposal(bytes: Uint8Array, start: number): { head: Uint8Array; count: number; operations: Uint8Array } {
   const reader = new Reader(bytes, start + PROPOSAL_ID_LENGTH);
   reader.f64();
-  list(reader, () => readCondition(reader));
+  reader.list(() => readCondition(reader));
   const head = bytes.subarray(0, bytes.length - reader.rest().length);
   const tail = new Reader(bytes, head.length);
   return { head, count: tail.varint(), operations: tail.rest() };
@@ -206,14 +206,14 @@ function readBatch(reader: Reader, level: number, time: number): BatchCommand {
     time,
     proposal,
     policyRevision: policyRevision < 0 ? undefined : policyRevision,
-    conditions: list(reader, () => readCondition(reader)),
-    operations: list(reader, () => readOperation(reader)),
+    conditions: reader.list(() => readCondition(reader)),
+    operations: reader.list(() => readOperation(reader)),
     riders: readRiders(reader),
   };
 }
 
 const readRiders = (reader: Reader): string[] | undefined =>
-  reader.done ? undefined : list(reader, () => latin1(reader.raw(PROPOSAL_ID_LENGTH)));
+  reader.done ? undefined : reader.list(() => latin1(reader.raw(PROPOSAL_ID_LENGTH)));
 
 function writeCondition(writer: Writer, condition: Condition): void {
   if (condition.type === 'unchanged') throw new TypeError('a precondition cannot be logged');
@@ -268,11 +268,11 @@ function readOperation(reader: Reader): AppliedOperation {
   const type = OPERATIONS[reader.u8()];
   if (type === 'done') return { type, id: reader.f64() };
   if (type === 'compact') return { type, key: reader.string(), advanceTo: reader.varint() };
-  if (type === 'delete') return { type, key: reader.string(), work: list(reader, () => readWork(reader)) };
+  if (type === 'delete') return { type, key: reader.string(), work: reader.list(() => readWork(reader)) };
   if (type !== 'put') throw new RangeError('unknown operation');
   const body = reader.bytes();
   const key = new Reader(body).string();
-  return { type, key, body, ttlSeconds: reader.varint(), work: list(reader, () => readWork(reader)) };
+  return { type, key, body, ttlSeconds: reader.varint(), work: reader.list(() => readWork(reader)) };
 }
 
 function readWork(reader: Reader): WorkItem {
@@ -280,11 +280,4 @@ function readWork(reader: Reader): WorkItem {
   if (loop === undefined) throw new RangeError('unknown loop');
   const item = reader.string();
   return reader.u8() === 1 ? { loop, item, ifTerm: reader.string() } : { loop, item };
-}
-
-function list<T>(reader: Reader, read: () => T): T[] {
-  const count = reader.varint();
-  const items: T[] = [];
-  for (let i = 0; i < count; i++) items.push(read());
-  return items;
 }

@@ -132,7 +132,7 @@ export function decodeGetResponse(payload: Uint8Array): GetResult {
   const reader = new Reader(payload);
   const revision = reader.f64();
   const policyRevision = reader.f64();
-  return { records: repeat(reader, readOptional), revision, policyRevision };
+  return { records: reader.list(readOptional), revision, policyRevision };
 }
 
 const [RESUMABLE, WITH_TAGS, SINCE] = [1, 2, 4];
@@ -239,12 +239,12 @@ export function decodeListResponse(payload: Uint8Array): ListResponse {
   if (kind === UNCHANGED) return { records: [], revision, policyRevision, more: false, unchanged: true };
   if (kind === CHANGES) {
     const more = reader.u8() === MORE;
-    const records = repeat(reader, () => decodeRecord(reader.bytes()));
+    const records = reader.list(() => decodeRecord(reader.bytes()));
     return { records, revision, policyRevision, more, removed: reader.strings() };
   }
   const more = kind === MORE;
   const remaining = reader.varint();
-  const records = repeat(reader, () => decodeRecord(reader.bytes()));
+  const records = reader.list(() => decodeRecord(reader.bytes()));
   const page: ListResponse = { records, revision, policyRevision, more };
   if (!reader.done && records.length === 0) page.resumeAfter = reader.string();
   return remaining === 0 ? page : { ...page, remaining: remaining - 1 };
@@ -330,7 +330,7 @@ export function encodeWorkResponse(
 /** Earlier releases send no revision. */
 export function decodeWorkResponse(payload: Uint8Array): { rows: WorkRow[]; revision: Revision | undefined } {
   const reader = new Reader(payload);
-  const rows = repeat(reader, () => {
+  const rows = reader.list(() => {
     const id = reader.f64();
     const loop = LOOPS[reader.u8()];
     if (loop === undefined) throw new RangeError('unknown loop');
@@ -375,11 +375,4 @@ function writeOptional(writer: Writer, record: Uint8Array | undefined): void {
 function readOptional(reader: Reader): StoredRecord | undefined {
   const record = reader.bytes();
   return record.length === 0 ? undefined : decodeRecord(record);
-}
-
-function repeat<T>(reader: Reader, read: (reader: Reader) => T): T[] {
-  const count = reader.varint();
-  const items: T[] = [];
-  for (let i = 0; i < count; i++) items.push(read(reader));
-  return items;
 }

@@ -23,9 +23,7 @@ export function encodeConditional({ preconditions, proposal }: Conditional): Uin
 
 export function decodeConditional(body: Uint8Array): Conditional {
   const reader = new Reader(body);
-  const preconditions: Precondition[] = [];
-  for (let left = reader.varint(); left > 0; left--)
-    preconditions.push({ key: reader.string(), revision: reader.f64() });
+  const preconditions = reader.list(() => ({ key: reader.string(), revision: reader.f64() }));
   return { preconditions, proposal: reader.rest() };
 }
 

@@ -1,3 +1,4 @@
+import { ownValue } from '../util/own.ts';
 import type { RecordMeta, Requirement, Selector } from './keyspace.ts';
 import { metaOf } from './records.ts';
 
@@ -9,13 +10,9 @@ export function matches(record: Uint8Array, selector: Selector | undefined): boo
 
 export function matchesMeta(meta: RecordMeta, selector: Selector): boolean {
   return (
-    selector.labels.every((requirement) => holds(requirement, own(meta.labels, requirement.key))) &&
-    selector.fields.every((requirement) => holds(requirement, own(meta.fields, requirement.key) ?? ''))
+    selector.labels.every((requirement) => holds(requirement, ownValue(meta.labels, requirement.key))) &&
+    selector.fields.every((requirement) => holds(requirement, ownValue(meta.fields, requirement.key) ?? ''))
   );
-}
-
-function own(values: Record<string, string>, key: string): string | undefined {
-  return Object.hasOwn(values, key) ? values[key] : undefined;
 }
 
 /** One requirement against the value of its key, as label selectors of Kubernetes decide it. */
