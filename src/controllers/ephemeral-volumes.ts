@@ -5,14 +5,13 @@ import { type ControllerClient, core } from './runtime/client.ts';
 import { pathOf } from './runtime/connection.ts';
 import { backOff, type EventText } from './runtime/events.ts';
 import type { Outcome } from './runtime/outcome.ts';
-import { tryWrite, writeAll } from './runtime/write.ts';
+import { failing, tryWrite, writeAll } from './runtime/write.ts';
 
 const claims = core('persistentvolumeclaims');
 
 /** Creates the claims of a pod's generic ephemeral volumes. */
 export async function createEphemeralClaims(cluster: ControllerClient, item: string): Promise<Outcome> {
-  const [namespace = '', name = ''] = item.split('/');
-  const pod = await cluster.get(core('pods'), namespace, name);
+  const pod = await cluster.getItem(core('pods'), item);
   if (pod === undefined || isDeleting(pod)) return 'done';
   await writeAll(ephemeralVolumesOf(pod), (volume) => ensureClaim(cluster, pod, volume));
   return 'done';
@@ -21,11 +20,7 @@ export async function createEphemeralClaims(cluster: ControllerClient, item: str
 async function ensureClaim(cluster: ControllerClient, pod: KubeObject, volume: JsonObject): Promise<void> {
   const { namespace = '', name: podName, uid } = pod.metadata;
   const name = `${podName}-${text(volume.name)}`;
-  const event = (cause: string): EventText => ({
-    component: 'ephemeral_volume',
-    reason: 'FailedBinding',
-    message: `ephemeral volume ${text(volume.name)}: ${cause}`,
-  });
+  const event = failing('ephemeral_volume', 'FailedBinding', `ephemeral volume ${text(volume.name)}`);
   const existing = await cluster.get(claims, namespace, name);
   if (existing !== undefined) {
     const cause = `PVC ${namespace}/${name} was not created for pod ${namespace}/${podName} (pod is not owner)`;

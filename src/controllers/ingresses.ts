@@ -54,8 +54,7 @@ function addressesOf(uid: string, ingress: KubeObject, authority: string): JsonO
 export async function publishIngress(cluster: ControllerClient, item: string): Promise<void> {
   if (item === '') return syncAll(cluster);
   const { config } = cluster.connection;
-  const [namespace = '', name = ''] = item.split('/');
-  const ingress = await cluster.get(ingresses, namespace, name);
+  const ingress = await cluster.getItem(ingresses, item);
   if (ingress === undefined) return;
   const isOwn = await hasEdgeClass(cluster, ingress);
   if (isOwn && config.ingressDomain === undefined) {

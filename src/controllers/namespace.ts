@@ -1,5 +1,7 @@
+import { isDeleting } from '../apiserver/resources/controlled.ts';
 import { collectionPrefix } from '../apiserver/resources/keys.ts';
 import { isEmpty, visitPage } from '../keyspace/shared/single-page.ts';
+import { at, texts } from '../machinery/api/fields.ts';
 import { isObject, type KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
@@ -35,13 +37,9 @@ const path = (name: string, subresource = '') =>
   `/api/v1/namespaces/${name}${subresource === '' ? '' : `/${subresource}`}`;
 
 const isPods = (row: Resource) => row.group === '' && row.resource === 'pods';
-const isTerminating = (namespace: KubeObject) => namespace.metadata.deletionTimestamp !== undefined;
 const prefixOf = (row: Resource, { metadata }: KubeObject): string => collectionPrefix(row, metadata.name ?? '', []);
 
-function finalizersOf(namespace: KubeObject): string[] {
-  const finalizers = isObject(namespace.spec) ? namespace.spec.finalizers : undefined;
-  return Array.isArray(finalizers) ? finalizers.filter((f): f is string => typeof f === 'string') : [];
-}
+const finalizersOf = (namespace: KubeObject): string[] => texts(at(namespace, 'spec', 'finalizers'));
 
 /**
  * Namespace termination: deletes everything in a namespace that is being deleted, pods first, tells in its conditions
@@ -49,7 +47,7 @@ function finalizersOf(namespace: KubeObject): string[] {
  */
 export async function terminateNamespace(cluster: ControllerClient, name: string): Promise<Outcome> {
   const namespace = await unlessMissing(cluster.api.get(path(name)));
-  const isDue = namespace !== undefined && isTerminating(namespace) && finalizersOf(namespace).includes(FINALIZER);
+  const isDue = namespace !== undefined && isDeleting(namespace) && finalizersOf(namespace).includes(FINALIZER);
   const outcome = isDue ? await terminate(cluster, namespace) : 'done';
   if (outcome === 'done') await cluster.notes.set(`namespace/${name}`, undefined);
   return outcome;

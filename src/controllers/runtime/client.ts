@@ -30,6 +30,11 @@ export interface Filter extends Pick<Query, 'selector' | 'term'> {
   namespace?: string;
 }
 
+export const queryOf = (resource: Resource, { namespace = '', ...rest }: Filter): Query => ({
+  ...rest,
+  prefix: collectionPrefix(resource, namespace, []),
+});
+
 export const pathTo = (resource: Resource, { metadata }: KubeObject, subresource = ''): string =>
   pathOf(resource, metadata.namespace ?? '', metadata.name, subresource);
 
@@ -87,14 +92,19 @@ export class ControllerClient {
     return records[0] && decodeStored(records[0]);
   }
 
+  /** The object that `NAMESPACE/NAME` names. */
+  getItem(resource: Resource, item: string): Promise<KubeObject | undefined> {
+    const [namespace = '', name = ''] = item.split('/');
+    return this.get(resource, namespace, name);
+  }
+
   /** Reads page by page, up to the first object that passes. The test must not pause. */
   async some(
     resource: Resource,
     filter: Filter,
     test: (object: KubeObject) => boolean | Promise<boolean>,
   ): Promise<boolean> {
-    const { namespace = '', ...rest } = filter;
-    const query = { ...rest, prefix: collectionPrefix(resource, namespace, []) };
+    const query = queryOf(resource, filter);
     let found = false;
     await pageByPage(this.pause, async (after) => {
       const next = await visitPage(this.connection.keyspace, { ...query, after }, async (records) => {
@@ -114,8 +124,8 @@ export class ControllerClient {
   }
 
   /** Reads no values. */
-  async names(resource: Resource, { namespace = '', ...rest }: Filter): Promise<string[]> {
-    const query = { ...rest, prefix: collectionPrefix(resource, namespace, []), keysOnly: true };
+  async names(resource: Resource, filter: Filter): Promise<string[]> {
+    const query = { ...queryOf(resource, filter), keysOnly: true };
     const names: string[] = [];
     await pageByPage(this.pause, (after) =>
       visitPage(this.connection.keyspace, { ...query, after }, (records) => {

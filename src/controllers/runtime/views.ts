@@ -1,6 +1,5 @@
 /** Summaries of the objects that pass a filter, brought up to date by reading only what has changed. */
 
-import { collectionPrefix } from '../../apiserver/resources/keys.ts';
 import { type Query, visitPage } from '../../keyspace/shared/single-page.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
@@ -9,7 +8,7 @@ import { isBefore, positionOf, successor } from '../../protocol/key-order.ts';
 import type { Requirement, Revision, StoredRecord } from '../../protocol/keyspace.ts';
 import { holds } from '../../protocol/selector-match.ts';
 import { ownValue } from '../../util/own.ts';
-import type { ControllerClient, Filter } from './client.ts';
+import { type ControllerClient, type Filter, queryOf } from './client.ts';
 import { stepsOfBytes } from './step-meter.ts';
 import { pageByPage } from './task.ts';
 import type { CachedView } from './view-cache.ts';
@@ -56,6 +55,11 @@ export function readView<T>(cluster: ControllerClient, view: View<T>): Promise<R
   );
 }
 
+/** The summaries of {@link readView}, in a new array. */
+export async function readList<T>(cluster: ControllerClient, view: View<T>): Promise<T[]> {
+  return [...(await readView(cluster, view)).values()];
+}
+
 /** As {@link readView}, without reading any value. */
 export function readKeys(
   cluster: ControllerClient,
@@ -77,11 +81,6 @@ function splitSelector(filter: Filter): { sent: Filter; kept: Requirement[] } {
   });
   return { sent: { ...filter, selector: { ...selector, labels } }, kept };
 }
-
-const queryOf = (resource: Resource, { namespace = '', ...rest }: Filter): Query => ({
-  ...rest,
-  prefix: collectionPrefix(resource, namespace, []),
-});
 
 /** Takes no lock, which a paused item would keep. Each reader builds on the snapshot that it found, and the newest stays. */
 async function read<T>(

@@ -26,6 +26,11 @@ export interface Rejected<T> {
 /** The event for a rejection. A component's name stands for its `FailedSync`. */
 type Describe = string | ((cause: string) => EventText);
 
+/** Describes a rejection as its cause after `prefix`. */
+export const failing =
+  (component: string, reason: string, prefix: string) =>
+  (cause: string): EventText => ({ component, reason, message: `${prefix}: ${cause}` });
+
 /** The retry contract: every error has the item retried, unless its namespace is terminating. */
 function retryAfter(cluster: ControllerClient, error: ApiError): void {
   if (isLostRace(error) && cluster.onLostRace !== undefined) cluster.onLostRace();

@@ -11,7 +11,7 @@ import { holds } from '../../../protocol/selector-match.ts';
 import { ownValue } from '../../../util/own.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
 import { findSliced, stepsOfBytes } from '../../runtime/step-meter.ts';
-import { readView } from '../../runtime/views.ts';
+import { readList } from '../../runtime/views.ts';
 
 export const autoscalers: Resource = builtinRow('autoscaling/v2', 'horizontalpodautoscalers');
 
@@ -41,7 +41,7 @@ async function peersIn(cluster: ControllerClient, namespace: string): Promise<Pe
     isAmbiguous: ambiguityOf(one.status) !== '',
   });
   const view = { name: 'autoscalers', resource: autoscalers, filter: { namespace }, summarize };
-  return [...(await readView(cluster, view)).values()];
+  return readList(cluster, view);
 }
 
 /** Spares reading the pods in the usual case, where both require different values of one label. */
@@ -77,9 +77,7 @@ async function labelsOfPods(
 ): Promise<Record<string, string>[]> {
   const filter = { namespace, selector: { labels, fields: [] } };
   const summarize = ({ metadata }: KubeObject): Record<string, string> => metadata.labels ?? {};
-  return [
-    ...(await readView(cluster, { name: 'autoscaled-labels', resource: core('pods'), filter, summarize })).values(),
-  ];
+  return readList(cluster, { name: 'autoscaled-labels', resource: core('pods'), filter, summarize });
 }
 
 /** For the start or end of an overlap, which autoscalers that do not poll would not notice. */

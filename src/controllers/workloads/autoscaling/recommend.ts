@@ -8,7 +8,7 @@ import { unitsOf } from '../../../machinery/api/quantity.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
 import type { Requirement } from '../../../protocol/keyspace.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
-import { readView } from '../../runtime/views.ts';
+import { readList } from '../../runtime/views.ts';
 import { limitedBy } from './behavior.ts';
 import { evaluate, type Failure, type Reading } from './metrics.ts';
 import { CONTAINER_STEPS, MetricsClient } from './metrics-client.ts';
@@ -115,7 +115,7 @@ export async function recommend(
   }
   const filter = { namespace, selector: { labels, fields: [] } };
   const view = { name: 'autoscaled-pods', resource: core('pods'), filter, summarize: summarizePod };
-  const pods = polls ? [...(await readView(cluster, view)).values()] : [];
+  const pods = polls ? await readList(cluster, view) : [];
   const workload = { replicas, existing, pods, tolerance: toleranceOf(cluster, spec), now: cluster.now };
   const results: (Reading | Failure)[] = [];
   const containers = pods.reduce((sum, pod) => sum + pod.containers.length, 0);

@@ -2,8 +2,8 @@ import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { isRejection } from '../../runtime/api-error.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
-import { type EventText, inform, warn } from '../../runtime/events.ts';
-import { type Rejected, reportError, tryWrite } from '../../runtime/write.ts';
+import { inform, warn } from '../../runtime/events.ts';
+import { failing, type Rejected, reportError, tryWrite } from '../../runtime/write.ts';
 
 /** An event that a decision calls for. */
 export interface JobEvent {
@@ -44,10 +44,6 @@ export function storeStatus(
   component: string,
   status: JsonObject,
 ): Promise<boolean> {
-  const describe = (cause: string): EventText => ({
-    component,
-    reason: 'FailedUpdate',
-    message: `Error updating status: ${cause}`,
-  });
+  const describe = failing(component, 'FailedUpdate', 'Error updating status');
   return tryWrite(cluster, subject, describe, () => cluster.updateStatus(resource, subject, status));
 }

@@ -5,9 +5,8 @@ import { expiryOf, TTL_ACCOUNT } from '../../../apiserver/resources/workload-tri
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
-import type { EventText } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
-import { tryWrite } from '../../runtime/write.ts';
+import { failing, tryWrite } from '../../runtime/write.ts';
 import { runOf, unrecordedIn } from './cron-history.ts';
 import { cronJobs, jobs } from './resources.ts';
 
@@ -20,19 +19,14 @@ async function awaitsCronJob(cluster: ControllerClient, job: KubeObject): Promis
 }
 
 export async function expireJob(cluster: ControllerClient, item: string): Promise<Outcome> {
-  const [namespace = '', name = ''] = item.split('/');
-  const job = await cluster.get(jobs, namespace, name);
+  const job = await cluster.getItem(jobs, item);
   if (job === undefined) return 'done';
   const remaining = expiryOf(job) - cluster.now;
   if (remaining > 0) return againIn(remaining);
   if (await awaitsCronJob(cluster, job)) return 'later';
   const { uid, resourceVersion } = job.metadata;
   const options = { propagationPolicy: 'Foreground', preconditions: { uid, resourceVersion } };
-  const describe = (cause: string): EventText => ({
-    component: TTL_ACCOUNT,
-    reason: 'FailedDelete',
-    message: `Error deleting: ${cause}`,
-  });
+  const describe = failing(TTL_ACCOUNT, 'FailedDelete', 'Error deleting');
   await tryWrite(cluster, job, describe, () => cluster.delete(jobs, job, options));
   return 'done';
 }

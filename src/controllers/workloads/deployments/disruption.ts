@@ -18,7 +18,7 @@ import { ApiError } from '../../runtime/api-error.ts';
 import type { ControllerClient, Filter } from '../../runtime/client.ts';
 import { inform, warn } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
-import { readView } from '../../runtime/views.ts';
+import { readList, readView } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
 import { budgetStatus, countedOf, failedStatus, needsScale, printSelector, renewed, Tally } from './budget-status.ts';
 import { expectedScale } from './expected-scale.ts';
@@ -28,7 +28,6 @@ const component = 'controllermanager';
 const STALE_AFTER_MS = 120_000;
 /** Of the pods with the same labels, so many are told of overlapping budgets. */
 const WARNED_PODS = 10;
-const WAKE_BATCH = 500;
 
 function selecting(namespace: string, selector: JsonObject): Filter {
   return { namespace, selector: { labels: requirementsOf(selector) ?? [], fields: [] } };
@@ -94,21 +93,12 @@ async function budgetsIn(cluster: ControllerClient, namespace: string): Promise<
     selector: at(budget, 'spec', 'selector'),
     needsScale: needsScale(budget),
   });
-  return [
-    ...(await readView(cluster, { name: 'budgets', resource: budgets, filter: { namespace }, summarize })).values(),
-  ];
-}
-
-async function wake(cluster: ControllerClient, some: readonly Budget[]): Promise<void> {
-  for (let done = 0; done < some.length; done += WAKE_BATCH)
-    await cluster.enqueue(some.slice(done, done + WAKE_BATCH).map(({ reference }) => budgetWork(reference)));
+  return readList(cluster, { name: 'budgets', resource: budgets, filter: { namespace }, summarize });
 }
 
 async function wakeScaled(cluster: ControllerClient, namespace: string): Promise<Outcome> {
-  await wake(
-    cluster,
-    (await budgetsIn(cluster, namespace)).filter((budget) => budget.needsScale),
-  );
+  const scaled = (await budgetsIn(cluster, namespace)).filter((budget) => budget.needsScale);
+  await cluster.enqueue(scaled.map(({ reference }) => budgetWork(reference)));
   return 'done';
 }
 
@@ -117,7 +107,7 @@ async function wakeBudgets(cluster: ControllerClient, subject: string): Promise<
   const matching = (await budgetsIn(cluster, namespace)).filter(({ selector }) =>
     matchesLabelSelector(selector, labels),
   );
-  await wake(cluster, matching);
+  await cluster.enqueue(matching.map(({ reference }) => budgetWork(reference)));
   if (matching.length < 2) return 'done';
   const alike = await readView(cluster, {
     name: 'pods with these labels only',

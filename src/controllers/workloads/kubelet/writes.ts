@@ -44,8 +44,7 @@ export async function writeStatus(
 
 export async function preemptPod(cluster: ControllerClient, { id }: Resident, situation: Situation): Promise<void> {
   cluster.requireConfirmedReads();
-  const [namespace = '', name = ''] = id.split('/');
-  const pod = await cluster.get(pods, namespace, name);
+  const pod = await cluster.getItem(pods, id);
   if (pod === undefined || isTerminal(pod)) return;
   const { status } = simulatedStatus(pod, {
     ...situation,

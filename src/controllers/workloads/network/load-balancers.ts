@@ -17,10 +17,10 @@ import type { Resource } from '../../../machinery/api/resource.ts';
 import { ingressClassOf } from '../../../machinery/meta/ingress.ts';
 import { isServedAtEdge } from '../../ingresses.ts';
 import { ControllerClient, core } from '../../runtime/client.ts';
-import { type EventText, inform } from '../../runtime/events.ts';
+import { inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
-import { tryWrite } from '../../runtime/write.ts';
+import { failing, tryWrite } from '../../runtime/write.ts';
 import { withFreeAddress } from '../nodes/simulated-addresses.ts';
 
 const services = core('services');
@@ -52,11 +52,7 @@ async function publish(
   host: number,
 ): Promise<Outcome> {
   const component = resource === services ? 'service-controller' : INGRESS_CONTROLLER;
-  const describe = (cause: string): EventText => ({
-    component,
-    reason: 'SyncLoadBalancerFailed',
-    message: `Error syncing load balancer: ${cause}`,
-  });
+  const describe = failing(component, 'SyncLoadBalancerFailed', 'Error syncing load balancer');
   await tryWrite(cluster, object, describe, async () => {
     const loadBalancer = { ingress: [{ ip: addressOf(host) }] };
     await cluster.updateStatus(resource, object, { ...mapOf(object.status), loadBalancer });

@@ -14,7 +14,7 @@ import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { stringifyJson } from '../../../machinery/codec/json.ts';
 import { type ControllerClient, core, type Filter } from '../../runtime/client.ts';
-import { readView } from '../../runtime/views.ts';
+import { readList, readView } from '../../runtime/views.ts';
 import type { ZoneCapacity } from './hints.ts';
 import { type Member, memberOf, namedTargets, withPorts } from './members.ts';
 import { sliceLabels } from './packing.ts';
@@ -46,8 +46,7 @@ const selectorOf = (service: KubeObject): JsonObject => mapOf(at(service, 'spec'
 export async function readSelecting(cluster: ControllerClient, namespace: string): Promise<Selecting[]> {
   const summarize = (service: KubeObject): Selecting | undefined =>
     selectsPods(service) ? { subject: inNamespace(service), matchLabels: selectorOf(service) } : undefined;
-  const view = await readView(cluster, { name: 'selectors', resource: services, filter: { namespace }, summarize });
-  return [...view.values()];
+  return readList(cluster, { name: 'selectors', resource: services, filter: { namespace }, summarize });
 }
 
 export async function readMembers(cluster: ControllerClient, service: KubeObject): Promise<Member[]> {
@@ -76,7 +75,7 @@ export async function readSlices(
 ): Promise<KubeObject[]> {
   const filter = labelled(namespace, sliceLabels(service, account));
   const view = { name: 'slices', resource: endpointSlices, filter, summarize: withoutManagedFields };
-  return [...(await readView(cluster, view)).values()];
+  return readList(cluster, view);
 }
 
 function placeOf(node: KubeObject): Place {
@@ -85,7 +84,7 @@ function placeOf(node: KubeObject): Place {
 }
 
 async function readPlaces(cluster: ControllerClient): Promise<Place[]> {
-  return [...(await readView(cluster, { name: 'zones', resource: nodes, filter: {}, summarize: placeOf })).values()];
+  return readList(cluster, { name: 'zones', resource: nodes, filter: {}, summarize: placeOf });
 }
 
 export async function readZones(cluster: ControllerClient, members: readonly Member[]): Promise<Map<string, string>> {

@@ -36,8 +36,7 @@ export const announceEviction = (cluster: ControllerClient, pod: KubeObject, wha
 
 /** Reads the pod, its node and its Lease again. Returns the pod if it must go now. */
 async function confirm(cluster: ControllerClient, item: string): Promise<KubeObject | undefined> {
-  const [namespace = '', name = ''] = item.split('/');
-  const pod = await cluster.get(pods, namespace, name);
+  const pod = await cluster.getItem(pods, item);
   const node = pod && !isDeleting(pod) ? await cluster.get(nodes, '', nodeNameOf(pod)) : undefined;
   if (pod === undefined || node === undefined) return undefined;
   const { config } = cluster.connection;

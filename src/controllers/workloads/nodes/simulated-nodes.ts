@@ -21,7 +21,7 @@ import { type ControllerClient, core } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { warn } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
-import { readView } from '../../runtime/views.ts';
+import { readList } from '../../runtime/views.ts';
 import { tryWrite, writeAll } from '../../runtime/write.ts';
 import { isRenewed } from '../standby.ts';
 import { assignSubnets, type Candidate } from './node-subnets.ts';
@@ -142,9 +142,7 @@ async function apply(
 
 export async function syncSimulatedNodes(cluster: ControllerClient): Promise<Outcome> {
   const { config } = cluster.connection;
-  const all = [
-    ...(await readView(cluster, { name: 'simulated-nodes', resource: nodes, filter: {}, summarize })).values(),
-  ];
+  const all = await readList(cluster, { name: 'simulated-nodes', resource: nodes, filter: {}, summarize });
   const wanted = new Set(
     [...Array(config.simulatedNodes).keys()].slice(config.simulatedNodes > 0 ? await copiedNodeCount(cluster) : 0),
   );

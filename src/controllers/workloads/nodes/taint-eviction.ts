@@ -7,7 +7,7 @@ import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
-import { readView } from '../../runtime/views.ts';
+import { readList } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
 import { isHeld } from '../standby.ts';
 import { checking, closeInterval, upSince } from '../uptime.ts';
@@ -42,7 +42,7 @@ function residentOf(pod: KubeObject): Resident | undefined {
 
 async function residentsOf(cluster: ControllerClient, node: string): Promise<Resident[]> {
   const view = { name: 'tolerations', resource: pods, filter: { term: `node:${node}` }, summarize: residentOf };
-  return [...(await readView(cluster, view)).values()];
+  return readList(cluster, view);
 }
 
 async function dropTimers(cluster: ControllerClient, name: string): Promise<void> {

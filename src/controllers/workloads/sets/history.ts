@@ -39,9 +39,8 @@ export async function findSet(
   sets: Resource,
   item: string,
 ): Promise<KubeObject | undefined> {
-  const [namespace = '', name = ''] = item.split('/');
   const served = [sets, revisions].every(({ resource }) => isServed(cluster.connection.config, 'apps/v1', resource));
-  const set = served ? await cluster.get(sets, namespace, name) : undefined;
+  const set = served ? await cluster.getItem(sets, item) : undefined;
   if (set === undefined) await cluster.notes.set(noteKey(sets.kind, item), undefined);
   return set;
 }

@@ -19,8 +19,7 @@ export const wakeDiskOfVolume = async (cluster: ControllerClient, name: string):
   cluster.enqueue(diskWork(await cluster.get(volumes, '', name)));
 
 export async function wakeDiskOfClaim(cluster: ControllerClient, item: string): Promise<void> {
-  const [namespace = '', name = ''] = item.split('/');
-  const claim = await cluster.get(claims, namespace, name);
+  const claim = await cluster.getItem(claims, item);
   if (claim !== undefined) await wakeDiskOfVolume(cluster, volumeNameOf(claim));
   else
     for (const volume of await allVolumes(cluster))

@@ -6,7 +6,7 @@ import { mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
-import { readView } from '../../runtime/views.ts';
+import { readList } from '../../runtime/views.ts';
 import { claims, volumes } from './store.ts';
 
 const MATCHED: readonly string[] = [
@@ -37,7 +37,7 @@ async function read(
   keeps: (object: KubeObject) => boolean,
 ): Promise<KubeObject[]> {
   const summarize = (object: KubeObject): KubeObject | undefined => (keeps(object) ? slim(object) : undefined);
-  return [...(await readView(cluster, { name: 'binder', resource, filter: {}, summarize })).values()];
+  return readList(cluster, { name: 'binder', resource, filter: {}, summarize });
 }
 
 export const allVolumes = (cluster: ControllerClient): Promise<KubeObject[]> => read(cluster, volumes, () => true);

@@ -126,8 +126,7 @@ async function bindAny(cluster: ControllerClient, claim: KubeObject): Promise<vo
 }
 
 export async function syncClaim(cluster: ControllerClient, item: string): Promise<Outcome> {
-  const [namespace = '', name = ''] = item.split('/');
-  const claim = await cluster.get(claims, namespace, name);
+  const claim = await cluster.getItem(claims, item);
   if (claim === undefined) return 'done';
   const unbound = volumeNameOf(claim) === '' ? bindAny : bindNamed;
   const describe = (cause: string): EventText => ({ component, reason: 'FailedBinding', message: cause });

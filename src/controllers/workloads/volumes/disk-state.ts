@@ -10,7 +10,7 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { usersOf } from '../../claim-users.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
-import { readView } from '../../runtime/views.ts';
+import { readList } from '../../runtime/views.ts';
 import { claims, csiDrivers, volumes } from './store.ts';
 
 export const nodes: Resource = core('nodes');
@@ -87,11 +87,11 @@ function summarizeNode(node: KubeObject): { name: string; disks: string[] } | un
   return disks.length > 0 ? { name: nameOf(node), disks } : undefined;
 }
 
-const readAll = async <T>(
+const readAll = <T>(
   cluster: ControllerClient,
   resource: Resource,
   summarize: (object: KubeObject) => T | undefined,
-): Promise<T[]> => [...(await readView(cluster, { name: 'disks', resource, filter: {}, summarize })).values()];
+): Promise<T[]> => readList(cluster, { name: 'disks', resource, filter: {}, summarize });
 
 async function addPods(cluster: ControllerClient, volume: Volume, siteOf: (node: string) => Site): Promise<void> {
   const { namespace, name, uid } = volume.claim;

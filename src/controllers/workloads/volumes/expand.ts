@@ -21,8 +21,7 @@ async function growing(
   cluster: ControllerClient,
   item: string,
 ): Promise<{ claim: KubeObject; volume: KubeObject } | undefined> {
-  const [namespace = '', name = ''] = item.split('/');
-  const claim = await cluster.get(claims, namespace, name);
+  const claim = await cluster.getItem(claims, item);
   if (claim === undefined || !awaitsExpansion(claim)) return undefined;
   const volume = await cluster.get(volumes, '', volumeNameOf(claim));
   return volume !== undefined && claimUidOf(volume) === claim.metadata.uid ? { claim, volume } : undefined;

@@ -122,8 +122,7 @@ export const wakeUnprovisioned = (cluster: ControllerClient): Promise<void> =>
   cluster.enqueueFor(claims, {}, (claim) => (awaitsProvisioner(claim) ? [provisionWork(claim)] : []));
 
 export async function provisionVolume(cluster: ControllerClient, item: string): Promise<Outcome> {
-  const [namespace = '', name = ''] = item.split('/');
-  const claim = await cluster.get(claims, namespace, name);
+  const claim = await cluster.getItem(claims, item);
   if (cluster.connection.config.simulatedNodes === 0 || claim === undefined || !awaitsProvisioner(claim)) return 'done';
   const storageClass = await cluster.get(storageClasses, '', storageClassOf(claim) ?? '');
   if (storageClass === undefined || (delaysBinding(storageClass) && !annotation(claim, SELECTED_NODE))) return 'done';

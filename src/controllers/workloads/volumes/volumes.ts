@@ -20,8 +20,6 @@ import { allVolumes, waitingClaims } from './candidates.ts';
 import { canHave, differInMode } from './matching.ts';
 import { component, deleteVolume, save, setPhase, volumes } from './store.ts';
 
-const ENQUEUE_BATCH = 500;
-
 /** A claim can have a new volume even if its status cannot be written. */
 async function offer(cluster: ControllerClient, unused: KubeObject): Promise<void> {
   const volume = { ...unused, status: { phase: 'Available' } };
@@ -33,7 +31,7 @@ async function offer(cluster: ControllerClient, unused: KubeObject): Promise<voi
     const work = (await cluster.meter.run(filterSliced(await waitingClaims(cluster), waits))).map((claim) =>
       binderWork('claim', inNamespace(claim)),
     );
-    for (let i = 0; i < work.length; i += ENQUEUE_BATCH) await cluster.enqueue(work.slice(i, i + ENQUEUE_BATCH));
+    await cluster.enqueue(work);
   }
 }
 
