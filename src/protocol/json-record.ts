@@ -9,6 +9,14 @@ export const putJson = (key: string, value: object): Extract<Operation, { type: 
   meta: PLAIN_META,
 });
 
+/** For a record that matters only by its existence or its revision. */
+export const touch = (key: string): Extract<Operation, { type: 'put' }> => ({
+  type: 'put',
+  key,
+  value: new Uint8Array(),
+  meta: PLAIN_META,
+});
+
 export const parseJson = <T>(record: Pick<StoredRecord, 'value'> | undefined): T | undefined =>
   record && parseJsonBytes<T>(record.value);
 

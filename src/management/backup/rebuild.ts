@@ -19,7 +19,8 @@ import { isSamePlacement } from '../../keyspace/admin/move.ts';
 import { conflict, StatusError } from '../../machinery/status/status.ts';
 import { enqueue } from '../../protocol/controller-work.ts';
 import { beginEpoch } from '../../protocol/epoch.ts';
-import { type Operation, PLAIN_META, StorageLostError } from '../../protocol/keyspace.ts';
+import { touch } from '../../protocol/json-record.ts';
+import { type Operation, StorageLostError } from '../../protocol/keyspace.ts';
 import { SupersededError } from '../../protocol/operation-record.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import { SUSPENDED_KEY } from '../../protocol/suspension.ts';
@@ -163,9 +164,7 @@ async function release(deployment: Deployment, progress: Progress, lines: number
   // Adds nothing unless a plain snapshot came without the marker.
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now());
   const suspended = cluster === undefined ? value.suspended : cluster.spec.suspended === true;
-  const marker: Operation = suspended
-    ? { type: 'put', key: SUSPENDED_KEY, value: new Uint8Array(), meta: PLAIN_META }
-    : { type: 'delete', key: SUSPENDED_KEY };
+  const marker: Operation = suspended ? touch(SUSPENDED_KEY) : { type: 'delete', key: SUSPENDED_KEY };
   const released = ({ state: _state, interrupted: _interrupted, ...stored }: StoredSettings): StoredSettings =>
     suspended ? { ...stored, state: 'suspended' } : stored;
   await tenant.updateSettings(released, [marker, beginEpoch(Date.now())]);

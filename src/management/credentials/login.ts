@@ -9,18 +9,15 @@ import type { UserInfo } from '../../machinery/api/identity.ts';
 import { forbidden } from '../../machinery/status/status.ts';
 import type { Subresource } from '../operations.ts';
 import { identityBytes, issuerName } from './allowance.ts';
+import { secondsUpTo } from './sign-in.ts';
 import { addCredential, validity } from './store.ts';
 import { identityName } from './subresources.ts';
 
 /** The groups come from a provider, which cannot be asked for fewer. This fits 200 names of 160 bytes. */
 const MAX_IDENTITY_BYTES = 32 << 10;
 
-const lifetime = 'must be a whole number of seconds, from 1 second to 1 hour';
 const requestSchema = v.strictObject({
-  expirationSeconds: v.optional(
-    v.pipe(v.number(), v.integer(lifetime), v.minValue(1, lifetime), v.maxValue(MAX_LOGIN_SECONDS, lifetime)),
-    MAX_LOGIN_SECONDS,
-  ),
+  expirationSeconds: v.optional(secondsUpTo(MAX_LOGIN_SECONDS, '1 hour'), MAX_LOGIN_SECONDS),
 });
 
 /** A service account or node of `system` is not the one of that name in another cluster. */

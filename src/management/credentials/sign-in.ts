@@ -8,13 +8,13 @@ import { unauthorized } from '../../machinery/status/status.ts';
 import { issuerName } from './allowance.ts';
 import { addCredential, deletion, newCredential, type PolicyStore, updatePolicy, validity } from './store.ts';
 
-const lifetime = 'must be a whole number of seconds, from 1 second to 24 hours';
-const seconds = v.pipe(
-  v.number(),
-  v.integer(lifetime),
-  v.minValue(1, lifetime),
-  v.maxValue(MAX_SIGN_IN_SECONDS, lifetime),
-);
+/** `inWords` is how the refusal calls `max`. */
+export function secondsUpTo(max: number, inWords: string): v.GenericSchema<number> {
+  const message = `must be a whole number of seconds, from 1 second to ${inWords}`;
+  return v.pipe(v.number(), v.integer(message), v.minValue(1, message), v.maxValue(max, message));
+}
+
+const seconds = secondsUpTo(MAX_SIGN_IN_SECONDS, '24 hours');
 
 export const linkEntries = {
   expirationSeconds: v.optional(seconds, 8 * 3600),

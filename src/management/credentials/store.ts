@@ -17,8 +17,8 @@ import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { unauthorized } from '../../machinery/status/status.ts';
-import { type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
-import { jsonBytes } from '../../util/json-bytes.ts';
+import { putJson } from '../../protocol/json-record.ts';
+import type { Operation } from '../../protocol/keyspace.ts';
 import { displacedBy, hasRoom } from './allowance.ts';
 
 const ATTEMPTS = 60;
@@ -73,8 +73,7 @@ export async function newCredential(
 ): Promise<{ id: string; token: string; operation: Operation }> {
   const { id, token } = await generateToken(config);
   const stored: StoredCredential = { id, ...info, hash: await tokenHash(originalUidOf(config), token) };
-  const value = jsonBytes(stored);
-  return { id, token, operation: { type: 'put', key: credentialKey(id), value, meta: PLAIN_META } };
+  return { id, token, operation: putJson(credentialKey(id), stored) };
 }
 
 /** Stores a credential within the cluster's allowance. Throws 401 if one that it derives from is gone. */

@@ -8,7 +8,7 @@ import type { CredentialRequest, KubeconfigResponse } from '../../apiserver/tena
 import { badRequest } from '../../machinery/status/status.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
 import { issuerName } from './allowance.ts';
-import { createLink, linkEntries } from './sign-in.ts';
+import { createLink, linkEntries, secondsUpTo } from './sign-in.ts';
 import { issueCredential, listCredentials, revokeCredentials, type Selector, validity } from './store.ts';
 
 const DAY_SECONDS = 24 * 3600;
@@ -24,14 +24,7 @@ export const identityName: v.GenericSchema<string> = v.pipe(
   v.check((text) => text === text.trim(), 'must not begin or end with a space'),
 );
 
-const lifetime = `must be a whole number of seconds, from 1 second to ${MAX_DAYS} days`;
-
-export const lifetimeSchema = v.pipe(
-  v.number(),
-  v.integer(lifetime),
-  v.minValue(1, lifetime),
-  v.maxValue(MAX_DAYS * DAY_SECONDS, lifetime),
-);
+export const lifetimeSchema = secondsUpTo(MAX_DAYS * DAY_SECONDS, `${MAX_DAYS} days`);
 
 const identityEntries = {
   user: v.optional(identityName),

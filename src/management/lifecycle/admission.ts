@@ -30,6 +30,7 @@ import { inheritanceOf, privilegedClone } from './clone-limits.ts';
 import { recordCloneRequest, validateCloneChange } from './clone-permission.ts';
 import { admitClone } from './clone-source.ts';
 import { DEFINITION_NAME } from './definition.ts';
+import { protectionOf } from './definition-protection.ts';
 import { deletionProtectionErrors, keepDeletionProtection, requireUnprotected } from './deletion-protection.ts';
 import { overruleFinalizers } from './finalizers.ts';
 import { isChanged, setMarks } from './marks.ts';
@@ -160,17 +161,8 @@ async function specChange(
 }
 
 /** Deleting the definition would delete every cluster, and changing or shadowing it would stop the controller. */
-export const definitionProtection: Plugin = {
-  name: 'ClusterDefinitionProtection',
-  resources: [
-    'apiextensions.k8s.io/customresourcedefinitions',
-    'apiextensions.k8s.io/customresourcedefinitions/status',
-    'apiregistration.k8s.io/apiservices',
-  ],
-  operations: ['CREATE', 'UPDATE', 'DELETE'],
-  validate(attributes) {
-    const { name = '' } = (attributes.object ?? attributes.old)!.metadata;
-    if ((name === DEFINITION_NAME || name === `v1.${TENANCY_GROUP}`) && !isServer(attributes.ctx.user))
-      throw refusal({ ...attributes, name }, 'the Cluster resource is managed by the server');
-  },
-};
+export const definitionProtection: Plugin = protectionOf(
+  'Cluster',
+  [DEFINITION_NAME, `v1.${TENANCY_GROUP}`],
+  ['apiregistration.k8s.io/apiservices'],
+);

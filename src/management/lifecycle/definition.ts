@@ -8,14 +8,16 @@ export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
 export const DEFINITION_VERSION = 9;
 
+type Field = (description: string, more?: JsonObject) => JsonObject;
+
 const field =
-  (type: string) =>
-  (description: string, more: JsonObject = {}): JsonObject => ({ type, description, ...more });
-const string = field('string');
+  (type: string): Field =>
+  (description, more) => ({ type, description, ...more });
+export const string: Field = field('string');
 const integer = field('integer');
-const array = field('array');
+export const array: Field = field('array');
 const time = (description: string): JsonObject => string(description, { format: 'date-time' });
-const object = (description: string, properties: JsonObject, more: JsonObject = {}): JsonObject =>
+export const object = (description: string, properties: JsonObject, more: JsonObject = {}): JsonObject =>
   field('object')(description, { properties, ...more });
 
 const placement = {
@@ -194,23 +196,25 @@ const openAPIV3Schema = object('A Kubernetes control plane on this deployment. D
   status,
 });
 
-export const clusterDefinition: JsonObject = {
-  apiVersion: 'apiextensions.k8s.io/v1',
-  kind: 'CustomResourceDefinition',
-  metadata: { name: DEFINITION_NAME },
-  spec: {
-    group: TENANCY_GROUP,
-    scope: 'Cluster',
-    names: { plural: 'clusters', singular: 'cluster', kind: 'Cluster', listKind: 'ClusterList' },
-    versions: [
-      {
-        name: 'v1',
-        served: true,
-        storage: true,
-        subresources: { status: {} },
-        additionalPrinterColumns,
-        schema: { openAPIV3Schema },
-      },
-    ],
-  },
-};
+/** A cluster-scoped resource of the tenancy group, with the one version `v1`. */
+export function definitionOf(kind: string, version: JsonObject): JsonObject {
+  const singular = kind.toLowerCase();
+  const plural = `${singular}s`;
+  return {
+    apiVersion: 'apiextensions.k8s.io/v1',
+    kind: 'CustomResourceDefinition',
+    metadata: { name: `${plural}.${TENANCY_GROUP}` },
+    spec: {
+      group: TENANCY_GROUP,
+      scope: 'Cluster',
+      names: { plural, singular, kind, listKind: `${kind}List` },
+      versions: [{ name: 'v1', served: true, storage: true, ...version }],
+    },
+  };
+}
+
+export const clusterDefinition: JsonObject = definitionOf('Cluster', {
+  subresources: { status: {} },
+  additionalPrinterColumns,
+  schema: { openAPIV3Schema },
+});

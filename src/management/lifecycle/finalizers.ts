@@ -10,9 +10,7 @@ import {
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { finalizerWait } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
-import { readJson } from '../../protocol/json-record.ts';
-import { PLAIN_META } from '../../protocol/keyspace.ts';
-import { jsonBytes } from '../../util/json-bytes.ts';
+import { putJson, readJson } from '../../protocol/json-record.ts';
 import type { RunResult } from '../operations.ts';
 import { expiryOf } from './expiry.ts';
 import { callSystem, OPERATOR, readCluster, retryOnConflict } from './objects.ts';
@@ -64,13 +62,8 @@ export async function overruleFinalizers({ ctx, old, dryRun }: Attributes): Prom
   const { name, uid } = cluster.metadata;
   const finalizers = ownerFinalizers(cluster);
   if (dryRun || finalizers.length === 0 || !(await mayEscalate(ctx, name))) return;
-  const value = jsonBytes({ uid, finalizers } satisfies Overruled);
-  await ctx.keyspace.propose({
-    conditions: [],
-    operations: [
-      { type: 'put', key: overruledKey(name), value, meta: PLAIN_META, work: [{ loop: 'cluster', item: name }] },
-    ],
-  });
+  const put = putJson(overruledKey(name), { uid, finalizers } satisfies Overruled);
+  await ctx.keyspace.propose({ conditions: [], operations: [{ ...put, work: [{ loop: 'cluster', item: name }] }] });
 }
 
 export async function isOverruled({ system }: Deployment, { metadata }: ClusterObject): Promise<boolean> {

@@ -5,7 +5,8 @@ import { conditionOf, isSettled } from '../../apiserver/tenants/conditions.ts';
 import type { StoredSettings } from '../../apiserver/tenants/settings.ts';
 import { shardsOf } from '../../apiserver/tenants/settings-source.ts';
 import { prefixesOf } from '../../keyspace/shared/shards.ts';
-import { type Operation, PLAIN_META, REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
+import { touch } from '../../protocol/json-record.ts';
+import { type Operation, REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
 import { SUSPENDED_KEY } from '../../protocol/suspension.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { type ShardOwner, unlessGivenUp, withoutAbandoned } from '../shards/availability.ts';
@@ -46,9 +47,7 @@ export const awaitsSuspension = (cluster: ClusterObject): boolean =>
 export async function storeSuspension(owner: ShardOwner, wanted: boolean): Promise<boolean> {
   const stored = await owner.tenant.settings();
   if ((stored?.state === 'suspended') === wanted) return false;
-  const marker: Operation = wanted
-    ? { type: 'put', key: SUSPENDED_KEY, value: new Uint8Array(), meta: PLAIN_META }
-    : { type: 'delete', key: SUSPENDED_KEY };
+  const marker: Operation = wanted ? touch(SUSPENDED_KEY) : { type: 'delete', key: SUSPENDED_KEY };
   const generation = owner.cluster?.metadata.generation;
   const tenant = await withoutAbandoned(owner, shardsOf(owner.tenant.source, stored));
   await tenant.updateSettings(

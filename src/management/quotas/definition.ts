@@ -1,6 +1,5 @@
 /** The CustomResourceDefinition of `OwnerQuota`, and the rules that its schema cannot express. */
 
-import { refusal } from '../../apiserver/admission/chain.ts';
 import type { Plugin } from '../../apiserver/context/context.ts';
 import { OWNER_LABEL, TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
 import { restrictionErrors } from '../../apiserver/tenants/limits.ts';
@@ -13,21 +12,18 @@ import {
 } from '../../apiserver/tenants/owner-quota.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { causes, invalid, type StatusCause } from '../../machinery/status/status.ts';
-import { limitProperties } from '../lifecycle/definition.ts';
-import { isServer, ownerId } from '../lifecycle/owners.ts';
+import { touch } from '../../protocol/json-record.ts';
+import { array, definitionOf, limitProperties, object, string } from '../lifecycle/definition.ts';
+import { protectionOf } from '../lifecycle/definition-protection.ts';
+import { ownerId } from '../lifecycle/owners.ts';
 import { limitOf } from './amounts.ts';
 import { isNamePattern } from './names.ts';
-import { QUOTAS_KEY, touch } from './records.ts';
+import { QUOTAS_KEY } from './records.ts';
 
 const NAME = `ownerquotas.${TENANCY_GROUP}`;
 
 const count = (description: string): JsonObject => ({ type: 'integer', description, format: 'int32', minimum: 0 });
-const text = (description: string, maxLength: number): JsonObject => ({
-  type: 'string',
-  description,
-  minLength: 1,
-  maxLength,
-});
+const text = (description: string, maxLength: number): JsonObject => string(description, { minLength: 1, maxLength });
 
 const spec: JsonObject = {
   type: 'object',
@@ -42,64 +38,38 @@ const spec: JsonObject = {
     creationsPerDay: count(
       `Clusters that the owner may create in any 24 hours. Default: ${DEFAULT_CREATIONS_PER_DAY}.`,
     ),
-    limits: {
-      type: 'object',
-      description:
-        'Lowers the default and the maximum of spec.limits in the clusters that the owner creates. Needs spec.owner.',
-      properties: limitProperties,
-    },
-    retainedFrom: {
-      type: 'array',
-      description:
-        "Set by the server on a quota that keeps the operator's suspension or limits of deleted clusters in force.",
-      maxItems: MAX_RETAINED_NAMES,
-      items: text('The name of such a cluster.', 63),
-    },
-    names: {
-      type: 'array',
-      description: "Patterns, one of which a cluster's name must match when it is created or transferred.",
+    limits: object(
+      'Lowers the default and the maximum of spec.limits in the clusters that the owner creates. Needs spec.owner.',
+      limitProperties,
+    ),
+    retainedFrom: array(
+      "Set by the server on a quota that keeps the operator's suspension or limits of deleted clusters in force.",
+      { maxItems: MAX_RETAINED_NAMES, items: text('The name of such a cluster.', 63) },
+    ),
+    names: array("Patterns, one of which a cluster's name must match when it is created or transferred.", {
       maxItems: 64,
       items: text(
         '* is any text, {word} is text without a hyphen, {uid} is the uid of the owner, and {owner-id} is a digest of their name.',
         128,
       ),
-    },
+    }),
   },
 };
 
-export const quotaDefinition: JsonObject = {
-  apiVersion: 'apiextensions.k8s.io/v1',
-  kind: 'CustomResourceDefinition',
-  metadata: { name: NAME },
-  spec: {
-    group: TENANCY_GROUP,
-    scope: 'Cluster',
-    names: { plural: 'ownerquotas', singular: 'ownerquota', kind: 'OwnerQuota', listKind: 'OwnerQuotaList' },
-    versions: [
-      {
-        name: 'v1',
-        served: true,
-        storage: true,
-        additionalPrinterColumns: [
-          { name: 'Owner', type: 'string', jsonPath: '.spec.owner' },
-          { name: 'Clusters', type: 'integer', jsonPath: '.spec.clusters' },
-          { name: 'Replicas', type: 'integer', jsonPath: '.spec.replicas' },
-          { name: 'Storage', type: 'string', jsonPath: '.spec.storage' },
-          { name: 'Max TTL', type: 'string', jsonPath: '.spec.maxTTL' },
-          { name: 'Names', type: 'string', jsonPath: '.spec.names' },
-          { name: 'Retained From', type: 'string', jsonPath: '.spec.retainedFrom' },
-        ],
-        schema: {
-          openAPIV3Schema: {
-            type: 'object',
-            description: 'Limits the clusters of an owner. Lowering a limit deletes nothing.',
-            properties: { spec },
-          },
-        },
-      },
-    ],
+export const quotaDefinition: JsonObject = definitionOf('OwnerQuota', {
+  additionalPrinterColumns: [
+    { name: 'Owner', type: 'string', jsonPath: '.spec.owner' },
+    { name: 'Clusters', type: 'integer', jsonPath: '.spec.clusters' },
+    { name: 'Replicas', type: 'integer', jsonPath: '.spec.replicas' },
+    { name: 'Storage', type: 'string', jsonPath: '.spec.storage' },
+    { name: 'Max TTL', type: 'string', jsonPath: '.spec.maxTTL' },
+    { name: 'Names', type: 'string', jsonPath: '.spec.names' },
+    { name: 'Retained From', type: 'string', jsonPath: '.spec.retainedFrom' },
+  ],
+  schema: {
+    openAPIV3Schema: object('Limits the clusters of an owner. Lowering a limit deletes nothing.', { spec }),
   },
-};
+});
 
 function quotaErrors({ metadata, spec }: OwnerQuota): StatusCause[] {
   const errors: StatusCause[] = restrictionErrors({ limits: spec.limits });
@@ -143,16 +113,4 @@ export const quotaAdmission: Plugin = {
 };
 
 /** Deleting the definition would delete every quota. */
-export const quotaDefinitionProtection: Plugin = {
-  name: 'OwnerQuotaDefinitionProtection',
-  resources: [
-    'apiextensions.k8s.io/customresourcedefinitions',
-    'apiextensions.k8s.io/customresourcedefinitions/status',
-  ],
-  operations: ['CREATE', 'UPDATE', 'DELETE'],
-  validate(attributes) {
-    const { name } = (attributes.object ?? attributes.old)!.metadata;
-    if (name === NAME && !isServer(attributes.ctx.user))
-      throw refusal({ ...attributes, name }, 'the OwnerQuota resource is managed by the server');
-  },
-};
+export const quotaDefinitionProtection: Plugin = protectionOf('OwnerQuota', [NAME]);

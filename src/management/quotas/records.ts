@@ -2,18 +2,11 @@
 
 import { OWNER_LABEL } from '../../apiserver/tenants/cluster-resource.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { type Keyspace, type Operation, PLAIN_META } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/keyspace.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 
 /** Written with every quota. Absent if there has never been one. */
 export const QUOTAS_KEY = '/gunwale/quotas/changed';
-
-export const touch = (key: string): Extract<Operation, { type: 'put' }> => ({
-  type: 'put',
-  key,
-  value: new Uint8Array(),
-  meta: PLAIN_META,
-});
 
 export async function* ownedBy<T>(keyspace: Keyspace, prefix: string, ownerIds: string[]): AsyncGenerator<T> {
   const labels = [{ op: 'in' as const, key: OWNER_LABEL, values: ownerIds }];

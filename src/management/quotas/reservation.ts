@@ -7,13 +7,12 @@
  */
 
 import { atRevision } from '../../protocol/at-revision.ts';
-import { putJson } from '../../protocol/json-record.ts';
+import { putJson, touch } from '../../protocol/json-record.ts';
 import { type Batch, type Keyspace, PLAIN_META, type Revision, type StoredRecord } from '../../protocol/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 import { deletesOf } from '../snapshots/writer.ts';
 import type { Amounts } from './amounts.ts';
-import { touch } from './records.ts';
 
 /** Removes the reservations of cancelled requests. */
 const TTL_SECONDS = 120;

@@ -6,7 +6,7 @@ import {
   OWNER_LABEL,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
-import { PLAIN_META } from '../../protocol/keyspace.ts';
+import { touch } from '../../protocol/json-record.ts';
 import { SnapshotBucket } from './bucket.ts';
 
 /** In `system`, followed by `OWNER/NAME/UID`. */
@@ -20,10 +20,7 @@ export async function retireSnapshots(deployment: Deployment, cluster: ClusterOb
   if ((await new SnapshotBucket({ deployment, cluster }).list()).length === 0) return;
   const keyspace = deployment.system.keyspace();
   const prefix = `${PREFIX}${labels?.[OWNER_LABEL]}/`;
-  await keyspace.propose({
-    conditions: [],
-    operations: [{ type: 'put', key: `${prefix}${name}/${uid}`, value: new Uint8Array(), meta: PLAIN_META }],
-  });
+  await keyspace.propose({ conditions: [], operations: [touch(`${prefix}${name}/${uid}`)] });
   const { records } = await keyspace.list({ prefix, limit: 0, consistency: { type: 'linearizable' } });
   for (const { key } of records.toSorted((a, b) => a.createRevision - b.createRevision).slice(0, -KEPT_CLUSTERS)) {
     const [name = '', uid = ''] = key.slice(prefix.length).split('/');
