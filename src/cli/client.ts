@@ -93,6 +93,13 @@ export function hasStatus(error: unknown, ...statuses: number[]): boolean {
   return error.status !== undefined && statuses.includes(error.status);
 }
 
+/** For `catch`: gives undefined for these statuses, and throws any other error. */
+export const ignoreStatus =
+  (...statuses: number[]) =>
+  (error: unknown): undefined => {
+    if (!hasStatus(error, ...statuses)) throw error;
+  };
+
 export function hasCause(error: unknown, ...causes: ServerCause[]): boolean {
   return error instanceof ApiError && causes.some((cause) => statusHasCause(error.body, cause));
 }

@@ -1,7 +1,7 @@
 /** `gunwale replicas recover`: rebuilds a Raft group that has lost its quorum. */
 
 import type { RecoveryPlan, RecoveryProgress, ReplicaState } from '../keyspace/admin/recovery.ts';
-import { UsageError } from '../local/usage.ts';
+import { say, UsageError } from '../local/usage.ts';
 import { RECOVERY_GUIDE } from '../protocol/keyspace.ts';
 import type { Client } from './client.ts';
 import { type ConfirmFlags, confirmByName } from './confirm.ts';
@@ -15,8 +15,6 @@ const STATES: Record<ReplicaState['state'], string> = {
   removed: 'was removed',
   unreachable: 'is unreachable or damaged',
 };
-
-const note = (line: string): void => void process.stderr.write(`${line}\n`);
 
 function describe({ id, state, standing }: ReplicaState): string {
   return `Replica ${id} ${STATES[state]}${standing ? `, up to log entry ${standing.lastIndex}` : ''}.`;
@@ -39,22 +37,22 @@ export async function recover(
 ): Promise<RecoveryProgress['members'] | undefined> {
   const path = `/gunwale/shards/${encodeURIComponent(shard)}/recovery`;
   const plan = await operator.json<RecoveryPlan>('GET', path);
-  for (const replica of plan.replicas) note(describe(replica));
+  for (const replica of plan.replicas) say(describe(replica));
   if (plan.action === 'restore')
     throw new UsageError(`No replica of cluster ${name} has data: restore a snapshot or a backup (${RECOVERY_GUIDE}).`);
   if (plan.action === 'none')
     throw new UsageError(`Cluster ${name} has a quorum. To repair one replica, run "gunwale replicas replace ID".`);
-  if (plan.action === 'resume') note('An earlier recovery continues.');
+  if (plan.action === 'resume') say('An earlier recovery continues.');
   else {
-    note(warning(name, plan));
+    say(warning(name, plan));
     if (!yes && !dryRun) await confirmByName(name);
   }
-  if (dryRun) return void note('Dry run: nothing was changed.');
+  if (dryRun) return void say('Dry run: nothing was changed.');
   let body: { survivor?: number | undefined } = plan.action === 'recover' ? { survivor: plan.survivor } : {};
   for (let last = ''; ; body = {}) {
     const { members, pending } = await operator.json<RecoveryProgress>('POST', path, body);
     if (pending === undefined) return members;
-    if (pending !== last) note(`The cluster serves again; ${pending}.`);
+    if (pending !== last) say(`The cluster serves again; ${pending}.`);
     last = pending;
   }
 }

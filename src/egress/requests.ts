@@ -1,6 +1,7 @@
 /** Requests of the egress service to a peer. */
 import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
+import type { Duplex } from 'node:stream';
 import { destinationOf } from '../apiserver/outbound/destinations.ts';
 import {
   type EgressTarget,
@@ -55,6 +56,23 @@ export function openPeer(request: PeerRequest, target: EgressTarget, agents: Egr
     agent: secure ? agents.secure(target, target.serverName ?? named.host) : agents.plain(target),
   });
 }
+
+/** The peer's response, and its connection if it was upgraded. */
+export interface Reply {
+  answer: IncomingMessage;
+  peer?: Duplex;
+}
+
+/** Sends a request for an upgrade. */
+export const replyTo = (out: ClientRequest): Promise<Reply> =>
+  new Promise((resolve, reject) => {
+    out.on('upgrade', (answer, peer, first) => {
+      peer.on('error', () => peer.destroy()).unshift(first);
+      resolve({ answer, peer });
+    });
+    out.on('response', (answer) => resolve({ answer }));
+    out.on('error', reject).end();
+  });
 
 /** Whether a request failed because the peer had closed the idle connection that it was sent on. */
 export const isStale = (request: ClientRequest, error: NodeJS.ErrnoException): boolean =>

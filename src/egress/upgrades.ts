@@ -14,7 +14,7 @@ import type { EgressAgents } from './agents.ts';
 import { failureOf } from './failures.ts';
 import { pipeTo } from './pipe-to.ts';
 import { failureHeaders, headFor } from './replies.ts';
-import { headersOf, isStale, openPeer, type PeerRequest } from './requests.ts';
+import { headersOf, isStale, openPeer, type PeerRequest, type Reply, replyTo } from './requests.ts';
 import { logMessages, tunnelledBytes, wrappedBytes } from './streams/byte-streams.ts';
 import { answeringPings } from './streams/pings.ts';
 import { splice, unchanged } from './streams/relay.ts';
@@ -27,12 +27,6 @@ const SUBPROTOCOL_HEADER = 'sec-websocket-protocol';
 const CHANNELS = /channel\.k8s\.io$/;
 /** How a peer that speaks only WebSockets refuses SPDY. */
 const WRONG_UPGRADE: readonly number[] = [400, 405, 426];
-
-/** The peer's response, and its connection if it was upgraded. */
-interface Reply {
-  answer: IncomingMessage;
-  peer?: Duplex;
-}
 
 const linesOf = (headers: readonly string[]): string =>
   headers.map((part, i) => (i % 2 === 0 ? `${part}: ` : `${part}\r\n`)).join('');
@@ -204,13 +198,3 @@ function connectionOf(answer: IncomingMessage): Duplex {
   answer.on('close', () => connection.push(null));
   return connection;
 }
-
-const replyTo = (out: ClientRequest): Promise<Reply> =>
-  new Promise((resolve, reject) => {
-    out.on('upgrade', (answer, peer, first) => {
-      peer.on('error', () => peer.destroy()).unshift(first);
-      resolve({ answer, peer });
-    });
-    out.on('response', (answer) => resolve({ answer }));
-    out.on('error', reject).end();
-  });

@@ -16,6 +16,7 @@ import {
   TARGET_HEADER,
 } from '../../apiserver/outbound/egress-protocol.ts';
 import { type Egress, openEgress } from '../../egress/index.ts';
+import { type Reply, replyTo } from '../../egress/requests.ts';
 import { handshakeHeaders } from '../../egress/streams/websocket.ts';
 import { ipcPath } from '../../local/platform/files.ts';
 import { fieldsOf } from '../../local/tls-proxy/request-head.ts';
@@ -24,7 +25,7 @@ import { AGENT_PATH, APPLICATIONS_PARAMETER, type CallHead, type ResponseHead } 
 import { Applications } from './applications.ts';
 import type { NodeIdentity } from './identity.ts';
 import { credentialHeaders, HANDSHAKE_MS, type Upstream } from './upstream.ts';
-import { handshake, joinWebSockets } from './websockets.ts';
+import { joinWebSockets } from './websockets.ts';
 
 /** Most responses come sooner, which saves a billed message. */
 const ACK_AFTER_MS = 1_000;
@@ -73,12 +74,12 @@ export class Calls {
       if (head.application && this.#applicationSockets >= MAX_APPLICATION_SOCKETS)
         throw new Error('its node has too many open WebSockets');
       const headers = await this.#headersOf(head);
-      const { response, socket } = await (head.ticket === undefined
+      const { answer, peer } = await (head.ticket === undefined
         ? this.#request(stream, head, headers)
         : this.#upgrade(stream, headers));
-      stream.sendHead(headOf(response));
-      if (socket === undefined) void stream.sendBody(response);
-      else void this.#dialBack(stream, head, socket);
+      stream.sendHead(headOf(answer));
+      if (peer === undefined) void stream.sendBody(answer);
+      else void this.#dialBack(stream, head, peer);
     } catch (error) {
       const reason = encodeURIComponent((error as Error).message.toWellFormed());
       stream.sendHead({ status: 502, headers: [[FAILURE_HEADER, reason]] } satisfies ResponseHead);
@@ -110,7 +111,7 @@ export class Calls {
     return { ...kept, [TARGET_HEADER]: encodeTarget(target), [KEY_HEADER]: this.#key };
   }
 
-  async #request(stream: Stream, { method, hasBody }: CallHead, headers: HeaderMap): ReturnType<typeof handshake> {
+  async #request(stream: Stream, { method, hasBody }: CallHead, headers: HeaderMap): Promise<Reply> {
     const framing = hasBody && !('content-length' in headers) && { 'transfer-encoding': 'chunked' };
     const options = { socketPath: this.#socketPath, agent: this.#agent, signal: stream.signal };
     const outgoing = request({ ...options, method, headers: { ...headers, ...framing } });
@@ -119,18 +120,18 @@ export class Calls {
     Readable.from(stream.body, { highWaterMark: 1 })
       .on('error', (error) => outgoing.destroy(error))
       .pipe(outgoing);
-    const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
-    return { response };
+    const [answer] = (await once(outgoing, 'response')) as [IncomingMessage];
+    return { answer };
   }
 
-  async #upgrade(stream: Stream, headers: HeaderMap): ReturnType<typeof handshake> {
+  async #upgrade(stream: Stream, headers: HeaderMap): Promise<Reply> {
     const options = { socketPath: this.#socketPath, agent: false, headers: { ...headers, ...handshakeHeaders() } };
     const outgoing = request(options);
     const abort = (): void => void outgoing.destroy(stream.signal.reason);
     stream.signal.addEventListener('abort', abort);
     // The call's stream ends when the WebSocket begins.
     outgoing.on('upgrade', () => stream.signal.removeEventListener('abort', abort));
-    return handshake(outgoing);
+    return replyTo(outgoing);
   }
 
   /** A WebSocket gets a connection of its own, because only then can the server apply backpressure to it. */
@@ -145,8 +146,8 @@ export class Calls {
     const outgoing = this.#upstream.request('GET', path, headers);
     const timer = setTimeout(() => outgoing.destroy(new Error('no response')), HANDSHAKE_MS);
     try {
-      const { response, socket } = await handshake(outgoing);
-      if (socket === undefined) throw new Error(`status ${response.resume().statusCode}`);
+      const { answer, peer: socket } = await replyTo(outgoing);
+      if (socket === undefined) throw new Error(`status ${answer.resume().statusCode}`);
       joinWebSockets(socket, peer);
     } catch (error) {
       peer.destroy();

@@ -1,5 +1,4 @@
-/** Opens WebSockets as byte streams, and joins two of them. The agent is the client of both. */
-import type { ClientRequest, IncomingMessage } from 'node:http';
+/** Joins two WebSockets as byte streams. The agent is the client of both. */
 import type { Duplex } from 'node:stream';
 import { frameReader } from '../../egress/streams/frames.ts';
 import { type Outlet, type Sink, splice } from '../../egress/streams/relay.ts';
@@ -12,18 +11,6 @@ const CONTROL = 0x08;
 /** Masking guards plain-text proxies against browsers' scripts; here it would only cost a pass over every byte. */
 const NULL_MASK = Buffer.alloc(4);
 const PING = Buffer.of(0x89, MASKED, ...NULL_MASK);
-
-/** Sends the request. `socket` is absent if the upgrade was refused. */
-export function handshake(request: ClientRequest): Promise<{ response: IncomingMessage; socket?: Duplex }> {
-  return new Promise((resolve, reject) => {
-    request.on('error', reject).on('response', (response) => resolve({ response }));
-    request.on('upgrade', (response, socket, early) => {
-      socket.on('error', () => socket.destroy()).unshift(early);
-      resolve({ response, socket });
-    });
-    request.end();
-  });
-}
 
 /** Sends a server's frames on as a client's. */
 function asClient(output: Outlet): Sink & { pingIfQuiet(): void } {

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import { CONSOLE_PATH } from '../../apiserver/tenants/sign-in.ts';
-import { hasStatus } from '../client.ts';
+import { ignoreStatus } from '../client.ts';
 import { clusterUrl } from '../target.ts';
 import type { Check } from './session.ts';
 
@@ -9,10 +9,7 @@ import type { Check } from './session.ts';
 export const consolePage: Check = async ({ client, timeoutMs }) => {
   const root = client.at(clusterUrl(client.target.server, 'default')).withCredentials({});
   const options = { headers: { accept: 'text/html' }, signal: AbortSignal.timeout(timeoutMs) };
-  const response = await root.transfer('GET', CONSOLE_PATH, options).catch((error: unknown) => {
-    if (hasStatus(error, 401, 403, 404)) return undefined;
-    throw error;
-  });
+  const response = await root.transfer('GET', CONSOLE_PATH, options).catch(ignoreStatus(401, 403, 404));
   if (response === undefined) return { skipped: `${CONSOLE_PATH} is not served: deploy again to add it` };
   const script = (await text(response.body)).split('<script type="module">')[1]?.split('</script>')[0] ?? '';
   const policy = String(response.headers['content-security-policy']);

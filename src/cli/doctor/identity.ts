@@ -1,6 +1,6 @@
 /** Checks of authentication. */
 import { KeyObject, webcrypto } from 'node:crypto';
-import { type Client, hasStatus } from '../client.ts';
+import { type Client, ignoreStatus } from '../client.ts';
 import { retry } from '../retry.ts';
 import { clusterAt } from '../target.ts';
 import type { Check, Session } from './session.ts';
@@ -15,9 +15,7 @@ async function whoAmI(client: Client): Promise<string> {
   return (await client.json<{ status: { userInfo: { username: string } } }>('POST', path, {})).status.userInfo.username;
 }
 
-function undefinedIfDenied(error: unknown): undefined {
-  if (!hasStatus(error, 401, 403)) throw error;
-}
+const undefinedIfDenied = ignoreStatus(401, 403);
 
 export const authentication: Check = async ({ client, id }) => {
   const user = await whoAmI(client).catch(undefinedIfDenied);

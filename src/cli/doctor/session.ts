@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
 import { MAIN } from '../../keyspace/shared/shards.ts';
-import { type Client, hasStatus } from '../client.ts';
+import { type Client, hasStatus, ignoreStatus } from '../client.ts';
 import { getCluster, type MembersResponse, membersPath } from '../cluster-api.ts';
 import { retry } from '../retry.ts';
 import { clusterUrl } from '../target.ts';
@@ -59,10 +59,7 @@ export class Session {
   /** Describes `default`. Undefined for a local cluster, one without stored settings, or credentials other than the operator's. */
   deployment(): Promise<ClusterInfo | undefined> {
     const root = this.operator.at(clusterUrl(this.operator.target.server, 'default'));
-    return getCluster(root).catch((error: unknown) => {
-      if (hasStatus(error, 401, 403, 404, 409)) return undefined;
-      throw error;
-    });
+    return getCluster(root).catch(ignoreStatus(401, 403, 404, 409));
   }
 
   /** Repeats while `judge` throws: a group that just woke up needs a moment to measure round trips and move its leader. */

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import { agentEndpoint } from '../../apiserver/config/agents.ts';
 import { hostPort } from '../../apiserver/config/fields/network.ts';
-import { type Client, hasStatus, isLoopback } from '../client.ts';
+import { type Client, ignoreStatus, isLoopback } from '../client.ts';
 import { accessCluster } from '../cluster/access.ts';
 import { clusterName, managementCommand } from '../management.ts';
 import { clusterAt, type TargetFlags } from '../target.ts';
@@ -33,9 +33,7 @@ export function declareAddons(parent: Command): void {
 async function advertisedUrl(admin: Client): Promise<string | undefined> {
   if (clusterAt(admin.target.server) !== 'default') return undefined;
   const path = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes';
-  const slice = await admin.json<EndpointSlice>('GET', path).catch((error: unknown) => {
-    if (!hasStatus(error, 404)) throw error;
-  });
+  const slice = await admin.json<EndpointSlice>('GET', path).catch(ignoreStatus(404));
   const [address, port] = [slice?.endpoints?.[0]?.addresses[0], slice?.ports?.[0]?.port];
   if (address === undefined || port === undefined) return undefined;
   const url = `https://${hostPort(address, port)}`;

@@ -4,7 +4,7 @@ import { parseBundle } from '../../local/pki/x509.ts';
 import { UsageError } from '../../local/usage.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { shellWord } from '../../util/shell.ts';
-import { Client, hasStatus, isLoopback, RequestError } from '../client.ts';
+import { Client, hasStatus, ignoreStatus, isLoopback, RequestError } from '../client.ts';
 import { getCluster } from '../cluster-api.ts';
 import { systemClient } from '../management.ts';
 import { retry } from '../retry.ts';
@@ -39,9 +39,7 @@ export async function kubeadmJoinCommand(name: string, flags: TargetFlags, lifet
   const authority = authorities.join('');
   const visitor = await anonymousClient(address, authority);
   for (const [collection, object] of await kubeadmObjects(address, network, gitVersion)) {
-    await admin.text('POST', collection, object).catch((error: unknown) => {
-      if (!hasStatus(error, 409)) throw error;
-    });
+    await admin.text('POST', collection, object).catch(ignoreStatus(409));
   }
   await updateVersion(admin, gitVersion);
   await admin.text('PATCH', CLUSTER_INFO, { data: { kubeconfig: await publicKubeconfig(address, authority) } });

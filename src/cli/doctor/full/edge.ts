@@ -9,7 +9,7 @@ import {
   PROBED_STATUSES,
   probePage,
 } from '../../../protocol/edge.ts';
-import { BlockedError, type Client, hasStatus, RequestError, type TransferOptions } from '../../client.ts';
+import { BlockedError, type Client, ignoreStatus, RequestError, type TransferOptions } from '../../client.ts';
 import { clusterUrl } from '../../target.ts';
 import type { Outcome } from '../result.ts';
 import { CONFIG_MAPS, type FullCheck, type TemporaryCluster } from './temporary-cluster.ts';
@@ -46,9 +46,7 @@ async function probe(cluster: TemporaryCluster, query = '', headers?: TransferOp
 export const onEdge =
   <T = Outcome>(check: (cluster: TemporaryCluster, report: EdgeReport) => Promise<T>) =>
   async (cluster: TemporaryCluster): Promise<T | { skipped: string }> => {
-    const report = await probe(cluster).catch((error: unknown) => {
-      if (!hasStatus(error, 401, 403, 404)) throw error;
-    });
+    const report = await probe(cluster).catch(ignoreStatus(401, 403, 404));
     if (report === undefined) return { skipped: "this needs the operator's credentials, and a Worker of this release" };
     if (cluster.options.isLocal || !report.hasPassedEdge) return { skipped: 'no edge is in front of a local server' };
     return check(cluster, report);

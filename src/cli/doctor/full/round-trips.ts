@@ -1,5 +1,5 @@
 /** Compares the time of each verb with the round trips that docs/performance.md states for it. */
-import { hasStatus } from '../../client.ts';
+import { ignoreStatus } from '../../client.ts';
 import type { MembersResponse } from '../../cluster-api.ts';
 import { retry } from '../../retry.ts';
 import { clusterUrl } from '../../target.ts';
@@ -90,10 +90,7 @@ async function measureRound(cluster: TemporaryCluster, prefix: string, samples: 
   };
   // No cluster can have this name, so the Worker responds without a call. The first request opens the connection.
   const worker = client.at(clusterUrl(client.target.server, '-')).withCredentials({});
-  const ping = (): Promise<unknown> =>
-    worker.text('GET', '/version').catch((error: unknown) => {
-      if (!hasStatus(error, 404)) throw error;
-    });
+  const ping = (): Promise<unknown> => worker.text('GET', '/version').catch(ignoreStatus(404));
   await ping();
   await timed('client', ping);
   const path = (suffix: string): string => `${CONFIG_MAPS}/${prefix}-${suffix}`;

@@ -7,7 +7,6 @@ import {
   SIGNING_ALGORITHMS,
 } from '../../../apiserver/config/authn/jwt.ts';
 import { SERVICE_ACCOUNT_ISSUER } from '../../../apiserver/config/index.ts';
-import { parseConfigFile } from '../../../apiserver/config/text.ts';
 import { readCertificates, readGiven, readTokenFile } from '../../files.ts';
 import { UsageError } from '../../usage.ts';
 import { connectionOf } from '../../webhook-kubeconfig.ts';
@@ -21,6 +20,7 @@ import {
   withDefaults,
 } from '../group.ts';
 import { bool, checked, converted, duration, file, list, oneOf, orEmpty, reject, repeated, string } from '../values.ts';
+import { readConfigFile } from './config-file.ts';
 
 /** What the flags of authentication were given, by the flags' names; those that were not are absent. */
 export type AuthenticationFlags = Partial<Values<typeof authenticationFlags>>;
@@ -136,21 +136,6 @@ function flagIssuer(flags: AuthenticationFlags): Pick<Given, 'jwt' | 'signingAlg
   };
 }
 
-function readConfiguration(path: string): v.InferOutput<typeof authenticationFile> {
-  const text = readGiven('authentication configuration', path);
-  const fail = (why: string) => new UsageError(`The authentication configuration ${path} is wrong: ${why}`);
-  let value: unknown;
-  try {
-    value = parseConfigFile(text);
-  } catch (error) {
-    throw fail((error as Error).message);
-  }
-  const result = v.safeParse(authenticationFile, value);
-  if (result.success) return result.output;
-  const issue = result.issues[0];
-  throw fail(`${v.getDotPath(issue) ?? '(root)'}: ${issue.message}`);
-}
-
 function requestHeader(flags: AuthenticationFlags): Pick<Given, 'requestHeader'> {
   const path = flags['requestheader-client-ca-file'];
   if (path === undefined) return {};
@@ -184,7 +169,8 @@ function tokenWebhook(flags: AuthenticationFlags): Pick<Given, 'tokenWebhook'> {
 export function authenticationOf(flags: AuthenticationFlags, ownIssuer: string): Given {
   const path = flags['authentication-config'];
   const anonymous = flags['anonymous-auth'];
-  const file = path === undefined ? undefined : readConfiguration(path);
+  const file =
+    path === undefined ? undefined : readConfigFile('authentication configuration', path, authenticationFile);
   const issuer = flagIssuer(flags);
   if (file !== undefined && file.jwt.length > 0 && issuer.jwt !== undefined)
     throw new UsageError('--authentication-config and the flags --oidc-… cannot both name issuers.');

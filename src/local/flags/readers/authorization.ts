@@ -7,12 +7,12 @@ import {
   authorizationFile,
   authorizationSchema,
 } from '../../../apiserver/config/authz/configuration.ts';
-import { parseConfigFile } from '../../../apiserver/config/text.ts';
-import { readChecked, readGiven } from '../../files.ts';
+import { readChecked } from '../../files.ts';
 import { UsageError } from '../../usage.ts';
 import { connectionOf } from '../../webhook-kubeconfig.ts';
 import { flagGroup, givenValues, type Values, withDefaults } from '../group.ts';
 import { converted, duration, file, list, oneOf } from '../values.ts';
+import { readConfigFile, wrongFile } from './config-file.ts';
 
 /** What the flags of authorization were given, by the flags' names; those that were not are absent. */
 export type AuthorizationFlags = Partial<Values<typeof authorizationFlags>>;
@@ -93,20 +93,9 @@ function byFlags(flags: AuthorizationFlags): GivenAuthorizer[] | undefined {
 }
 
 function byFile(path: string): GivenAuthorizer[] {
-  const source = readGiven('authorization configuration', path);
-  const fail = (why: string) => new UsageError(`The authorization configuration ${path} is wrong: ${why}`);
-  let value: unknown;
-  try {
-    value = parseConfigFile(source);
-  } catch (error) {
-    throw fail((error as Error).message);
-  }
-  const result = v.safeParse(authorizationFile, value);
-  if (!result.success) {
-    const issue = result.issues[0];
-    throw fail(`${v.getDotPath(issue) ?? '(root)'}: ${issue.message}`);
-  }
-  const { authorizers } = result.output;
+  const what = 'authorization configuration';
+  const fail = (why: string) => wrongFile(what, path, why);
+  const { authorizers } = readConfigFile(what, path, authorizationFile);
   const [fault] = authorizationFaults(authorizers);
   if (fault !== undefined) throw fail(fault);
   return authorizers.map(({ type, name, webhook }, i) => {
