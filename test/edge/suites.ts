@@ -60,6 +60,7 @@ const FEATURES = [
   'deleted-cluster',
   'encryption',
   'ingress',
+  'lifecycle',
   'limit-rules',
   'placement',
   'provider-outage',
@@ -73,6 +74,7 @@ const FEATURES = [
   'spending-limit',
   'suspension',
   'telemetry',
+  'tenants',
   'usage',
 ].map((name) => `test/edge/${name}.edge.ts`);
 const ISOLATION = 'test/edge/isolation.edge.ts';

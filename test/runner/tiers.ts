@@ -67,7 +67,9 @@ const SLOW_SCENARIOS = [
   'management/snapshots/epoch',
 ].map((name) => `test/unit/${name}.test.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
-const RELEASE_UPGRADES = ['deleted-cluster', 'deployments', 'egress'].map((name) => `test/upgrade/${name}.upgrade.ts`);
+const RELEASE_UPGRADES = ['deleted-cluster', 'deployments', 'egress', 'rollback', 'versions'].map(
+  (name) => `test/upgrade/${name}.upgrade.ts`,
+);
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
 const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/mixed/main.ts', ...args));
@@ -156,9 +158,7 @@ export function ciTier(): Groups {
       suite('sign-in', vitest('cli', 'sign-in.e2e')),
       suite('kubeconfigs', vitest('cli', 'kubeconfigs.e2e')),
       edgeRollout(),
-      importFromMock(),
       { ...suite('prometheus', vitest('monitoring')), requires: [program('prometheus'), program('promtool')] },
-      suite('kill-storage', node('test/faults/kill-storage.ts')),
     ]),
     api: sideBySide(25, [
       dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
@@ -166,7 +166,6 @@ export function ciTier(): Groups {
       mostlyWaiting(suite('sleep', node('test/faults/sleep.ts'))),
       suite('auth', node('test/e2e/auth/run.ts')),
       ...select(clientSuites, ['client-node', 'python']),
-      suite('replace', node('test/faults/replace.ts')),
       suite('testing', vitest('cli', 'testing.e2e')),
     ]),
     releases: sideBySide(25, [...laterTranscripts('transcripts', [...QUICK_AREAS, 'builtin']), ...permissionsShort()]),
@@ -210,6 +209,8 @@ export function fullTier(): Groups {
         requires: [networkNamespace, helmSource],
         prepare: [node('test/edge/acceptance/install-helm.ts')],
       },
+      importFromMock(),
+      dialing(suite('versions', vitest('cli', 'versions.e2e'))),
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
       { ...suite('mistakes', vitest('cli', 'mistakes.e2e')), requires: [networkNamespace, program('script')] },
       {
@@ -231,6 +232,8 @@ export function fullTier(): Groups {
       suite('kill', node('test/faults/kill.ts', '--seconds', '40')),
       suite('kill-long', node('test/faults/kill.ts', '--seconds', '120')),
       { ...suite('stall', node('test/faults/stall.ts')), requires: [program('taskset')] },
+      suite('kill-storage', node('test/faults/kill-storage.ts')),
+      suite('replace', node('test/faults/replace.ts')),
       suite('node-outage', node('test/faults/node-outage.ts')),
       {
         ...suite('operations', vitest([], 'test/unit/management/lifecycle/operations')),

@@ -8,22 +8,24 @@ import { join } from 'node:path';
  */
 const SCENARIOS: Readonly<Record<string, string>> = {
   apiserver:
-    'admission/reference/recorded app/fuzz app/inherited-keys audit/limits authn/reviews/reviews authz/rbac.property discovery/openapi-large flowcontrol/shares policy/failed-revocation proxy/streams registry/delete-at-limit registry/streamed-lists releases-side-by-side values/reference',
+    'admission/quota admission/reference/recorded admission/work-limit app/fuzz app/inherited-keys audit/limits authn/reviews/reviews authz/rbac.property discovery/openapi-large flowcontrol/shares ingress/pods policy/failed-revocation proxy/streams registry/delete-at-limit registry/object-size registry/streamed-lists releases-side-by-side values/reference',
   'apiserver/tenants/encryption': 'migration root-key',
-  cli: 'deploy/plan mistakes program server-certificates sign-in',
+  cli: 'agent/cluster deploy/plan deploy/target mistakes program server-certificates sign-in',
   controllers:
-    'denials/ certificate-identities certificate-signer computation generations independence large-collections migrations obstacles server-objects set-aside tokens write-limit',
+    'denials/ certificate-identities certificate-signer computation generations independence large-collections migrations obstacles server-objects set-aside storage tokens write-limit',
   'controllers/workloads':
-    'apps-trouble attachments autoscaler backlog cron-jobs deployments disruption failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-trouble ordinary-cluster releases scheduler-trouble simulated-nodes stateful-sets',
+    'apps-trouble attachments autoscaler backlog cron-jobs deployments disruption failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-lifecycle node-trouble ordinary-cluster releases scheduler-trouble simulated-nodes simulated-peers stateful-sets volumes',
   deployment: 'eviction isolate-gate',
   'durable-objects/keyspace': 'damage label-index list-costs storage watch-dispatch',
   'durable-objects/raft': 'simulation',
   'durable-objects/replica':
-    'cold-start cost deferral elections finding-a-group impaired limits loops-failover move quorum-loss recovery renewals round-trips state-transfer',
-  harness: 'checks growth-search progress regex-check runner simulation-replay',
-  keyspace: 'bootstrap',
-  local: 'check pki/legacy-tokens pki/serving pki/token-flags terminal tls-proxy/front tls-proxy/front-clients',
-  machinery: 'cel/parser.property cel/stored-settings codec/cost codec/protobuf codec/stored-protobuf codec/yaml',
+    'cold-start cost deferral elections finding-a-group impaired limits loops-failover move quorum-loss recovery renewals replace round-trips state-transfer',
+  harness: 'checks edits growth-search progress regex-check resume runner simulation-replay',
+  keyspace: 'bootstrap watch-budget',
+  local:
+    'check pki/legacy-tokens pki/serving pki/token-flags terminal tls-proxy/front tls-proxy/front-clients tls-proxy/shared-requests',
+  machinery:
+    'cel/parser.property cel/stored-settings codec/cost codec/protobuf codec/stored-protobuf codec/yaml extensions/limits',
   management:
     'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
   'management/lifecycle':

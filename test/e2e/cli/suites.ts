@@ -13,7 +13,7 @@ const files = (...names: string[]): Command => vitest('cli', ...names);
 export const previewSuites: readonly Suite[] = [
   {
     name: 'previews',
-    command: files('run.e2e', 'envtest.e2e', 'workflows.e2e', 'getting-started.e2e', 'versions.e2e'),
+    command: files('run.e2e', 'envtest.e2e', 'workflows.e2e', 'getting-started.e2e'),
     requires: [networkNamespace, helmSource],
     prepare: [node('test/edge/acceptance/install-helm.ts')],
     isolate: true,
