@@ -1,20 +1,16 @@
 import type { RequestListener } from 'node:http';
 import { join } from 'node:path';
+import { auditDestinationFlags, auditFileFlags } from './flags/readers/audit.ts';
 import type { Options } from './options.ts';
 import { rotatingFile } from './rotating-file.ts';
 import { UsageError } from './usage.ts';
 
-type Where = Pick<
-  Options,
-  'data' | 'auditLogPath' | 'auditLogMaxSize' | 'auditLogMaxBackup' | 'auditLogMaxAge' | 'auditLogCompress'
->;
-
 const DAY_MS = 86_400_000;
 
 /** Takes audit events from the Worker and appends them to a file that rotates, or to standard output. */
-export function auditLogService(where: Where): RequestListener {
-  const path = where.auditLogPath ?? join(where.data, 'audit.log');
-  const write = path === '-' ? (lines: Buffer) => void process.stdout.write(lines) : appender(path, where);
+export function auditLogService(options: Options): RequestListener {
+  const path = auditDestinationFlags.values(options)['audit-log-path'] ?? join(options.data, 'audit.log');
+  const write = path === '-' ? (lines: Buffer) => void process.stdout.write(lines) : appender(path, options);
   return (request, response) => {
     const chunks: Buffer[] = [];
     request.on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -29,13 +25,14 @@ export function auditLogService(where: Where): RequestListener {
   };
 }
 
-function appender(path: string, where: Where): (lines: Buffer) => Promise<void> {
+function appender(path: string, options: Options): (lines: Buffer) => Promise<void> {
+  const flags = auditFileFlags.values(options);
   try {
     return rotatingFile(path, {
-      maxBytes: (where.auditLogMaxSize || Infinity) * 2 ** 20,
-      maxBackups: where.auditLogMaxBackup || Infinity,
-      maxAgeMs: (where.auditLogMaxAge || Infinity) * DAY_MS,
-      compress: where.auditLogCompress ?? false,
+      maxBytes: (flags['audit-log-maxsize'] || Infinity) * 2 ** 20,
+      maxBackups: flags['audit-log-maxbackup'] || Infinity,
+      maxAgeMs: (flags['audit-log-maxage'] || Infinity) * DAY_MS,
+      compress: flags['audit-log-compress'],
     });
   } catch (error) {
     throw new UsageError(`The audit log ${path} cannot be written (${(error as NodeJS.ErrnoException).code}).`);

@@ -77,7 +77,7 @@ export const withKeys = (options: Options, settings: Settings, keys: ClusterKeys
   ...settings,
   clientCA: keys.ca.cert + (settings.clientCA ?? ''),
   serverCA: settings.serverCA ?? keys.ca.cert,
-  ...identityOf(options.identity, keys),
+  ...identityOf(options.given, keys),
   serviceAccountKeys: keys.serviceAccount,
 });
 

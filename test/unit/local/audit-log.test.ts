@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { auditLogService } from '../../../src/local/audit-log.ts';
+import { parseOptions } from '../../../src/local/options.ts';
 import { unixTransport } from '../../../src/local/transport/unix.ts';
 
 let folder: string;
@@ -22,9 +23,9 @@ function post(socketPath: string, body: string): Promise<number | undefined> {
 
 it('appends events, rotates at the size, and keeps so many old logs', async () => {
   const socket = join(folder, 'audit.sock');
-  const where = { data: folder, auditLogPath: undefined, auditLogMaxSize: 1, auditLogMaxBackup: 2 };
+  const options = parseOptions(['--data', folder, '--audit-log-maxsize=1', '--audit-log-maxbackup=2']);
   const log = unixTransport(folder);
-  await log.serve('audit', auditLogService(where));
+  await log.serve('audit', auditLogService(options));
   const large = `${'x'.repeat(700_000)}\n`;
   for (let i = 0; i < 5; i++) expect(await post(socket, `${i}${large}`)).toBe(204);
   log.close();

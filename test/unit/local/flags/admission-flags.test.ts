@@ -2,6 +2,7 @@ import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { pluginFlags } from '../../../../src/local/flags/admission.ts';
 import { admissionOf } from '../../../../src/local/flags/readers/admission.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 
@@ -19,7 +20,7 @@ const configuration = (plugins: string) =>
 
 function read(plugins: string, ...flags: string[]) {
   const options = parseOptions([`--admission-control-config-file=${configuration(plugins)}`, ...flags]);
-  return admissionOf(options.admissionConfigFile, options.admissionPlugins.enable);
+  return admissionOf(pluginFlags.values(options)['admission-control-config-file'], options.admissionPlugins.enable);
 }
 
 const kubeconfig = `

@@ -3,14 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { workerConfig } from '../../../../src/local/cluster.ts';
-import { authenticationOf } from '../../../../src/local/flags/readers/authentication.ts';
+import { givenValues } from '../../../../src/local/flags/group.ts';
+import { authenticationFlags, authenticationOf } from '../../../../src/local/flags/readers/authentication.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 import type { ClusterKeys } from '../../../../src/local/pki/certificates.ts';
 import { settingsWithDefaults } from '../../../../src/local/settings.ts';
 import { authority } from '../../../support/authority.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-flags-'));
-const read = (...args: string[]) => authenticationOf(parseOptions(args).authentication, 'https://own');
+const read = (...args: string[]) =>
+  authenticationOf(givenValues(authenticationFlags, parseOptions(args)), 'https://own');
 
 function file(name: string, text: string): string {
   const path = join(folder, name);

@@ -2,12 +2,13 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { authorizationOf } from '../../../../src/local/flags/readers/authorization.ts';
+import { givenValues } from '../../../../src/local/flags/group.ts';
+import { authorizationFlags, authorizationOf } from '../../../../src/local/flags/readers/authorization.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 import { connectionOf } from '../../../../src/local/webhook-kubeconfig.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-flags-'));
-const read = (...args: string[]) => authorizationOf(parseOptions(args).authorization);
+const read = (...args: string[]) => authorizationOf(givenValues(authorizationFlags, parseOptions(args)));
 
 function file(name: string, text: string): string {
   const path = join(folder, name);
