@@ -113,13 +113,23 @@ function withoutPrivateKey(text: string): string {
  */
 export function readChecked(what: string, path: string | undefined, check: (text: string) => unknown): string {
   if (path === undefined) return '';
+  return readParsed(what, path, (text) => {
+    check(text);
+    return text;
+  });
+}
+
+export const wrongFile = (what: string, path: string, why: string): UsageError =>
+  new UsageError(`The ${what} ${path} is wrong: ${why}`);
+
+/** What `parse` makes of a file that a flag names; it throws with the reason. Throws UsageError. */
+export function readParsed<T>(what: string, path: string, parse: (text: string) => T): T {
   const text = readGiven(what, path);
   try {
-    check(text);
+    return parse(text);
   } catch (error) {
-    throw new UsageError(`The ${what} ${path} is wrong: ${(error as Error).message}`);
+    throw wrongFile(what, path, (error as Error).message);
   }
-  return text;
 }
 
 /** Writes a file that only its owner may read, in one step: a crash leaves the old content or the new. */

@@ -2,12 +2,11 @@
 
 import type { RecoveryPlan } from '../keyspace/admin/recovery.ts';
 import { MAIN } from '../keyspace/shared/shards.ts';
+import type { Get } from './check/read.ts';
 import { commandName } from './usage.ts';
 
 /** A replica that does not respond may be starting, or damaged. */
 const DAMAGED_AFTER_MS = 15_000;
-
-type Get = (path: string) => Promise<unknown>;
 
 /** `entry` is `CLUSTER/SHARD`. Returns what to tell the operator, or undefined if the shard has a quorum or may get one. */
 export async function lostQuorum(

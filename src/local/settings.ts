@@ -15,22 +15,21 @@ export { wantsAuditLog } from './flags/readers/audit.ts';
 
 export const sameGroup = (a: string, b: string): boolean => groupOf(a) === groupOf(b);
 
-const read = (chosen: readonly FlagGroup[], parsed: ParsedFlags): Settings =>
-  readForRelease(parsed, (checked) => Object.assign({}, ...chosen.map((group) => group.settings?.(checked))));
+function read(isChosen: (group: FlagGroup) => boolean, parsed: ParsedFlags): Settings {
+  const chosen = groups.filter(isChosen);
+  return readForRelease(parsed, (checked) => Object.assign({}, ...chosen.map((group) => group.settings?.(checked))));
+}
 
 /** The fields that the given flags set, with the files they name read and validated. Throws UsageError. */
 export function settingsOf(parsed: ParsedFlags): Settings {
   const given = new Set(Object.keys(parsed.given).map(groupOf));
   if (chosenRelease(parsed) === undefined) given.delete(releaseFlags);
-  return read(
-    groups.filter((group) => given.has(group)),
-    parsed,
-  );
+  return read((group) => given.has(group), parsed);
 }
 
 /** As {@link settingsOf}, with defaults for the flags that were not given. */
 export function settingsWithDefaults(parsed: ParsedFlags): Settings {
-  const settings = read(groups, parsed);
+  const settings = read(() => true, parsed);
   validateSettings(settings);
   return settings;
 }
@@ -38,13 +37,7 @@ export function settingsWithDefaults(parsed: ParsedFlags): Settings {
 /** `settings` with the groups of these flags read again. Throws UsageError. */
 export function rereadSettings(settings: Settings, parsed: ParsedFlags, flags: readonly string[]): Settings {
   const chosen = new Set(flags.map(groupOf));
-  const next = {
-    ...settings,
-    ...read(
-      groups.filter((group) => chosen.has(group)),
-      parsed,
-    ),
-  };
+  const next = { ...settings, ...read((group) => chosen.has(group), parsed) };
   readForRelease(parsed, ({ existing }) => validateSettings({ ...next, kubernetesVersion: existing }));
   return next;
 }

@@ -1,7 +1,7 @@
 /** The kubeconfig files that say how to reach a webhook. */
 
 import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
-import { readGiven } from './files.ts';
+import { readParsed } from './files.ts';
 import {
   chooseContext,
   impersonationField,
@@ -10,7 +10,6 @@ import {
   type User,
   warnIgnored,
 } from './kubeconfig-reader.ts';
-import { UsageError } from './usage.ts';
 
 /** Throws if the webhook would be called with more rights than the file says. */
 function webhookCredentials(who: User, path: string): Credentials {
@@ -29,26 +28,20 @@ function webhookCredentials(who: User, path: string): Credentials {
  * where there is none of that name. Throws UsageError.
  */
 export function credentialsOf(what: string, path: string): Record<string, Credentials> {
-  const source = readGiven(what, path);
-  try {
+  return readParsed(what, path, (source) => {
     const { users, contexts, 'current-context': current } = parseKubeconfig(path, source);
     const all = Object.fromEntries(users.map(({ name, user: who }) => [name, webhookCredentials(who, path)]));
     const chosen = current && contexts.find(({ name }) => name === current)?.context.user;
     const usual = chosen && Object.hasOwn(all, chosen) ? all[chosen] : undefined;
     return usual === undefined ? all : { '*': usual, ...all };
-  } catch (error) {
-    throw new UsageError(`The ${what} ${path} is wrong: ${(error as Error).message}`);
-  }
+  });
 }
 
 /** How a webhook is reached, by the kubeconfig file that a flag or a configuration names. Throws UsageError. */
 export function connectionOf(what: string, path: string): Connection {
-  const source = readGiven(what, path);
-  try {
+  return readParsed(what, path, (source) => {
     const { connection, cluster: found, user: who } = chooseContext([parseKubeconfig(path, source)]);
     if (found['proxy-url']) warnIgnored(path, 'proxy-url', 'webhooks do not support it');
     return { ...connection, ...(who && webhookCredentials(who, path)) };
-  } catch (error) {
-    throw new UsageError(`The ${what} ${path} is wrong: ${(error as Error).message}`);
-  }
+  });
 }

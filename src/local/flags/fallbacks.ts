@@ -1,5 +1,6 @@
 /** Values that the first release accepted, and that kube-apiserver would refuse or read as admitting more. They keep their meaning. */
 
+import { attempt } from '../attempt.ts';
 import { names } from '../usage.ts';
 import { readModes } from './readers/authorization.ts';
 import { strings } from './values.ts';
@@ -14,14 +15,6 @@ type Fallback = (
 
 /** The most hours that a Go duration holds. */
 const MAX_HOURS = 2_562_047;
-
-function attempt<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch {
-    return undefined;
-  }
-}
 
 const lastModes: Fallback = (texts, isGiven) => {
   const last = texts.at(-1)!;

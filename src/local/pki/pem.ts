@@ -2,6 +2,7 @@
 import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } from 'node:crypto';
 import type { KeyPair } from '../../apiserver/tenants/pki.ts';
 import { pemBlocks } from '../../util/pem.ts';
+import { attempt } from '../attempt.ts';
 import { readGiven } from '../files.ts';
 import { UsageError } from '../usage.ts';
 
@@ -24,14 +25,6 @@ function readBlocks(flag: string, path: string): Block[] {
 
 export function unusable(flag: string, path: string, cause: string): never {
   throw new UsageError(`The ${flag} ${path} ${cause}.`);
-}
-
-function attempt<T>(parse: () => T): T | undefined {
-  try {
-    return parse();
-  } catch {
-    return undefined;
-  }
 }
 
 const isPrivateKey = ({ label }: Block): boolean => label.endsWith('PRIVATE KEY');

@@ -2,7 +2,8 @@
 import { createPrivateKey } from 'node:crypto';
 import * as v from 'valibot';
 import { makeServiceAccountKey, type SigningKey } from '../../apiserver/tenants/pki.ts';
-import { readChecked, writePrivately } from '../files.ts';
+import { attempt } from '../attempt.ts';
+import { readParsed, writePrivately } from '../files.ts';
 import { isPresent } from './stored-pair.ts';
 
 export const SIGNING_KEYS_FILE = 'service-account.json';
@@ -19,12 +20,8 @@ const keyList = v.pipe(
 );
 
 function isSigningKey(jwk: unknown): boolean {
-  try {
-    const key = createPrivateKey({ key: v.parse(privateJwk, jwk), format: 'jwk' });
-    return (key.asymmetricKeyDetails?.modulusLength ?? 2048) >= 2048;
-  } catch {
-    return false;
-  }
+  const key = attempt(() => createPrivateKey({ key: v.parse(privateJwk, jwk), format: 'jwk' }));
+  return key !== undefined && (key.asymmetricKeyDetails?.modulusLength ?? 2048) >= 2048;
 }
 
 /** Its errors quote nothing, because the text is secret. */
@@ -42,7 +39,7 @@ function parseSigningKeys(text: string): SigningKey[] {
 
 /** Undefined if there is no file. Throws UsageError. */
 export const readSigningKeys = (path: string): SigningKey[] | undefined =>
-  isPresent(path) ? parseSigningKeys(readChecked('service account key list', path, parseSigningKeys)) : undefined;
+  isPresent(path) ? readParsed('service account key list', path, parseSigningKeys) : undefined;
 
 export async function generateSigningKeys(path: string): Promise<SigningKey[]> {
   const keys = [await makeServiceAccountKey()];

@@ -3,6 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { lstatSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { CA_LIFETIME_MS, DAY_MS, type KeyPair } from '../../apiserver/tenants/pki.ts';
+import { attempt } from '../attempt.ts';
 import { writePrivately } from '../files.ts';
 import { UsageError } from '../usage.ts';
 import { readCertificateChain, readKeyPair } from './pem.ts';
@@ -44,13 +45,8 @@ const isGenerated = ({ subject, validFrom, validTo, publicKey, serialNumber }: X
   serialNumber.length > 16;
 
 /** A dangling link counts. A folder that cannot be entered is reported by whoever writes to it. */
-export function isPresent(path: string): boolean {
-  try {
-    return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
-  } catch {
-    return false;
-  }
-}
+export const isPresent = (path: string): boolean =>
+  attempt(() => lstatSync(path, { throwIfNoEntry: false })) !== undefined;
 
 /** Throws UsageError for files that can neither be used nor replaced. */
 export function readStoredPair(files: PairFiles): StoredPair {

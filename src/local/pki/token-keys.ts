@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import type { Config } from '../../apiserver/config/index.ts';
 import { jwkError, keyIdOf, tokenKeyError } from '../../apiserver/config/service-accounts.ts';
 import { parseJsonText } from '../../apiserver/config/text.ts';
-import { readChecked, readGiven } from '../files.ts';
+import { readGiven, readParsed } from '../files.ts';
 import { readPrivateKey, readPublicKeys, unusable } from './pem.ts';
 
 type PublicKey = Config['serviceAccountPublicKeys'][number];
@@ -38,7 +38,7 @@ function parseKeySet(text: string): Record<string, unknown>[] {
 export function readVerificationKeys(flag: string, path: string): PublicKey[] {
   if (!readGiven(flag, path).trimStart().startsWith('{'))
     return readPublicKeys(flag, path).map((key) => describe(flag, path, key));
-  return parseKeySet(readChecked(flag, path, parseKeySet)).map((jwk) => {
+  return readParsed(flag, path, parseKeySet).map((jwk) => {
     const { kid, publicJwk } = describe(flag, path, createPublicKey({ key: jwk, format: 'jwk' }));
     return { kid: String(jwk.kid ?? kid), publicJwk };
   });

@@ -145,17 +145,13 @@ class Connection {
   #read(frame: ResponseFrame): void {
     const sink = this.#sinks.get(frame.id);
     if (sink === undefined) return;
-    if (frame.type !== 'failed' && !frame.last) {
-      this.#pass(frame, sink);
-      return;
-    }
-    this.#sinks.delete(frame.id);
+    if (frame.type === 'failed' || frame.last) this.#sinks.delete(frame.id);
     if (frame.type === 'failed') {
       sink.fail(undefined);
       return;
     }
     this.#pass(frame, sink);
-    sink.end();
+    if (frame.last) sink.end();
   }
 
   #pass(frame: Exclude<ResponseFrame, { type: 'failed' }>, sink: ResponseSink): void {

@@ -7,12 +7,12 @@ import {
   authorizationFile,
   authorizationSchema,
 } from '../../../apiserver/config/authz/configuration.ts';
-import { readChecked } from '../../files.ts';
+import { readChecked, wrongFile } from '../../files.ts';
 import { UsageError } from '../../usage.ts';
 import { connectionOf } from '../../webhook-kubeconfig.ts';
 import { flagGroup, givenValues, type Values, withDefaults } from '../group.ts';
 import { converted, duration, file, list, oneOf } from '../values.ts';
-import { readConfigFile, wrongFile } from './config-file.ts';
+import { readConfigFile } from './config-file.ts';
 
 /** What the flags of authorization were given, by the flags' names; those that were not are absent. */
 export type AuthorizationFlags = Partial<Values<typeof authorizationFlags>>;
