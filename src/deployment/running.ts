@@ -7,6 +7,7 @@ import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import { CLUSTER_NAME } from '../apiserver/tenants/cluster-resource.ts';
 import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
+import { intercept, partsOf } from '../keyspace/shared/view.ts';
 import { LOCAL_INGRESS_DOMAIN, labelBelow } from '../machinery/meta/ingress.ts';
 import type { Store, WatchStream } from '../protocol/keyspace.ts';
 import { FIRST_RUNNING } from '../protocol/launcher.ts';
@@ -75,15 +76,9 @@ export class RunningCluster {
       progress: () => stream.progress(),
       close: () => stream.close(),
     });
-    return {
-      get: (keys, consistency) => noting(inner.get(keys, consistency), note),
-      list: (request) => noting(inner.list(request), note),
-      propose: (batch, policyRevision) => noting(inner.propose(batch, policyRevision), note),
-      watch: (request, signal) => noting(inner.watch(request, signal), note).then(streamOf),
-      policyRevision: () => noting(inner.policyRevision(), note),
-      policyChanges: (after) => noting(inner.policyChanges(after), note),
-      work: (...query) => noting(inner.work(...query), note),
-    };
+    const { records, policy, outbox } = intercept(partsOf(inner), (call) => noting(call(), note));
+    const watch: Store['watch'] = (request, signal) => records.watch(request, signal).then(streamOf);
+    return { ...records, ...policy, ...outbox, watch };
   }
 }
 

@@ -33,10 +33,7 @@ export interface Tombstone {
 }
 
 /** The identity row of a replica's disk. */
-export interface Identity {
-  tenant: string;
-  shard: string;
-  id: number;
+export interface Identity extends Named {
   /**
    * Random. It distinguishes this disk from any other that the id has had, so a lost disk's votes are not cast again.
    */

@@ -1,6 +1,7 @@
 /** The operations `peekstanding` and `recover` of a replica, which need no quorum. Rare, hence JSON. */
-import type { Group, Recovery } from './group.ts';
+import type { Recovery } from './group.ts';
 import type { Revision } from './keyspace.ts';
+import type { Members } from './members.ts';
 
 /**
  * A restore or recovery advances the revision to the clock in these units. No cluster writes that fast, so the result
@@ -9,7 +10,7 @@ import type { Revision } from './keyspace.ts';
 export const REVISIONS_PER_MS = 100;
 
 /** How much of its group's history a replica has. */
-export interface Standing {
+export interface Standing extends Pick<Members, 'applied' | 'voters' | 'votersOutgoing' | 'highestId' | 'group'> {
   lastIndex: number;
   lastTerm: number;
   /** When the leader accepted the last entry, in ms. */
@@ -18,11 +19,6 @@ export interface Standing {
   revision: Revision;
   /** Absent in 0.3.0 and earlier. */
   policyRevision?: Revision;
-  applied: number;
-  voters: number[];
-  votersOutgoing: number[];
-  highestId: number;
-  group?: Group | undefined;
 }
 
 /** Makes a replica the only voter of its group. It is refused unless the replica's epoch is still `from`. */

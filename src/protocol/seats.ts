@@ -25,9 +25,7 @@ export function encodeSeatRequest({ isolate, claims }: SeatRequest): Uint8Array 
 export function decodeSeatRequest(bytes: Uint8Array): SeatRequest {
   const reader = new Reader(bytes);
   const isolate = reader.string();
-  const claims: SeatClaim[] = [];
-  for (let left = reader.varint(); left > 0; left--)
-    claims.push({ level: reader.string(), seats: reader.varint(), wanted: reader.varint() });
+  const claims = reader.list(() => ({ level: reader.string(), seats: reader.varint(), wanted: reader.varint() }));
   return { isolate, claims };
 }
 
@@ -40,10 +38,7 @@ export function encodeGrants(grants: readonly number[]): Uint8Array {
 
 /** Throws RangeError on malformed input. */
 export function decodeGrants(payload: Uint8Array): readonly number[] {
-  const reader = new Reader(payload);
-  const grants: number[] = [];
-  for (let left = reader.varint(); left > 0; left--) grants.push(reader.varint());
-  return grants;
+  return new Reader(payload).list((reader) => reader.varint());
 }
 
 /** Asks for seats of priority levels; gives those that this isolate has, in order, or undefined where nobody can say. */

@@ -119,7 +119,7 @@ export const usageNamespace = (env: Bindings): DurableObjectNamespace | undefine
 export function ledgerClient(env: Bindings): LedgerClient | undefined {
   const namespace = usageNamespace(env);
   if (namespace === undefined) return undefined;
-  const post = async <T>(operation: string, message: object): Promise<T> => {
+  const attempt = async <T>(operation: string, message: object): Promise<T> => {
     const stub = tenantObject(env, namespace, 'system', LEDGER_NAME);
     const response = await stub.fetch(`http://ledger/v1/${operation}`, {
       method: 'POST',
@@ -129,16 +129,10 @@ export function ledgerClient(env: Bindings): LedgerClient | undefined {
     if (!response.ok) throw new Error(`the usage ledger responded with ${response.status}: ${text}`);
     return JSON.parse(text) as T;
   };
-  return {
-    record: (reading) =>
-      within(
-        TIMEOUT_MS,
-        repeatIfRetryable(() => post('record', reading)),
-      ),
-    query: (query) =>
-      within(
-        TIMEOUT_MS,
-        repeatIfRetryable(() => post('query', query)),
-      ),
-  };
+  const post = <T>(operation: string, message: object): Promise<T> =>
+    within(
+      TIMEOUT_MS,
+      repeatIfRetryable(() => attempt<T>(operation, message)),
+    );
+  return { record: (reading) => post('record', reading), query: (query) => post('query', query) };
 }

@@ -5,7 +5,7 @@
  */
 
 import { Reader, Writer } from './bytes.ts';
-import type { Consistency, Revision, Selector, WatchEvent } from './keyspace.ts';
+import type { Revision, Selector, WatchEvent, WatchRequest } from './keyspace.ts';
 import { readConsistency, writeConsistency } from './messages.ts';
 import { decodeRecord } from './records.ts';
 import { readSelector, writeSelector } from './selectors.ts';
@@ -21,11 +21,7 @@ export const PING = 'ping';
 export const PONG = 'pong';
 
 /** Where a watch starts. `state` resumes a broken `initial`: the state at `revision`, keys after `after` only. */
-export type WatchStart =
-  | { type: 'after'; revision: Revision }
-  | { type: 'initial'; consistency: Consistency }
-  | { type: 'now'; consistency: Consistency }
-  | { type: 'state'; revision: Revision; after: string };
+export type WatchStart = WatchRequest['start'] | { type: 'state'; revision: Revision; after: string };
 
 export interface WatchSpec {
   prefix: string;

@@ -1,3 +1,5 @@
+import { atRevision } from '../../protocol/at-revision.ts';
+import { touch } from '../../protocol/json-record.ts';
 import {
   type Batch,
   type Condition,
@@ -50,9 +52,7 @@ export interface Floor {
 export const unknownFloor = (): Floor => ({ revision: -1, policy: 0, confirmed: unconfirmed() });
 
 const put = (key: string, fields: Record<string, string>, ttlSeconds?: number) => ({
-  type: 'put' as const,
-  key,
-  value: new Uint8Array(0),
+  ...touch(key),
   meta: { ...PLAIN_META, fields },
   ...(ttlSeconds === undefined ? {} : { ttlSeconds }),
 });
@@ -160,10 +160,7 @@ export class SideShard {
       const { revision, copied: before } = this.#floor;
       const { records } = await readFrom(policy, (consistency) => this.#main.get(COPIED, consistency));
       const copied = records.map((record) => record?.modRevision).join();
-      const condition: Condition =
-        revision === 0
-          ? { type: 'absent', key: POLICY_FLOOR_KEY }
-          : { type: 'revision', key: POLICY_FLOOR_KEY, revision };
+      const condition = atRevision(POLICY_FLOOR_KEY, revision || undefined);
       const operations = [
         ...(copied === before ? [] : records.map(copyOf)),
         put(POLICY_FLOOR_KEY, { policy: String(policy), copied }),
@@ -190,10 +187,7 @@ export class SideShard {
 
   /** Removes a fence, unless it has been set again since it was read. */
   async reopen({ key, modRevision: revision }: StoredRecord): Promise<void> {
-    await this.#inner.propose({
-      conditions: [{ type: 'revision', key, revision }],
-      operations: [{ type: 'delete', key }],
-    });
+    await this.#inner.propose({ conditions: [atRevision(key, revision)], operations: [{ type: 'delete', key }] });
   }
 
   async *#closing(uid: string, name: string): AsyncGenerator<Operation[], void> {
