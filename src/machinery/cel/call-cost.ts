@@ -2,6 +2,7 @@ import { isOn } from '../api/features.ts';
 import type { Expr } from './ast.ts';
 import {
   CHECK_COST,
+  each,
   fixed,
   LIST_COST,
   MAX,
@@ -66,31 +67,24 @@ const walk: Estimate = (call) => {
   const item = members(call.target);
   if (item === undefined) return { cost: reading(size) };
   const isText = item.type.kind === 'string' || item.type.kind === 'bytes';
-  const each = isText ? plus(ONE, reading(nodeSize(item, call.sizeOf))) : ONE;
-  return { cost: times(size, each) };
+  const perItem = isText ? plus(ONE, reading(nodeSize(item, call.sizeOf))) : ONE;
+  return { cost: times(size, perItem) };
 };
 
 const replace: Estimate = (call) => {
   if (call.target === undefined || call.args.length < 2) return undefined;
   const size = targetSize(call);
   const [from, to] = call.args.slice(0, 2).map((arg) => nodeSize(arg, call.sizeOf)) as [Range, Range];
-  const most = longestReplacement(size.max, from.min, to.max);
-  const least = shortestReplacement(size.min, from.max, to.min);
+  const most = replacement(size.max, from.min, to.max <= from.min);
+  const least = replacement(size.min, from.max, from.max <= to.min);
   const counts = { min: least.count, max: most.count };
   const kept = { min: least.kept, max: most.kept };
   return { cost: reading(size, 2), size: plus(times(counts, to), kept) };
 };
 
-function longestReplacement(size: number, from: number, to: number): { count: number; kept: number } {
+function replacement(size: number, from: number, keepsText: boolean): { count: number; kept: number } {
   if (from === 0) return { count: Math.min(size + 1, MAX), kept: size };
-  if (to <= from) return { count: 0, kept: size };
-  return { count: Math.ceil(size / from), kept: 0 };
-}
-
-function shortestReplacement(size: number, from: number, to: number): { count: number; kept: number } {
-  if (from === 0) return { count: Math.min(size + 1, MAX), kept: size };
-  if (from <= to) return { count: 0, kept: size };
-  return { count: Math.ceil(size / from), kept: 0 };
+  return keepsText ? { count: 0, kept: size } : { count: Math.ceil(size / from), kept: 0 };
 }
 
 const literalInt = (node: CostNode | undefined): number | undefined => {
@@ -192,9 +186,6 @@ const sets =
     const [a, b] = args.map((arg) => nodeSize(arg, sizeOf)) as [Range, Range];
     return { cost: plus(timesFactor(times(a, b), factor), ONE) };
   };
-
-const each = (names: string, estimate: Estimate): [string, Estimate][] =>
-  names.split(' ').map((name) => [name, estimate]);
 
 /** By the name of the function. */
 const BY_NAME: ReadonlyMap<string, Estimate> = new Map<string, Estimate>([

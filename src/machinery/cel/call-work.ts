@@ -3,6 +3,7 @@
  * their arguments. Functions whose work or result can outgrow their arguments count the rest themselves.
  */
 import { allocate, requireRoom, spend } from '../../util/work-meter.ts';
+import { each } from './cost-numbers.ts';
 import { Opaque, type Value } from './values.ts';
 
 interface Rate {
@@ -20,8 +21,6 @@ const COPYING: Rate = { steps: 50, stepsPerChar: 1, scratchPerChar: 2, copies: t
 const REWRITING: Rate = { steps: 50, stepsPerChar: 6, scratchPerChar: 16, copies: true };
 /** Also the default, so that a new function is bounded without an entry here. */
 const PARSING: Rate = { steps: 500, stepsPerChar: 20, scratchPerChar: 24, copies: true };
-
-const each = (names: string, rate: Rate): [string, Rate][] => names.split(' ').map((name) => [name, rate]);
 
 const RATES: ReadonlyMap<string, Rate> = new Map([
   ...each('type dyn bool first last value hasValue optional.of optional.ofNonZeroValue optional.none', CONSTANT),

@@ -31,3 +31,6 @@ export const MAP_COST = 30;
 export const STRUCT_COST = 40;
 /** One authorization check: two fit an expression's budget. */
 export const CHECK_COST = 350_000;
+
+/** Table rows that give each of the space-separated names the same value. */
+export const each = <T>(names: string, value: T): [string, T][] => names.split(' ').map((name) => [name, value]);

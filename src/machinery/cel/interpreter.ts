@@ -31,7 +31,7 @@ import {
   PATTERNS,
 } from './planning.ts';
 import { runtimeCostOf } from './runtime-cost.ts';
-import { elementAt, isPresent, member, optionalElement, optionalMember } from './selection.ts';
+import { elementAt, isPresent, member, optionalMember } from './selection.ts';
 import { CelList, Fault, noOverload, Optional, sizeOf, THROW_STEPS, TypeValue, type Value } from './values.ts';
 
 /** What evaluation gives: the value, or the fault, with the cost of either. */
@@ -261,7 +261,7 @@ class Planner {
 
   #index(e: Call): Eval {
     const [container, key] = [this.#base(e.args[0]!), this.plan(e.args[1]!)];
-    const get = { '_[_]': elementAt, '_[?_]': optionalElement, '_?._': optionalMember }[e.name]!;
+    const get = e.name === '_[_]' ? elementAt : optionalMember;
     return (f) => {
       const [from, at] = [container(f), key(f)];
       const value = faultAsValue(() => get(from, at), f);

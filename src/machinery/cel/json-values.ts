@@ -1,3 +1,4 @@
+import { fromBase64, toBase64 } from '../../util/base64.ts';
 import { allocate, spend } from '../../util/work-meter.ts';
 import { isObject, type JsonObject, type JsonValue, setKey, WrittenNumber } from '../api/object.ts';
 import { isFloatAt } from '../codec/floats.ts';
@@ -67,21 +68,15 @@ export class DynMap extends CelMap {
   }
 }
 
-class SchemaList extends CelList {
-  readonly json: readonly JsonValue[];
+class SchemaList extends DynList {
   readonly schema: Structural;
 
   constructor(json: readonly JsonValue[], schema: Structural) {
-    super();
-    this.json = json;
+    super(json);
     this.schema = schema;
   }
 
-  get size(): number {
-    return this.json.length;
-  }
-
-  at(index: number): Value {
+  override at(index: number): Value {
     return schemaValue(this.json[index]!, this.schema.items!, isFloatAt(this.json, index));
   }
 }
@@ -100,14 +95,12 @@ function listValue(json: readonly JsonValue[], schema: Structural): CelList {
   return type === 'map' ? new MapList(items, schema['x-kubernetes-list-map-keys'] ?? []) : items;
 }
 
-class SchemaMap extends CelMap {
-  readonly json: JsonObject;
+class SchemaMap extends DynMap {
   readonly schema: Structural;
   readonly #isStruct: boolean;
 
   constructor(json: JsonObject, schema: Structural) {
-    super();
-    this.json = json;
+    super(json);
     this.schema = schema;
     this.#isStruct = !isObject(schema.additionalProperties);
   }
@@ -116,17 +109,13 @@ class SchemaMap extends CelMap {
     return this.#isStruct ? 'object' : undefined;
   }
 
-  get size(): number {
-    return keysOf(this.json).length;
-  }
-
   #schemaOf(key: string): Structural | undefined {
     if (!this.#isStruct) return this.schema.additionalProperties as Structural;
     const { properties } = this.schema;
     return properties !== undefined && Object.hasOwn(properties, key) ? properties[key] : undefined;
   }
 
-  get(name: Value): Value | undefined {
+  override get(name: Value): Value | undefined {
     if (typeof name !== 'string') return undefined;
     spend(8 + name.length);
     const key = this.#isStruct ? unescapeName(name) : name;
@@ -135,10 +124,6 @@ class SchemaMap extends CelMap {
     return value === undefined || schema === undefined
       ? undefined
       : schemaValue(value, schema, isFloatAt(this.json, key));
-  }
-
-  keys(): string[] {
-    return keysOf(this.json);
   }
 
   /** Fields that no schema names are compared as they are. */
@@ -160,23 +145,17 @@ const SECONDS = 1_000_000_000n;
 function bytesOf(base64: string): Uint8Array {
   spend(base64.length >> 1);
   allocate(200 + base64.length);
-  let binary: string;
   try {
-    binary = atob(base64);
+    return fromBase64(base64);
   } catch {
     spend(2000);
     throw new Fault(`Invalid byte formatted string ${base64}`);
   }
-  const bytes = new Uint8Array(binary.length);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = binary.charCodeAt(i);
-  return bytes;
 }
 
 function base64Of(bytes: Uint8Array): string {
   allocate(4 * bytes.length);
-  let binary = '';
-  for (let i = 0; i < bytes.length; i += 4096) binary += String.fromCharCode(...bytes.subarray(i, i + 4096));
-  return btoa(binary);
+  return toBase64(bytes);
 }
 
 function textValue(text: string, format: string | undefined): Value {

@@ -49,29 +49,23 @@ const standardTypes: readonly CelType[] = [
   optionalOf(DYN),
 ];
 
-const typeNamesOf = (types: readonly CelType[]): ReadonlyMap<string, CelType> =>
-  new Map(types.map((type) => [type.name, typeOf(type)]));
-
-function environment(functions: Functions, types: readonly CelType[]): Environment {
-  const typeNames = typeNamesOf(types);
-  return {
-    functions,
-    structType: () => undefined,
-    mixedLiterals: false,
-    macros: kubernetesMacros,
-    typeNames,
-    variables: new Map(),
-    variableType: (name) => typeNames.get(name),
-  };
-}
+const typeNames: ReadonlyMap<string, CelType> = new Map(
+  [...standardTypes, ...Object.values(LIBRARY_TYPES)].map((type) => [type.name, typeOf(type)]),
+);
 
 const standard = [operators, conversions, times, regexes, optionals, mapInserts] as const;
+const extensions = [strings, lists, sets, urls, quantities, addresses, formats, semvers, authorizers] as const;
 
 /** What every expression in the Kubernetes API may use. */
-export const kubernetesEnvironment: Environment = environment(
-  defineFunctions(...standard, strings, lists, sets, urls, quantities, addresses, formats, semvers, authorizers),
-  [...standardTypes, ...Object.values(LIBRARY_TYPES)],
-);
+export const kubernetesEnvironment: Environment = {
+  functions: defineFunctions(...standard, ...extensions),
+  structType: () => undefined,
+  mixedLiterals: false,
+  macros: kubernetesMacros,
+  typeNames,
+  variables: new Map(),
+  variableType: (name) => typeNames.get(name),
+};
 
 /** What mutating policies may use besides. */
 export const mutationFunctions: Functions = new Map([

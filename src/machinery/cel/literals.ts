@@ -2,7 +2,7 @@ import { userRegex } from '../../util/user-regex.ts';
 import { type Call, type Expr, type List, partsOf } from './ast.ts';
 import type { Environment } from './environment.ts';
 import { ProgramError, planProgram } from './interpreter.ts';
-import type { Issue } from './issues.ts';
+import { type Issue, SyntaxIssue, syntaxIssue } from './issues.ts';
 import { replaceClauses, UNENDED, unfit } from './library/format-string.ts';
 
 /** Literals that are wrong whatever the data: durations, times, patterns and format strings (cel-go, cel/validator.go). */
@@ -52,17 +52,9 @@ function shownBadly(e: Expr): Expr | undefined {
     : undefined;
 }
 
-class FormatIssue {
-  readonly issue: Issue;
-
-  constructor(at: number, message: string) {
-    this.issue = { at, message };
-  }
-}
-
 function checkArgument(letter: string, arg: Expr): void {
   const bad = letter === 's' ? shownBadly(arg) : TAKEN[letter]!.has(arg.type!.kind) ? undefined : arg;
-  if (bad !== undefined) throw new FormatIssue(bad.at, unfit(letter, bad.type!.name).message);
+  if (bad !== undefined) throw syntaxIssue(bad.at, unfit(letter, bad.type!.name).message);
 }
 
 /** Checks a literal format string against the types of its literal list of arguments. */
@@ -71,13 +63,13 @@ function formatIssue(e: Call, format: string, { elements }: List): Issue | undef
   try {
     replaceClauses(format, (clause) => {
       const isMissing = next >= elements.length;
-      if ('fault' in clause && (clause.fault === UNENDED || !isMissing)) throw new FormatIssue(e.at, clause.fault);
-      if (isMissing || 'fault' in clause) throw new FormatIssue(e.at, `index ${next} out of range`);
+      if ('fault' in clause && (clause.fault === UNENDED || !isMissing)) throw syntaxIssue(e.at, clause.fault);
+      if (isMissing || 'fault' in clause) throw syntaxIssue(e.at, `index ${next} out of range`);
       checkArgument(clause.letter, elements[next++]!);
       return '';
     });
   } catch (error) {
-    if (error instanceof FormatIssue) return error.issue;
+    if (error instanceof SyntaxIssue) return error.issues[0];
     throw error;
   }
   const given = elements.length;

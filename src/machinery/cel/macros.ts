@@ -27,8 +27,7 @@ function variable(arg: Expr, why = 'argument must be a simple name'): string {
 }
 
 function pair(args: Expr[]): [string, string] {
-  const why = 'argument must be a simple name';
-  const names: [string, string] = [variable(args[0]!, why), variable(args[1]!, why)];
+  const names: [string, string] = [variable(args[0]!), variable(args[1]!)];
   if (names[0] === names[1]) throw syntaxIssue(args[1]!.at, `duplicate variable name: ${names[0]}`);
   return names;
 }

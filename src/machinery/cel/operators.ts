@@ -1,3 +1,4 @@
+import { concatBytes } from '../../util/bytes.ts';
 import { allocate } from '../../util/work-meter.ts';
 import { checkedDuration, checkedInt, checkedTimestamp, checkedUint } from './library/standard.ts';
 import {
@@ -25,10 +26,7 @@ function addTimes(a: Timestamp | Duration, b: Value): Value {
 
 function joinBytes(a: Uint8Array, b: Uint8Array): Uint8Array {
   allocate(200 + a.length + b.length);
-  const out = new Uint8Array(a.length + b.length);
-  out.set(a);
-  out.set(b, a.length);
-  return out;
+  return concatBytes([a, b]);
 }
 
 export function add(a: Value, b: Value): Value {

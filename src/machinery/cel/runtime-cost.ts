@@ -1,6 +1,6 @@
 import { spend } from '../../util/work-meter.ts';
 import { isOn } from '../api/features.ts';
-import { CHECK_COST, LIST_COST, PATTERN, STRUCT_COST, TRAVERSAL } from './cost-numbers.ts';
+import { CHECK_COST, each, LIST_COST, PATTERN, STRUCT_COST, TRAVERSAL } from './cost-numbers.ts';
 import { rangeError } from './library/lists.ts';
 import { CelList, CelMap, Opaque, sizeOf, type Value } from './values.ts';
 
@@ -83,8 +83,6 @@ const contained =
     return traversal(cidr!, 2) + more + parsing;
   };
 
-const each = (names: string, cost: Cost): [string, Cost][] => names.split(' ').map((name) => [name, cost]);
-
 const BY_NAME: ReadonlyMap<string, Cost> = new Map<string, Cost>([
   ['check', () => CHECK_COST],
   ...each('fieldSelector labelSelector', selector),
@@ -107,7 +105,7 @@ const BY_NAME: ReadonlyMap<string, Cost> = new Map<string, Cost>([
   ['lists.range', ([size]) => allocating(1, rangeSize(size!))],
   ['reverse', ([list]) => allocating(1, sizeOf(list!))],
   ['flatten', ([list, depth]) => allocating(depth === undefined ? 1 : Number(depth), sizeOf(list!))],
-  ...each('distinct sort', ([list]) => selfComparison(list!)),
+  ...each<Cost>('distinct sort', ([list]) => selfComparison(list!)),
   ['@sortByAssociatedKeys', ([, keys]) => selfComparison(keys!)],
   ...each('sets.contains sets.intersects', sets(1)),
   ['sets.equivalent', sets(2)],

@@ -54,14 +54,9 @@ export function isPresent(operand: Value, field: string): boolean {
 }
 
 export function elementAt(container: Value, key: Value): Value {
-  if (container instanceof Optional) return optionalElement(container, key);
+  if (container instanceof Optional) return optionalMember(container, key);
   const value = find(container, key);
   if (value !== undefined) return value;
   if (container instanceof CelList) throw new Fault(`index out of bounds: ${plainText(key)}`);
   throw new Fault(`no such key: ${plainText(key)}`);
-}
-
-export function optionalElement(container: Value, key: Value): Optional {
-  if (container instanceof Optional) return container.present ? optionalElement(container.value, key) : NONE;
-  return wrap(find(container, key));
 }

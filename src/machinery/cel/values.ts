@@ -421,12 +421,20 @@ export function fits(value: Value, type: CelType): boolean {
       return value instanceof CelList;
     case 'map':
       return value instanceof CelMap && value.typeName === undefined;
-    case 'opaque':
-    case 'struct':
-      return typeName(value) === type.name;
     case 'type':
       return value instanceof TypeValue;
     default:
       return typeName(value) === type.name;
+  }
+}
+
+/** Whether `run` ends without a {@link Fault}. */
+export function succeeds(run: () => unknown): boolean {
+  try {
+    run();
+    return true;
+  } catch (error) {
+    if (error instanceof Fault) return false;
+    throw error;
   }
 }

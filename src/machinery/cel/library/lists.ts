@@ -22,27 +22,13 @@ import {
 
 /** Kubernetes' lists library, cel-go's lists (version 3), sets, optional and two-variable extensions. */
 
-const COMPARABLE = [
-  ['int', 'int'],
-  ['uint', 'uint'],
-  ['double', 'double'],
-  ['bool', 'bool'],
-  ['duration', 'duration'],
-  ['timestamp', 'timestamp'],
-  ['string', 'string'],
-  ['bytes', 'bytes'],
-] as const;
+const COMPARABLE = ['int', 'uint', 'double', 'bool', 'duration', 'timestamp', 'string', 'bytes'];
 /** In the ids of cel-go's own extension, times have their full names. */
 const FULL: Readonly<Record<string, string>> = {
   duration: 'google.protobuf.Duration',
   timestamp: 'google.protobuf.Timestamp',
 };
-const ZEROS: readonly (readonly [string, string, Value])[] = [
-  ['int', 'int', 0n],
-  ['uint', 'uint', new Uint(0n)],
-  ['double', 'double', 0],
-  ['duration', 'duration', new Duration(0n)],
-];
+const ZEROS: Readonly<Record<string, Value>> = { int: 0n, uint: new Uint(0n), double: 0, duration: new Duration(0n) };
 
 function isSorted(list: CelList): boolean {
   for (let i = 1; i < list.size; i++) if (compare(list.at(i - 1), list.at(i)) > 0) return false;
@@ -144,20 +130,24 @@ class RangeList extends CelList {
 }
 
 export const lists: readonly Definition[] = [
-  ...COMPARABLE.flatMap(([id, type]): Definition[] => [
-    [`list_${id}_is_sorted_bool`, `list(${type}).isSorted(): bool`, isSorted],
-    [`list_${id}_max_${id}`, `list(${type}).max(): ${type}`, extreme('max', 1)],
-    [`list_${id}_min_${id}`, `list(${type}).min(): ${type}`, extreme('min', -1)],
-    [`list_${FULL[id] ?? id}_sort`, `list(${type}).sort(): list(${type})`, (list: CelList) => sortByKeys(list, list)],
+  ...COMPARABLE.flatMap((type): Definition[] => [
+    [`list_${type}_is_sorted_bool`, `list(${type}).isSorted(): bool`, isSorted],
+    [`list_${type}_max_${type}`, `list(${type}).max(): ${type}`, extreme('max', 1)],
+    [`list_${type}_min_${type}`, `list(${type}).min(): ${type}`, extreme('min', -1)],
     [
-      `list_${FULL[id] ?? id}_sortByAssociatedKeys`,
+      `list_${FULL[type] ?? type}_sort`,
+      `list(${type}).sort(): list(${type})`,
+      (list: CelList) => sortByKeys(list, list),
+    ],
+    [
+      `list_${FULL[type] ?? type}_sortByAssociatedKeys`,
       `list(T).@sortByAssociatedKeys(list(${type})): list(T)`,
       sortByKeys,
     ],
   ]),
-  ...ZEROS.map(
-    ([id, type, zero]): Definition => [
-      `list_${id}_sum_${id}`,
+  ...Object.entries(ZEROS).map(
+    ([type, zero]): Definition => [
+      `list_${type}_sum_${type}`,
       `list(${type}).sum(): ${type}`,
       (list: CelList) => list.toArray().reduce(add, zero),
     ],

@@ -1,7 +1,7 @@
 import { addressText, type Cidr, masked, parseCidr } from '../../meta/cidr.ts';
 import { isIPv4, isIPv6 } from '../../meta/ip.ts';
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
-import { Fault, noOverload, Opaque } from '../values.ts';
+import { Fault, noOverload, Opaque, succeeds } from '../values.ts';
 
 /** Kubernetes' ip and cidr libraries. */
 
@@ -123,24 +123,9 @@ function parseNetwork(text: string): Network {
   return new Network(cidr);
 }
 
-function parses(parse: (text: string) => unknown): (text: string) => boolean {
-  return (text) => {
-    try {
-      parse(text);
-      return true;
-    } catch (error) {
-      if (error instanceof Fault) return false;
-      throw error;
-    }
-  };
-}
-
 const byFamily = (v4: (value: bigint) => boolean, v6: (value: bigint) => boolean) => (a: Address) =>
   a.family === 4 ? v4(a.value) : v6(a.value);
-const isUnspecified = byFamily(
-  (v) => v === 0n,
-  (v) => v === 0n,
-);
+const isUnspecified = ({ value }: Address): boolean => value === 0n;
 const isLoopback = byFamily(
   (v) => v >> 24n === 127n,
   (v) => v === 1n,
@@ -157,10 +142,7 @@ const isMulticast = byFamily(
   (v) => v >> 28n === 0xen,
   (v) => v >> 120n === 0xffn,
 );
-const isBroadcast = byFamily(
-  (v) => v === 0xffffffffn,
-  () => false,
-);
+const isBroadcast = ({ family, value }: Address): boolean => family === 4 && value === 0xffffffffn;
 const isGlobalUnicast = (a: Address) =>
   ![isUnspecified, isBroadcast, isLoopback, isMulticast, isLinkLocalUnicast].some((test) => test(a));
 
@@ -195,7 +177,7 @@ export const addresses: readonly Definition[] = [
   ['ip_is_link_local_multicast', 'IP.isLinkLocalMulticast(): bool', isLinkLocalMulticast],
   ['ip_is_link_local_unicast', 'IP.isLinkLocalUnicast(): bool', isLinkLocalUnicast],
   ['ip_is_global_unicast', 'IP.isGlobalUnicast(): bool', isGlobalUnicast],
-  ['is_ip', 'isIP(string): bool', parses(parseAddress)],
+  ['is_ip', 'isIP(string): bool', (text: string) => succeeds(() => parseAddress(text))],
   ['ip_to_string', 'string(IP): string', String],
   ['string_to_cidr', 'cidr(string): CIDR', parseNetwork],
   ['cidr_contains_ip_string', 'CIDR.containsIP(string): bool', containsParsedIP],
@@ -205,6 +187,6 @@ export const addresses: readonly Definition[] = [
   ['cidr_ip', 'CIDR.ip(): IP', addressOf],
   ['cidr_prefix_length', 'CIDR.prefixLength(): int', ({ cidr }: Network) => BigInt(cidr.length)],
   ['cidr_masked', 'CIDR.masked(): CIDR', ({ cidr }: Network) => new Network({ ...cidr, address: masked(cidr) })],
-  ['is_cidr', 'isCIDR(string): bool', parses(parseNetwork)],
+  ['is_cidr', 'isCIDR(string): bool', (text: string) => succeeds(() => parseNetwork(text))],
   ['cidr_to_string', 'string(CIDR): string', String],
 ];

@@ -1,5 +1,5 @@
 import { type Definition, LIBRARY_TYPES } from '../functions.ts';
-import { Fault, Opaque } from '../values.ts';
+import { Fault, Opaque, succeeds } from '../values.ts';
 
 /** Kubernetes' semver library, version 1 (semver.org 2.0.0). */
 
@@ -38,8 +38,7 @@ function compare(a: Semver, b: Semver): bigint {
     const found = order(a.numbers[i], b.numbers[i]);
     if (found !== 0n) return found;
   }
-  if (a.pre.length === 0 || b.pre.length === 0)
-    return order(b.pre.length, a.pre.length) === 0n ? 0n : a.pre.length === 0 ? 1n : -1n;
+  if (a.pre.length === 0 || b.pre.length === 0) return order(b.pre.length, a.pre.length);
   for (let i = 0; i < a.pre.length && i < b.pre.length; i++) {
     const found = comparePart(a.pre[i]!, b.pre[i]!);
     if (found !== 0n) return found;
@@ -108,15 +107,7 @@ const semver = (text: string, normalize = false) => parse(normalize ? normalized
 /** The order of two versions: negative, zero or positive. Both must be valid. */
 export const compareSemvers = (a: string, b: string): number => Number(compare(parse(a), parse(b)));
 
-export function isSemver(text: string, normalize = false): boolean {
-  try {
-    semver(text, normalize);
-    return true;
-  } catch (error) {
-    if (error instanceof Fault) return false;
-    throw error;
-  }
-}
+export const isSemver = (text: string, normalize = false): boolean => succeeds(() => semver(text, normalize));
 
 export const semvers: readonly Definition[] = [
   ['string_to_semver', 'semver(string): Semver', semver],

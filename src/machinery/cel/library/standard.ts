@@ -8,25 +8,18 @@ import { formatDuration, formatTimestamp, parseDuration, parseTimestamp } from '
 /** Operators, conversions and functions of every CEL environment (cel-spec, "List of Standard Definitions"). */
 
 const NUMBERS = ['int64', 'uint64', 'double'] as const;
-const TYPE_OF = { int64: 'int', uint64: 'uint', double: 'double' } as const;
+const TYPE_OF: Readonly<Record<string, string>> = { int64: 'int', uint64: 'uint' };
 
 /** Comparisons of all ordered types, and of numbers across types. */
 function comparison(id: string, operator: string): Definition[] {
-  const same = [
-    ['bool', 'bool'],
-    ['int64', 'int'],
-    ['uint64', 'uint'],
-    ['double', 'double'],
-    ['string', 'string'],
-    ['bytes', 'bytes'],
-    ['timestamp', 'timestamp'],
-    ['duration', 'duration'],
-  ].map(([name, type]): Definition => [`${id}_${name}`, `${operator}(${type}, ${type}): bool`]);
-  const mixed = NUMBERS.flatMap((a) =>
-    NUMBERS.filter((b) => b !== a).map(
-      (b): Definition => [`${id}_${a}_${b}`, `${operator}(${TYPE_OF[a]}, ${TYPE_OF[b]}): bool`],
-    ),
+  const overload = (name: string, a: string, b: string): Definition => [
+    `${id}_${name}`,
+    `${operator}(${TYPE_OF[a] ?? a}, ${TYPE_OF[b] ?? b}): bool`,
+  ];
+  const same = ['bool', ...NUMBERS, 'string', 'bytes', 'timestamp', 'duration'].map((name) =>
+    overload(name, name, name),
   );
+  const mixed = NUMBERS.flatMap((a) => NUMBERS.filter((b) => b !== a).map((b) => overload(`${a}_${b}`, a, b)));
   return [...same, ...mixed];
 }
 
@@ -163,13 +156,7 @@ export function formatDouble(value: number): string {
     const sign = power < 0 ? '-' : '+';
     return `${mantissa}e${sign}${String(Math.abs(power)).padStart(2, '0')}`;
   }
-  return power >= 0 ? String(value) : decimal(value, power);
-}
-
-/** A small number without an exponent. */
-function decimal(value: number, power: number): string {
-  const digits = String(value.toExponential()).split('e')[0]!.replace('-', '').replace('.', '');
-  return `${value < 0 ? '-' : ''}0.${'0'.repeat(-power - 1)}${digits}`;
+  return String(value);
 }
 
 function bytesToString(bytes: Uint8Array): string {

@@ -61,16 +61,8 @@ const RFC3339 = /^(\d{4})-(\d\d)-(\d\d)[Tt](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?([Z
 export function parseTimestamp(text: string): bigint | undefined {
   const match = RFC3339.exec(text);
   if (match === null) return undefined;
-  const [, year, month, day, hour, minute, second, fraction = '', zone = 'Z'] = match;
-  const parts = [year, month, day, hour, minute, second].map(Number) as [
-    number,
-    number,
-    number,
-    number,
-    number,
-    number,
-  ];
-  const [y, mo, d, h, mi, s] = parts;
+  const [y = 0, mo = 0, d = 0, h = 0, mi = 0, s = 0] = match.slice(1, 7).map(Number);
+  const [fraction = '', zone = 'Z'] = match.slice(7);
   const date = new Date(0);
   date.setUTCFullYear(y, mo - 1, d);
   const isDate = date.getUTCMonth() === mo - 1 && date.getUTCDate() === d;
@@ -92,17 +84,6 @@ export function formatTimestamp({ nanos }: Timestamp): string {
   const seconds = (nanos - rest) / SECOND;
   const text = new Date(Number(seconds) * 1000).toISOString().slice(0, -5);
   return `${text}${fractionOf(rest)}Z`;
-}
-
-interface Parts {
-  year: number;
-  month: number;
-  date: number;
-  weekday: number;
-  yearDay: number;
-  hours: number;
-  minutes: number;
-  seconds: number;
 }
 
 /** A formatter is slow to make, and holds memory outside the heap. */
@@ -143,44 +124,39 @@ function zoneOffset(zone: string, millis: number): number {
   }
 }
 
-function partsOf(time: Timestamp, zone: string): Parts {
+/** A date whose UTC fields are those of the moment in the zone. */
+function localDate(time: Timestamp, zone: string): Date {
   const millis = Number(time.nanos / MILLI) - (time.nanos % MILLI < 0n ? 1 : 0);
-  const local = new Date(millis + zoneOffset(zone, millis));
-  const start = new Date(local);
-  start.setUTCMonth(0, 1);
-  return {
-    year: local.getUTCFullYear(),
-    month: local.getUTCMonth(),
-    date: local.getUTCDate(),
-    weekday: local.getUTCDay(),
-    yearDay: Math.round((local.getTime() - start.getTime()) / 86_400_000),
-    hours: local.getUTCHours(),
-    minutes: local.getUTCMinutes(),
-    seconds: local.getUTCSeconds(),
-  };
+  return new Date(millis + zoneOffset(zone, millis));
 }
 
-const GETTERS: readonly (readonly [string, string, (parts: Parts) => number])[] = [
-  ['getFullYear', 'year', (p) => p.year],
-  ['getMonth', 'month', (p) => p.month],
-  ['getDayOfYear', 'day_of_year', (p) => p.yearDay],
-  ['getDayOfMonth', 'day_of_month', (p) => p.date - 1],
-  ['getDate', 'day_of_month_1_based', (p) => p.date],
-  ['getDayOfWeek', 'day_of_week', (p) => p.weekday],
-  ['getHours', 'hours', (p) => p.hours],
-  ['getMinutes', 'minutes', (p) => p.minutes],
-  ['getSeconds', 'seconds', (p) => p.seconds],
+function dayOfYear(date: Date): number {
+  const start = new Date(date);
+  start.setUTCMonth(0, 1);
+  return Math.round((date.getTime() - start.getTime()) / 86_400_000);
+}
+
+const GETTERS: readonly (readonly [string, string, (date: Date) => number])[] = [
+  ['getFullYear', 'year', (date) => date.getUTCFullYear()],
+  ['getMonth', 'month', (date) => date.getUTCMonth()],
+  ['getDayOfYear', 'day_of_year', dayOfYear],
+  ['getDayOfMonth', 'day_of_month', (date) => date.getUTCDate() - 1],
+  ['getDate', 'day_of_month_1_based', (date) => date.getUTCDate()],
+  ['getDayOfWeek', 'day_of_week', (date) => date.getUTCDay()],
+  ['getHours', 'hours', (date) => date.getUTCHours()],
+  ['getMinutes', 'minutes', (date) => date.getUTCMinutes()],
+  ['getSeconds', 'seconds', (date) => date.getUTCSeconds()],
 ];
 
 const milliseconds = ({ nanos }: Timestamp): bigint => (((nanos % SECOND) + SECOND) % SECOND) / MILLI;
 
 export const times: readonly Definition[] = [
   ...GETTERS.flatMap(([name, id, get]): Definition[] => [
-    [`timestamp_to_${id}`, `timestamp.${name}(): int`, (time: Timestamp) => BigInt(get(partsOf(time, 'UTC')))],
+    [`timestamp_to_${id}`, `timestamp.${name}(): int`, (time: Timestamp) => BigInt(get(localDate(time, 'UTC')))],
     [
       `timestamp_to_${id}_with_tz`,
       `timestamp.${name}(string): int`,
-      (time: Timestamp, zone: string) => BigInt(get(partsOf(time, zone))),
+      (time: Timestamp, zone: string) => BigInt(get(localDate(time, zone))),
     ],
   ]),
   ['timestamp_to_milliseconds', 'timestamp.getMilliseconds(): int', milliseconds],
