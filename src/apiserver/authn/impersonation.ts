@@ -13,6 +13,7 @@ import type { RequestPolicy } from '../policy/guard.ts';
 import type { ClientHeaders } from '../request/client-request.ts';
 import { repeatedValues } from '../request/repeated.ts';
 import type { ModeMemory } from './impersonation-memory.ts';
+import { extraKey } from './request-header.ts';
 
 const GROUP = 'authentication.k8s.io';
 const PREFIX = 'impersonate-';
@@ -26,15 +27,6 @@ interface Wanted {
   uid: string;
   groups: string[];
   extra: Record<string, string[]>;
-}
-
-function extraKey(header: string): string {
-  const encoded = header.slice(EXTRA_PREFIX.length).toLowerCase();
-  try {
-    return decodeURIComponent(encoded);
-  } catch {
-    return encoded;
-  }
 }
 
 const quote = (s: string) => JSON.stringify(s);
@@ -62,7 +54,7 @@ function wantedUser(headers: ClientHeaders): Wanted | undefined {
   };
   for (const name of given) {
     if (!name.startsWith(EXTRA_PREFIX)) continue;
-    const key = extraKey(name);
+    const key = extraKey(name.slice(EXTRA_PREFIX.length).toLowerCase());
     const known = Object.hasOwn(wanted.extra, key) ? wanted.extra[key]! : [];
     Object.defineProperty(wanted.extra, key, {
       value: [...known, ...repeatedValues(headers.get(name) ?? '')],
@@ -157,13 +149,7 @@ class Attempt {
     return { name, ...(uid === '' ? {} : { uid }), groups: all, extra };
   }
 
-  #attributes(of: {
-    group: string;
-    resource: string;
-    name: string;
-    subresource?: string;
-    namespace?: string;
-  }): Attributes {
+  #attributes(of: Pick<Attributes, 'group' | 'resource' | 'name'> & Partial<Attributes>): Attributes {
     const version = 'v1';
     const { verb } = this.#mode;
     return {

@@ -1,12 +1,11 @@
 import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
 import { ExpiringCache } from '../../util/cache.ts';
-import type { TokenBucket } from '../../util/token-bucket.ts';
-import type { Config } from '../config/index.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import { currentPolicy, passivePolicy, policyFor } from '../policy/bundle.ts';
 import { type IssuedCredential, remainingMs } from '../policy/issued-credentials.ts';
 import { SESSION_PATH } from '../tenants/sign-in.ts';
 import { hasValidMac, tokenHash, tokenId } from './issued-token-format.ts';
+import { perConfig } from './per-config.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
 import { equalText } from './token-table.ts';
 import type { TokenDeps } from './types.ts';
@@ -15,7 +14,7 @@ import type { TokenDeps } from './types.ts';
 const verified = new WeakMap<IssuedCredential, string>();
 /** Ids are never reused, so revocation is final, and a client that retries wakes no replica. */
 const revoked = new ExpiringCache<true>(2_000, 24 * 3_600_000, 256);
-const budgets = new WeakMap<Config, TokenBucket>();
+const budgetOf = perConfig(() => unauthenticatedBudget());
 
 /** Tokens issued through the management API. For a request the cached policy decides, and the request confirms it. */
 export async function issuedToken(
@@ -57,7 +56,5 @@ async function lookUp(id: string, token: string, deps: TokenDeps): Promise<Issue
     return credential;
   }
   // Most likely a guess, but the MAC's key may just have been rotated.
-  const budget = budgets.get(config) ?? unauthenticatedBudget();
-  budgets.set(config, budget);
-  return budget.take(now) ? (await passivePolicy(tenant, keyspace)).credentials.get(id) : undefined;
+  return budgetOf(config).take(now) ? (await passivePolicy(tenant, keyspace)).credentials.get(id) : undefined;
 }

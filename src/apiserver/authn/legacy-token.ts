@@ -6,6 +6,7 @@ import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { Config } from '../config/index.ts';
+import { perConfig } from './per-config.ts';
 import { signToken } from './service-account-keys.ts';
 import { keys, parseRecord } from './stored.ts';
 import { TokenFault } from './token.ts';
@@ -82,7 +83,7 @@ function labelFault(
 }
 
 /** Revisions of Secrets that were patched, so that concurrent requests, a stale cache or a rejection cause no more writes. */
-const patched = new WeakMap<Config, ExpiringCache<true>>();
+const patched = perConfig(() => new ExpiringCache<true>(1_000, 60_000, 256));
 
 /** Labels the Secret with today's date. A failure does not fail the request. */
 async function recordUse(record: StoredRecord, { config, now, loopbackFetch }: TokenDeps): Promise<void> {
@@ -91,8 +92,7 @@ async function recordUse(record: StoredRecord, { config, now, loopbackFetch }: T
   // Another isolate's clock may be past midnight already.
   const [today, tomorrow] = [time, time + DAY_MS].map((ms) => new Date(ms).toISOString().slice(0, 10));
   if (loopbackFetch === undefined || [today, tomorrow].includes(labels?.[LAST_USED_LABEL])) return;
-  const attempts = patched.get(config) ?? new ExpiringCache<true>(1_000, 60_000, 256);
-  patched.set(config, attempts);
+  const attempts = patched(config);
   const attempt = `${record.key} ${record.modRevision}`;
   if (attempts.get(attempt, time)) return;
   attempts.set(attempt, true, time);

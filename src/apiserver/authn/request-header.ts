@@ -12,7 +12,7 @@ const values = (headers: ClientHeaders, name: string): string[] =>
   repeatedValues(headers.get(name) ?? '').filter(Boolean);
 
 /** A key in the rest of a header's name: lower case, and percent signs escape what names of headers cannot hold. */
-function extraKey(encoded: string): string {
+export function extraKey(encoded: string): string {
   try {
     return decodeURIComponent(encoded);
   } catch {

@@ -35,7 +35,7 @@ async function load(kid: string, jwk: JWK): Promise<ServiceAccountKey> {
 }
 
 /** Caches imported keys by configuration: importing an RSA key costs more than a signature check. */
-function perConfig<Key>(importAll: (config: Config) => Promise<Key>[]): (config: Config) => Promise<Key[]> {
+function importedKeys<Key>(importAll: (config: Config) => Promise<Key>[]): (config: Config) => Promise<Key[]> {
   const cache = new WeakMap<Config, Key[]>();
   return async (config) => {
     const keys = cache.get(config) ?? (await Promise.all(importAll(config)));
@@ -50,12 +50,12 @@ const privateKeysOf = ({
 }: Config): Config['serviceAccountKeys'] => (given ? [given] : serviceAccountKeys);
 
 /** The private keys: the first signs. */
-export const serviceAccountKeys: (config: Config) => Promise<ServiceAccountKey[]> = perConfig((config) =>
+export const serviceAccountKeys: (config: Config) => Promise<ServiceAccountKey[]> = importedKeys((config) =>
   privateKeysOf(config).map(({ kid, privateJwk }) => load(kid, privateJwk as JWK)),
 );
 
 /** Every key that verifies tokens, in the order of the JWKS. */
-export const verificationKeys: (config: Config) => Promise<VerificationKey[]> = perConfig((config) => {
+export const verificationKeys: (config: Config) => Promise<VerificationKey[]> = importedKeys((config) => {
   const listed = config.serviceAccountPublicKeys;
   const unlisted = privateKeysOf(config).filter(({ kid }) => !listed.some((key) => key.kid === kid));
   return [

@@ -5,10 +5,10 @@ import type { UserInfo } from '../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
-import type { Config } from '../config/index.ts';
 import { issuersOf } from '../config/service-accounts.ts';
 import { apiAudiences } from './audiences.ts';
 import { checkLegacyToken, LEGACY_ISSUER } from './legacy-token.ts';
+import { perConfig } from './per-config.ts';
 import { type VerificationKey, verificationKeys } from './service-account-keys.ts';
 import { digest } from './static-token.ts';
 import { keys } from './stored.ts';
@@ -28,16 +28,16 @@ interface Ref {
 interface Claims {
   subject: string;
   audiences: string[];
-  expires?: number;
-  notBefore?: number;
-  issuedAt?: number;
+  expires?: number | undefined;
+  notBefore?: number | undefined;
+  issuedAt?: number | undefined;
   warnAfter?: number | undefined;
   id: string;
   namespace: string;
   serviceAccount: Ref;
-  pod?: Ref;
-  secret?: Ref;
-  node?: Ref;
+  pod?: Ref | undefined;
+  secret?: Ref | undefined;
+  node?: Ref | undefined;
   isWebhookBound: boolean;
 }
 
@@ -75,23 +75,21 @@ function ref(value: unknown): Ref | undefined {
 function readClaims(payload: JsonObject): Claims {
   const kubernetes = isObject(payload['kubernetes.io']) ? payload['kubernetes.io'] : {};
   const audience = payload.aud;
-  const [expires, notBefore, issuedAt] = [seconds(payload.exp), seconds(payload.nbf), seconds(payload.iat)];
-  const [pod, secret, node] = [ref(kubernetes.pod), ref(kubernetes.secret), ref(kubernetes.node)];
   return {
     subject: text(payload.sub),
     audiences: Array.isArray(audience) ? audience.map(text) : audience === undefined ? [] : [text(audience)],
-    ...(expires === undefined ? {} : { expires }),
-    ...(notBefore === undefined ? {} : { notBefore }),
-    ...(issuedAt === undefined ? {} : { issuedAt }),
+    expires: seconds(payload.exp),
+    notBefore: seconds(payload.nbf),
+    issuedAt: seconds(payload.iat),
     warnAfter: seconds(kubernetes.warnafter),
     id: text(payload.jti),
     isWebhookBound:
       (kubernetes.validatingwebhookconfiguration ?? kubernetes.mutatingwebhookconfiguration ?? null) !== null,
     namespace: text(kubernetes.namespace),
     serviceAccount: ref(kubernetes.serviceaccount) ?? { name: '', uid: '' },
-    ...(pod === undefined ? {} : { pod }),
-    ...(secret === undefined ? {} : { secret }),
-    ...(node === undefined ? {} : { node }),
+    pod: ref(kubernetes.pod),
+    secret: ref(kubernetes.secret),
+    node: ref(kubernetes.node),
   };
 }
 
@@ -121,12 +119,11 @@ async function verifiedPayload(token: string, candidates: readonly VerificationK
 }
 
 /** By the token's digest. A configuration's keys never change; times, audiences and objects are checked on every use. */
-const signed = new WeakMap<Config, ExpiringCache<JsonObject>>();
+const signed = perConfig(() => new ExpiringCache<JsonObject>(2_000, 3_600_000));
 
 /** Undefined for a token of another issuer. Throws TokenFault for a bad signature. */
 async function signedPayload(token: string, { config, now }: TokenDeps): Promise<JsonObject | undefined> {
-  const cache = signed.get(config) ?? new ExpiringCache<JsonObject>(2_000, 3_600_000);
-  signed.set(config, cache);
+  const cache = signed(config);
   const id = await digest(token);
   const cached = cache.get(id, now().getTime());
   if (cached !== undefined) return cached;

@@ -2,6 +2,7 @@ import type { UserInfo } from '../../machinery/api/identity.ts';
 import { hex } from '../../util/cache.ts';
 import { parseTokenFile } from '../config/authn/token-file.ts';
 import type { Config } from '../config/index.ts';
+import { perConfig } from './per-config.ts';
 import type { TokenIdentity } from './token.ts';
 import { TokenTable } from './token-table.ts';
 import type { TokenDeps } from './types.ts';
@@ -15,13 +16,10 @@ export async function isSameSecret(a: string, b: string): Promise<boolean> {
   return (await digest(a)) === (await digest(b));
 }
 
-const parsed = new WeakMap<Config, TokenTable<UserInfo>>();
-
-function indexTokens(config: Config): TokenTable<UserInfo> {
-  const users = new TokenTable(parseTokenFile(config.staticTokens).map(({ token, user }) => [token, user]));
-  parsed.set(config, users);
-  return users;
-}
+const usersOf = perConfig(
+  ({ staticTokens }: Config) =>
+    new TokenTable<UserInfo>(parseTokenFile(staticTokens).map(({ token, user }) => [token, user])),
+);
 
 /** Tokens of the static token file. */
 export async function staticToken(
@@ -30,7 +28,6 @@ export async function staticToken(
   { config }: TokenDeps,
 ): Promise<TokenIdentity | undefined> {
   if (config.staticTokens === '') return undefined;
-  const users = parsed.get(config) ?? indexTokens(config);
-  const found = users.get(token);
+  const found = usersOf(config).get(token);
   return found === undefined ? undefined : { user: found };
 }

@@ -4,7 +4,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { unauthorized } from '../../machinery/status/status.ts';
 import type { Consistency, StoredRecord } from '../../protocol/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
-import type { Config } from '../config/index.ts';
+import { perConfig } from './per-config.ts';
 import { parseRecord } from './stored.ts';
 import { TokenFault } from './token.ts';
 import type { TokenDeps } from './types.ts';
@@ -28,12 +28,11 @@ interface Dependencies {
  * Faults of revoked tokens, so that a client that retries wakes no replica. Only a restore brings a uid back, and it also
  * replaces the configuration.
  */
-const revocations = new WeakMap<Config, ExpiringCache<string>>();
+const revocations = perConfig(() => new ExpiringCache<string>(1_000, 3_600_000));
 
 /** Returns the records that back the token. Throws TokenFault. */
 export async function checkObjects(deps: TokenDeps, token: Dependencies): Promise<Records> {
-  const revoked = revocations.get(deps.config) ?? new ExpiringCache<string>(1_000, 3_600_000);
-  revocations.set(deps.config, revoked);
+  const revoked = revocations(deps.config);
   const [id, now] = [JSON.stringify([deps.tenant, token.keys, token.uids]), deps.now().getTime()];
   // One key per read, since only those pass through the isolate's record cache.
   const read = (consistency: Consistency): Promise<Records> =>

@@ -7,6 +7,7 @@ import { jsonBytes } from '../../util/json-bytes.ts';
 import type { Config } from '../config/index.ts';
 import { ReviewError, sendReview } from '../outbound/review-client.ts';
 import { apiAudiences } from './audiences.ts';
+import { perConfig } from './per-config.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
 import type { TokenDeps } from './types.ts';
 
@@ -14,18 +15,10 @@ const TIMEOUT_MILLISECONDS = 30_000;
 const CACHED_ANSWERS = 4096;
 
 /** Answers by token: for how long is the configuration's. The isolate's, by configuration. */
-const answers = new WeakMap<Config, ExpiringCache<JsonObject>>();
-
-function answersOf(config: Config): ExpiringCache<JsonObject> {
-  const known = answers.get(config);
-  if (known !== undefined) return known;
-  const made = new ExpiringCache<JsonObject>(
-    CACHED_ANSWERS,
-    config.authentication.tokenWebhook?.cacheMilliseconds ?? 0,
-  );
-  answers.set(config, made);
-  return made;
-}
+const answersOf = perConfig(
+  ({ authentication }: Config) =>
+    new ExpiringCache<JsonObject>(CACHED_ANSWERS, authentication.tokenWebhook?.cacheMilliseconds ?? 0),
+);
 
 /** A name for a token and what it is asked for: a digest, so that no token is kept. */
 async function keyOf(token: string, audiences: readonly string[]): Promise<string> {

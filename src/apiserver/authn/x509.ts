@@ -7,6 +7,7 @@ import { decodeBundle } from '../../util/pem-der.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { withAuthenticated } from './anonymous.ts';
 import { chainTo } from './certificate-chain.ts';
+import { perConfig } from './per-config.ts';
 import type { Authenticated, AuthenticationDeps } from './types.ts';
 
 interface Trust {
@@ -29,15 +30,7 @@ interface Verified {
  * Certificates that this isolate has verified, by the settings that hold the CA bundle, then by the certificate and its
  * chain: a signature check per request would cost more than most requests. Validity in time is still checked on each.
  */
-const verified = new WeakMap<Trust, ExpiringCache<Verified>>();
-
-function verifiedBy(trust: Trust): ExpiringCache<Verified> {
-  const known = verified.get(trust);
-  if (known !== undefined) return known;
-  const made = new ExpiringCache<Verified>(1000, 10 * 60 * 1000, 2048);
-  verified.set(trust, made);
-  return made;
-}
+const verifiedBy = perConfig((_: Trust) => new ExpiringCache<Verified>(1000, 10 * 60 * 1000, 2048));
 
 /** A malformed CA vouches for nobody, and does not lock out the users of the others. */
 const parseRoots = (pem: string): Certificate[] =>

@@ -15,7 +15,7 @@ import { authenticationFaults } from './authn/jwt.ts';
 import { parseTokenFile } from './authn/token-file.ts';
 import { authorizationFaults, authorizationSchema } from './authz/configuration.ts';
 import { gateFields, gateFieldsError } from './fields/gates.ts';
-import { keyFields } from './fields/keys.ts';
+import { checkedBy, keyFields } from './fields/keys.ts';
 import { lifecycleFields } from './fields/lifecycle.ts';
 import { metricFields } from './fields/metrics.ts';
 import { networkFields, nodePortError } from './fields/network.ts';
@@ -32,10 +32,7 @@ const replicaIds = v.pipe(v.array(positive), v.minLength(1));
 
 const shardsSchema = v.pipe(
   v.array(v.object({ name: v.string(), resources: v.array(v.string()), replicas: replicaIds })),
-  v.rawCheck(({ dataset, addIssue }) => {
-    const fault = dataset.typed ? shardsFault(dataset.value) : undefined;
-    if (fault !== undefined) addIssue({ message: fault });
-  }),
+  checkedBy((shards) => shardsFault(shards)),
 );
 
 const fields = v.object({

@@ -2,6 +2,7 @@ import { withGates } from '../../../machinery/api/features.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { type JwtConfiguration, SIGNING_ALGORITHMS } from '../../config/authn/jwt.ts';
 import type { Config } from '../../config/index.ts';
+import { perConfig } from '../per-config.ts';
 import type { TokenIdentity } from '../token.ts';
 import type { TokenDeps } from '../types.ts';
 import { type RegisteredClaims, registeredClaims, unverified } from './claims.ts';
@@ -109,17 +110,11 @@ class JwtIssuer {
 }
 
 /** The issuers of a configuration, which are made ready once: compiling their expressions costs more than a request. */
-const ready = new WeakMap<Config, JwtIssuer[]>();
-
-function issuersOf(config: Config): JwtIssuer[] {
-  const known = ready.get(config);
-  if (known !== undefined) return known;
+const issuersOf = perConfig((config: Config): JwtIssuer[] => {
   const { jwt, signingAlgorithms } = config.authentication;
   const algorithms = signingAlgorithms.length > 0 ? signingAlgorithms : SIGNING_ALGORITHMS;
-  const issuers = withGates(config, () => jwt.map((one) => new JwtIssuer(one, algorithms)));
-  ready.set(config, issuers);
-  return issuers;
-}
+  return withGates(config, () => jwt.map((one) => new JwtIssuer(one, algorithms)));
+});
 
 /**
  * Tokens of the configured OpenID issuers (OpenID Connect Core 1.0; AuthenticationConfiguration v1): signed with one of

@@ -92,10 +92,7 @@ export class ClaimsMapper {
     const { claim, prefix } = this.#config.claimMappings.username;
     const { username } = this.#compiled;
     if (username !== undefined) {
-      const what = 'username claim expression';
-      const name = during(what, () => evaluateClaims(username, claims));
-      if (typeof name !== 'string')
-        throw new TokenFault(`oidc: error evaluating ${what}: ${what} must return a string`);
+      const name = textClaim('username claim expression', username, claims);
       if (name === '') throw new TokenFault('oidc: empty username via CEL expression is not allowed');
       return name;
     }
@@ -124,13 +121,7 @@ export class ClaimsMapper {
   #uid(claims: JsonObject): string {
     const { claim } = this.#config.claimMappings.uid;
     const { uid } = this.#compiled;
-    if (uid !== undefined) {
-      const what = 'uid claim expression';
-      const value = during(what, () => evaluateClaims(uid, claims));
-      if (typeof value !== 'string')
-        throw new TokenFault(`oidc: error evaluating ${what}: ${what} must return a string`);
-      return value;
-    }
+    if (uid !== undefined) return textClaim('uid claim expression', uid, claims);
     if (claim === '') return '';
     if (!Object.hasOwn(claims, claim))
       throw new TokenFault(`oidc: parse uid claim ${JSON.stringify(claim)}: claim not present`);
@@ -169,4 +160,10 @@ function check(what: string, rules: Compiled['claimRules'], evaluate: (expressio
       `oidc: error evaluating ${what}: validation expression '${expression.source}' failed: ${message}`,
     );
   }
+}
+
+function textClaim(what: string, expression: ClaimExpression, claims: JsonObject): string {
+  const value = during(what, () => evaluateClaims(expression, claims));
+  if (typeof value !== 'string') throw new TokenFault(`oidc: error evaluating ${what}: ${what} must return a string`);
+  return value;
 }

@@ -4,9 +4,10 @@ import { type Expr, partsOf } from '../../../machinery/cel/ast.ts';
 import { check } from '../../../machinery/cel/check.ts';
 import { unescapeName } from '../../../machinery/cel/declarations.ts';
 import type { Environment } from '../../../machinery/cel/environment.ts';
+import { DynList, DynMap } from '../../../machinery/cel/json-values.ts';
 import { environmentWith } from '../../../machinery/cel/kubernetes.ts';
 import { DYN, listOf, mapOf, STRING, struct } from '../../../machinery/cel/types.ts';
-import { CelList, CelMap, Fault, TextList, type Value } from '../../../machinery/cel/values.ts';
+import { CelList, Fault, TextList, type Value } from '../../../machinery/cel/values.ts';
 import { allocate, contained, spend } from '../../../util/work-meter.ts';
 import { compileSetting, type SettingExpression } from '../expression-program.ts';
 
@@ -67,44 +68,26 @@ function claimValue(json: JsonValue | undefined): Value {
   return isObject(json) ? new ClaimMap(json) : (json ?? null);
 }
 
-class ClaimList extends CelList {
-  readonly #json: readonly JsonValue[];
-
-  constructor(json: readonly JsonValue[]) {
-    super();
-    this.#json = json;
-  }
-
-  get size(): number {
-    return this.#json.length;
-  }
-
-  at(index: number): Value {
-    return claimValue(this.#json[index]);
+class ClaimList extends DynList {
+  override at(index: number): Value {
+    return claimValue(this.json[index]);
   }
 }
 
-class ClaimMap extends CelMap {
-  readonly #json: JsonObject;
-
-  constructor(json: JsonObject) {
-    super();
-    this.#json = json;
-  }
-
-  get size(): number {
+class ClaimMap extends DynMap {
+  override get size(): number {
     return this.keys().length;
   }
 
-  get(key: Value): Value | undefined {
+  override get(key: Value): Value | undefined {
     if (typeof key !== 'string') return undefined;
     spend(key.length);
     const name = unescapeName(key);
-    return Object.hasOwn(this.#json, name) ? claimValue(this.#json[name]) : undefined;
+    return Object.hasOwn(this.json, name) ? claimValue(this.json[name]) : undefined;
   }
 
-  keys(): string[] {
-    const keys = Object.keys(this.#json);
+  override keys(): string[] {
+    const keys = Object.keys(this.json);
     spend(30 * keys.length);
     return keys;
   }

@@ -91,6 +91,11 @@ class Faults {
       if (items[i] !== '') this.list.push(`${path(i)}: Duplicate value: ${JSON.stringify(items[i])}`);
   }
 
+  duplicateFields<K extends string>(path: string, items: readonly Record<K, string>[], field: K): void {
+    const values = items.map((item) => item[field]);
+    this.duplicates(values, (i) => `${path}[${i}].${field}`);
+  }
+
   /** `compile` throws with the reason. */
   expression(path: string, source: string, compile: (source: string) => unknown): void {
     try {
@@ -161,7 +166,7 @@ function mappingFaults(faults: Faults, path: string, mapping: Mapping, required:
   if (claim !== '' && expression !== '') faults.invalid(path, '', "claim and expression can't both be set");
   else if (expression !== '') {
     if (prefix !== null) faults.invalid(`${path}.prefix`, prefix, 'may not be specified when expression is set');
-    faults.expression(`${path}.expression`, expression, (source) => compileClaims(source));
+    faults.expression(`${path}.expression`, expression, compileClaims);
   } else if (claim !== '') {
     const why = 'prefix is required when claim is set. It can be set to an empty string to disable prefixing';
     if (prefix === null) faults.required(`${path}.prefix`, why);
@@ -179,12 +184,9 @@ function extraFaults(faults: Faults, path: string, extra: JwtConfiguration['clai
     if (rest.length > 0 && RESERVED.test(domain))
       faults.invalid(`${at}.key`, key, 'k8s.io, kubernetes.io and their subdomains are reserved for Kubernetes use');
     if (valueExpression === '') faults.required(`${at}.valueExpression`);
-    else faults.expression(`${at}.valueExpression`, valueExpression, (source) => compileClaims(source));
+    else faults.expression(`${at}.valueExpression`, valueExpression, compileClaims);
   }
-  faults.duplicates(
-    extra.map(({ key }) => key),
-    (i) => `${path}[${i}].key`,
-  );
+  faults.duplicateFields(path, extra, 'key');
 }
 
 function ruleFaults(faults: Faults, path: string, rules: JwtConfiguration['claimValidationRules']): void {
@@ -200,14 +202,8 @@ function ruleFaults(faults: Faults, path: string, rules: JwtConfiguration['claim
       faults.expression(`${at}.expression`, expression, (source) => compileClaims(source, true));
     }
   }
-  faults.duplicates(
-    rules.map(({ claim }) => claim),
-    (i) => `${path}[${i}].claim`,
-  );
-  faults.duplicates(
-    rules.map(({ expression }) => expression),
-    (i) => `${path}[${i}].expression`,
-  );
+  faults.duplicateFields(path, rules, 'claim');
+  faults.duplicateFields(path, rules, 'expression');
 }
 
 /** A name that is made of an unverified address is a name that anybody may take. */
@@ -237,7 +233,7 @@ function jwtFaults(jwt: JwtConfiguration, path: string, disallowed: string): str
   mappingFaults(faults, `${at}.groups`, mappings.groups, false);
   const { claim, expression } = mappings.uid;
   if (claim !== '' && expression !== '') faults.invalid(`${at}.uid`, '', "claim and expression can't both be set");
-  else if (expression !== '') faults.expression(`${at}.uid.expression`, expression, (source) => compileClaims(source));
+  else if (expression !== '') faults.expression(`${at}.uid.expression`, expression, compileClaims);
   extraFaults(faults, `${at}.extra`, mappings.extra);
   emailFaults(faults, at, jwt);
   for (const [i, rule] of jwt.userValidationRules.entries()) {
@@ -245,10 +241,7 @@ function jwtFaults(jwt: JwtConfiguration, path: string, disallowed: string): str
     if (rule.expression === '') faults.required(where);
     else faults.expression(where, rule.expression, compileUser);
   }
-  faults.duplicates(
-    jwt.userValidationRules.map((rule) => rule.expression),
-    (i) => `${path}.userValidationRules[${i}].expression`,
-  );
+  faults.duplicateFields(`${path}.userValidationRules`, jwt.userValidationRules, 'expression');
   return faults.list;
 }
 

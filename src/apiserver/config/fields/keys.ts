@@ -3,7 +3,7 @@ import { issuersError, jwkError, jwksUriError, maxTokenSecondsError } from '../s
 import { hostPort } from './network.ts';
 import { nonNegative, positive } from './numbers.ts';
 
-const checkedBy = <T>(errorOf: (value: T) => string | undefined) =>
+export const checkedBy = <T>(errorOf: (value: T) => string | undefined) =>
   v.rawCheck<T>(({ dataset, addIssue }) => {
     const message = dataset.typed ? errorOf(dataset.value) : undefined;
     if (message !== undefined) addIssue({ message });
