@@ -2,6 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { encodeProtobuf } from '../../machinery/codec/protobuf.ts';
+import { hex } from '../../util/cache.ts';
 import { encodeTree } from '../request/encode.ts';
 import { type Negotiated, PROTOBUF_TYPE } from '../request/negotiate.ts';
 
@@ -47,6 +48,5 @@ export function gzipOf(body: Uint8Array): Uint8Array {
 
 /** Upper-case hexadecimal SHA-512 of bytes, as upstream makes entity tags and hashes of documents. */
 export async function sha512(bytes: Uint8Array): Promise<string> {
-  const digest = new Uint8Array(await crypto.subtle.digest('SHA-512', bytes as Uint8Array<ArrayBuffer>));
-  return [...digest].map((byte) => byte.toString(16).padStart(2, '0').toUpperCase()).join('');
+  return hex(await crypto.subtle.digest('SHA-512', bytes as Uint8Array<ArrayBuffer>)).toUpperCase();
 }

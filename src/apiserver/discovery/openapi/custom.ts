@@ -1,8 +1,17 @@
+import { mapOf } from '../../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import type { GroupVersionRows } from '../catalog.ts';
 import { lazyObject } from './lazy.ts';
-import { camelGroup, type Definition, JSON_TYPES, type Operation, type PathOperations, type Paths } from './model.ts';
+import {
+  camelGroup,
+  type Definition,
+  JSON_TYPES,
+  mapSchemas,
+  type Operation,
+  type PathOperations,
+  type Paths,
+} from './model.ts';
 
 /** The API that custom resources add: paths and definitions made from their rows. */
 
@@ -19,9 +28,9 @@ type Builtins = (name: string) => Definition | undefined;
 
 /** What every object has, described as that of a kind that is built in. */
 function commonProperties(builtin: Builtins, list: boolean): JsonObject {
-  const model = asObject(builtin(`io.k8s.api.apps.v1.Deployment${list ? 'List' : ''}`)?.properties);
+  const model = mapOf(builtin(`io.k8s.api.apps.v1.Deployment${list ? 'List' : ''}`)?.properties);
   const describedAs = (field: string) => {
-    const { description } = asObject(model[field]);
+    const { description } = mapOf(model[field]);
     return description === undefined ? {} : { description };
   };
   return {
@@ -31,28 +40,21 @@ function commonProperties(builtin: Builtins, list: boolean): JsonObject {
   };
 }
 
-function asObject(schema: JsonValue | undefined): JsonObject {
-  return isObject(schema) ? schema : {};
-}
-
 /** A structural schema with what embedded objects and int-or-string values imply spelled out. */
 function spelledOut(schema: JsonObject, common: () => JsonObject): JsonObject {
   const out: JsonObject = { ...schema };
   const inner = (part: JsonObject) => spelledOut(part, common);
-  if (isObject(schema.properties)) out.properties = mapObject(schema.properties, inner);
+  if (isObject(schema.properties)) out.properties = mapSchemas(schema.properties, inner);
   if (isObject(schema.items)) out.items = inner(schema.items);
   if (isObject(schema.additionalProperties)) out.additionalProperties = inner(schema.additionalProperties);
   if (schema['x-kubernetes-int-or-string'] === true) out.anyOf ??= [{ type: 'integer' }, { type: 'string' }];
   if (schema['x-kubernetes-embedded-resource'] === true) {
-    out.properties = { ...asObject(out.properties), ...common() };
+    out.properties = { ...mapOf(out.properties), ...common() };
     const required = Array.isArray(schema.required) ? schema.required : [];
     out.required = [...new Set([...required, 'kind', 'apiVersion'])];
   }
   return out;
 }
-
-const mapObject = (map: JsonObject, change: (value: JsonObject) => JsonObject): JsonObject =>
-  Object.fromEntries(Object.entries(map).map(([key, value]) => [key, isObject(value) ? change(value) : value]));
 
 function extensions(row: Resource, kind: string): JsonObject {
   const { group, version, fields } = row;
@@ -74,11 +76,11 @@ export function objectDefinition(row: Resource, builtin: Builtins): Definition {
   const bare = commonProperties(() => undefined, false);
   let embedded = 0;
   const ofEmbedded = (): JsonObject => (++embedded > MAX_DESCRIBED ? bare : common);
-  const schema = spelledOut(asObject(row.custom?.schema as JsonValue | undefined), ofEmbedded);
+  const schema = spelledOut(mapOf(row.custom?.schema as JsonValue | undefined), ofEmbedded);
   return {
     ...schema,
     type: 'object',
-    properties: { ...asObject(schema.properties), ...common },
+    properties: { ...mapOf(schema.properties), ...common },
     ...extensions(row, row.kind),
   };
 }

@@ -1,4 +1,4 @@
-import type { GroupVersionKind, JsonObject } from '../../../machinery/api/object.ts';
+import { type GroupVersionKind, isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 
 /** One method of one path. */
@@ -92,7 +92,7 @@ export function parametersOf(path: string, operations: PathOperations) {
 }
 
 /** What status codes are called where a document has to say something of them. */
-export const statusTexts: Readonly<Record<string, string>> = {
+const statusTexts: Readonly<Record<string, string>> = {
   200: 'OK',
   201: 'Created',
   202: 'Accepted',
@@ -137,3 +137,24 @@ export function namedDefinitions(paths: Paths): string[] {
   }
   return [...names];
 }
+
+/** A map of schemas with each of them rewritten. What is not an object stays. */
+export const mapSchemas = (map: JsonValue, write: (schema: Definition, key: string) => JsonObject): JsonValue =>
+  isObject(map)
+    ? Object.fromEntries(Object.entries(map).map(([key, v]) => [key, isObject(v) ? write(v, key) : v]))
+    : map;
+
+/** The end of an operation in both versions. `bodyOf` describes a response that has the named definition. */
+export const responsesAndExtensions = (
+  { responses, action, gvk }: Operation,
+  bodyOf: (name: string) => JsonObject,
+): JsonObject => ({
+  responses: Object.fromEntries(
+    Object.entries(responses).map(([code, name]) => [
+      code,
+      { description: statusTexts[code] ?? '', ...(name === null ? {} : bodyOf(name)) },
+    ]),
+  ),
+  ...(action === undefined ? {} : { 'x-kubernetes-action': action }),
+  ...(gvk === undefined ? {} : { 'x-kubernetes-group-version-kind': gvk }),
+});

@@ -12,7 +12,7 @@ interface Part {
 }
 
 /** The content of the only field of a message, `depth` times. */
-function unwrap(bytes: Uint8Array, depth: number): Uint8Array {
+export function unwrap(bytes: Uint8Array, depth: number): Uint8Array {
   if (depth === 0) return bytes;
   const reader = new Reader(bytes);
   reader.varint();

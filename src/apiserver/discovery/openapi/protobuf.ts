@@ -2,6 +2,7 @@ import { isObject, type JsonObject, type JsonValue } from '../../../machinery/ap
 import { Writer } from '../../../machinery/codec/wire.ts';
 import { isNumeric } from '../../../util/go-numbers.ts';
 import { ownValue } from '../../../util/own.ts';
+import { unwrap } from './protobuf-pieces.ts';
 import { gnosticYaml } from './yaml.ts';
 
 /**
@@ -82,19 +83,14 @@ function writeFields(writer: Writer, { fields, extensions }: Message, object: Js
   }
 }
 
-/** The first choice that a test admits: protobuf's `oneof`. */
-const oneOf =
-  (
-    isReference: (value: JsonObject) => boolean,
-    reference: readonly [number, Field],
-    other: readonly [number, Field],
-  ): Field =>
+/** A reference, or else the other choice of protobuf's `oneof`. */
+const referenceOr =
+  (other: Field): Field =>
   (writer, number, value) => {
-    const [inner, field] = isObject(value) && isReference(value) ? reference : other;
-    wrapped(inner, field)(writer, number, value);
+    const isReference = isObject(value) && typeof value.$ref === 'string';
+    (isReference ? wrapped(2, reference) : wrapped(1, other))(writer, number, value);
   };
 
-const hasRef = (value: JsonObject) => typeof value.$ref === 'string';
 const reference = message(() => ({ $ref: [1, text], description: [2, text] }));
 const externalDocs = message(() => ({ description: [1, text], url: [2, text] }), 3);
 const booleanOr =
@@ -170,7 +166,7 @@ const parameter2: Field = (writer, number, value) => {
   (ownValue(parameterForms, where) ?? parameterForms.query!)(writer, number, value);
 };
 
-const parametersItem: Field = oneOf(hasRef, [2, reference], [1, parameter2]);
+const parametersItem: Field = referenceOr(parameter2);
 const response2 = message(() => ({ description: [1, text], schema: [2, wrapped(1, schema2)] }), 5);
 const operation2 = message(
   () => ({
@@ -212,8 +208,7 @@ const document2 = message(
   16,
 );
 
-const schemaOrReference: Field = (writer, number, value) =>
-  oneOf(hasRef, [2, reference], [1, schema3])(writer, number, value);
+const schemaOrReference: Field = (writer, number, value) => referenceOr(schema3)(writer, number, value);
 
 /** openapi.v3.DefaultType has no place for objects and lists; they are left out, as gnostic does. */
 const default3: Field = (writer, number, value) => {
@@ -269,7 +264,7 @@ const parameter3 = message(
   }),
   14,
 );
-const parameterOrReference = oneOf(hasRef, [2, reference], [1, parameter3]);
+const parameterOrReference = referenceOr(parameter3);
 const requestBody = message(() => ({ description: [1, text], content: [2, mediaTypes], required: [3, bool] }), 4);
 const response3 = message(() => ({ description: [1, text], content: [3, mediaTypes] }), 5);
 const operation3 = message(
@@ -316,14 +311,7 @@ const document3 = message(
 function encode(document: Field, json: JsonObject): Uint8Array {
   const writer = new Writer();
   document(writer, 1, json);
-  return bare(writer.finish());
-}
-
-/** Takes the tag and length off the only field of a message. */
-function bare(bytes: Uint8Array): Uint8Array {
-  let at = 1;
-  while ((bytes[at] ?? 0) >= 0x80) at++;
-  return bytes.subarray(at + 1);
+  return unwrap(writer.finish(), 1);
 }
 
 /** openapi.v2.Document of a Swagger 2.0 document. */

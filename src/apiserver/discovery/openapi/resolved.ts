@@ -1,12 +1,12 @@
 import type { GroupVersionKind } from '../../../machinery/api/object.ts';
-import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
+import { isObject, type JsonObject } from '../../../machinery/api/object.ts';
 import { DEFAULT_RELEASE, type Release } from '../../../machinery/api/releases.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { definitionName } from '../../../machinery/api/schema.ts';
 import type { Structural } from '../../../machinery/meta/structural.ts';
 import { bareDefinition } from './builtin.ts';
 import { objectDefinition } from './custom.ts';
-import type { Definition } from './model.ts';
+import { type Definition, mapSchemas } from './model.ts';
 
 /** Schemas of kinds with what they refer to in its place (k8s.io/apiserver, pkg/cel/openapi/resolver). */
 
@@ -21,16 +21,12 @@ function resolve(schema: JsonObject, within: ReadonlySet<string>, release: Relea
     if (within.has($ref)) return CIRCULAR;
     return resolve(bareDefinition($ref, release) ?? CIRCULAR, new Set([...within, $ref]), release);
   }
-  const inner = (part: JsonValue | undefined) => (isObject(part) ? resolve(part, within, release) : part);
+  const inner = (part: JsonObject): JsonObject => resolve(part, within, release);
   const out: JsonObject = { ...schema };
   if (schema.format === 'int-or-string') out['x-kubernetes-int-or-string'] = true;
-  if (isObject(schema.properties)) {
-    out.properties = Object.fromEntries(
-      Object.entries(schema.properties).map(([name, part]) => [name, inner(part) as JsonValue]),
-    );
-  }
-  if (isObject(schema.items)) out.items = inner(schema.items) as JsonValue;
-  if (isObject(schema.additionalProperties)) out.additionalProperties = inner(schema.additionalProperties) as JsonValue;
+  if (isObject(schema.properties)) out.properties = mapSchemas(schema.properties, inner);
+  if (isObject(schema.items)) out.items = inner(schema.items);
+  if (isObject(schema.additionalProperties)) out.additionalProperties = inner(schema.additionalProperties);
   return out;
 }
 

@@ -3,10 +3,10 @@ import type { Release } from '../../../machinery/api/releases.ts';
 import { BudgetedCache } from '../../../util/budgeted-cache.ts';
 import type { AggregatedDocuments } from '../../aggregation/documents.ts';
 import { defaultApis } from '../../config/served-apis.ts';
-import type { ClientHeaders } from '../../request/client-request.ts';
 import { allowsGzip, isNotModified } from '../../request/compression.ts';
 import { type Catalog, derived, type GroupVersionRows } from '../catalog.ts';
 import { sha512 } from '../document.ts';
+import type { DiscoveryRequest } from '../types.ts';
 import { type Bodies, documentResponse } from './body.ts';
 import { builtinFacts, builtinPaths, builtinTexts, pathsOf } from './builtin.ts';
 import { customDefinitions, customPaths } from './custom.ts';
@@ -20,13 +20,8 @@ import { writeV2 } from './v2.ts';
 import { withOwnKinds, writeV3 } from './v3.ts';
 
 /** What the answers depend on. */
-interface OpenApiRequest {
+interface OpenApiRequest extends Pick<DiscoveryRequest, 'method' | 'signal' | 'headers' | 'cf' | 'query'> {
   info: { prefix: string };
-  method: string;
-  signal?: AbortSignal;
-  headers: ClientHeaders;
-  cf?: Request['cf'];
-  query: URLSearchParams;
   now: Date;
 }
 

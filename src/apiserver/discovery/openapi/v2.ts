@@ -7,12 +7,13 @@ import { definitionInV2 } from './builtin.ts';
 import { lazyObject } from './lazy.ts';
 import {
   type Definition,
+  mapSchemas,
   type Operation,
   type Parameter,
   type PathOperations,
   parametersOf,
+  responsesAndExtensions,
   type Specification,
-  statusTexts,
 } from './model.ts';
 
 const reference = (name: string): JsonObject => ({ $ref: `#/definitions/${name}` });
@@ -98,7 +99,7 @@ const consumesOf = ({ consumes }: Operation): string[] =>
   [...consumes].sort((a, b) => Number(a.includes('apply')) - Number(b.includes('apply')));
 
 function writeOperation(operation: Operation, parameters: JsonObject[], shared: SharedParameters): JsonObject {
-  const { tag, id, body, bodyRequired, consumes, produces, responses, action, gvk } = operation;
+  const { tag, id, body, bodyRequired, consumes, produces } = operation;
   const written = [...(body === undefined ? [] : [bodyParameter(body, bodyRequired, shared)]), ...parameters];
   return {
     ...(consumes.length === 0 ? {} : { consumes: consumesOf(operation) }),
@@ -107,17 +108,9 @@ function writeOperation(operation: Operation, parameters: JsonObject[], shared: 
     tags: [tag],
     operationId: id,
     ...(written.length === 0 ? {} : { parameters: written }),
-    responses: Object.fromEntries(
-      Object.entries(responses).map(([code, name]) => [
-        code,
-        {
-          description: statusTexts[code] ?? '',
-          ...(name === null ? {} : { schema: name === 'string' ? { type: 'string' } : reference(name) }),
-        },
-      ]),
-    ),
-    ...(action === undefined ? {} : { 'x-kubernetes-action': action }),
-    ...(gvk === undefined ? {} : { 'x-kubernetes-group-version-kind': gvk }),
+    ...responsesAndExtensions(operation, (name) => ({
+      schema: name === 'string' ? { type: 'string' } : reference(name),
+    })),
   };
 }
 
@@ -134,14 +127,13 @@ function isLoose(definition: Definition): boolean {
   );
 }
 
+const subschema = (value: JsonValue): JsonValue => (isObject(value) ? schema(value) : value);
+
 const inner: ReadonlyMap<string, (value: JsonValue) => JsonValue> = new Map(
   Object.entries({
-    properties: (value: JsonValue) =>
-      isObject(value)
-        ? Object.fromEntries(Object.entries(value).map(([key, v]) => [key, isObject(v) ? schema(v) : v]))
-        : value,
-    additionalProperties: (value: JsonValue) => (isObject(value) ? schema(value) : value),
-    items: (value: JsonValue) => (isObject(value) ? schema(value) : value),
+    properties: (value: JsonValue) => mapSchemas(value, schema),
+    additionalProperties: subschema,
+    items: subschema,
   }),
 );
 

@@ -3,13 +3,14 @@ import { lazyObject } from './lazy.ts';
 import {
   closure,
   type Definition,
+  mapSchemas,
   namedDefinitions,
   type Operation,
   type Parameter,
   type PathOperations,
   parametersOf,
+  responsesAndExtensions,
   type Specification,
-  statusTexts,
 } from './model.ts';
 
 const reference = (name: string): JsonObject => ({ $ref: `#/components/schemas/${name}` });
@@ -79,7 +80,7 @@ const content = (types: readonly string[], schema: JsonObject): JsonObject =>
 const named = (name: string): JsonObject => (name === 'string' ? { type: 'string' } : reference(name));
 
 function writeOperation(operation: Operation, parameters: JsonObject[]): JsonObject {
-  const { tag, id, body, bodyRequired, consumes, produces, responses, action, gvk } = operation;
+  const { tag, id, body, bodyRequired, consumes, produces } = operation;
   return {
     tags: [tag],
     operationId: id,
@@ -87,37 +88,25 @@ function writeOperation(operation: Operation, parameters: JsonObject[]): JsonObj
     ...(body === undefined
       ? {}
       : { requestBody: { content: content(consumes, reference(body)), ...(bodyRequired ? { required: true } : {}) } }),
-    responses: Object.fromEntries(
-      Object.entries(responses).map(([code, name]) => [
-        code,
-        {
-          description: statusTexts[code] ?? '',
-          ...(name === null ? {} : { content: content(produces, named(name)) }),
-        },
-      ]),
-    ),
-    ...(action === undefined ? {} : { 'x-kubernetes-action': action }),
-    ...(gvk === undefined ? {} : { 'x-kubernetes-group-version-kind': gvk }),
+    ...responsesAndExtensions(operation, (name) => ({ content: content(produces, named(name)) })),
   };
 }
+
+const subschema = (value: JsonValue): JsonValue => (isObject(value) ? schema(value) : value);
+const subschemas = (value: JsonValue): JsonValue => (Array.isArray(value) ? value.map(subschema) : value);
 
 /** Keywords whose values are schemas, lists of schemas, or maps of schemas. */
 const inner: ReadonlyMap<string, (value: JsonValue) => JsonValue> = new Map(
   Object.entries({
-    properties: (value: JsonValue) => mapValues(value, property),
-    additionalProperties: (value: JsonValue) => (isObject(value) ? schema(value) : value),
-    items: (value: JsonValue) => (isObject(value) ? schema(value) : value),
-    allOf: (value: JsonValue) => (Array.isArray(value) ? value.map((v) => (isObject(v) ? schema(v) : v)) : value),
-    anyOf: (value: JsonValue) => (Array.isArray(value) ? value.map((v) => (isObject(v) ? schema(v) : v)) : value),
-    oneOf: (value: JsonValue) => (Array.isArray(value) ? value.map((v) => (isObject(v) ? schema(v) : v)) : value),
-    not: (value: JsonValue) => (isObject(value) ? schema(value) : value),
+    properties: (value: JsonValue) => mapSchemas(value, property),
+    additionalProperties: subschema,
+    items: subschema,
+    allOf: subschemas,
+    anyOf: subschemas,
+    oneOf: subschemas,
+    not: subschema,
   }),
 );
-
-const mapValues = (value: JsonValue, write: (schema: Definition, key: string) => JsonObject): JsonValue =>
-  isObject(value)
-    ? Object.fromEntries(Object.entries(value).map(([key, v]) => [key, isObject(v) ? write(v, key) : v]))
-    : value;
 
 /** A schema; keywords beside a reference need `allOf`, as a reference hides them. */
 function schema(definition: Definition): JsonObject {
