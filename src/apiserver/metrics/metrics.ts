@@ -19,7 +19,8 @@ const EXPIRY_HOURS = [0, 0.5, 1, 2, 6, 12, 24, 48, 96, 168, 720, 2160, 4320, 864
  */
 export class Metrics {
   readonly limit: SeriesLimit = new SeriesLimit();
-  readonly #startedAt: Date;
+  /** When this isolate began to serve. */
+  readonly startedAt: Date;
   readonly #certificates = new Histogram(
     'apiserver_client_certificate_expiration_seconds',
     'Remaining lifetime of the client certificates of requests.',
@@ -69,17 +70,12 @@ export class Metrics {
   ]);
 
   constructor(startedAt: Date) {
-    this.#startedAt = startedAt;
+    this.startedAt = startedAt;
     for (const family of this.#all()) family.limit = this.limit;
     this.#audit.add([], 0);
     this.#certificates.initialize([]);
     this.#inFlight.set(['mutating'], 0);
     this.#inFlight.set(['readOnly'], 0);
-  }
-
-  /** When this isolate began to serve. */
-  get startedAt(): Date {
-    return this.#startedAt;
   }
 
   observe(outcome: RequestOutcome): void {

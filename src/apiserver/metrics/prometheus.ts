@@ -29,22 +29,30 @@ function number(value: number): string {
     : String(value).replace(/e\+?(-?)(\d)$/, 'e$10$2');
 }
 
-/** One number per set of label values. */
-export class Series implements Family {
+/** What all families have: a name, its HELP and TYPE lines, and the names of the labels. */
+abstract class Metric {
   limit?: SeriesLimit;
   readonly head: string;
   readonly name: string;
+  protected readonly labels: readonly string[];
+
+  constructor(type: string, name: string, help: string, labels: readonly string[]) {
+    this.head = `# HELP ${name} ${help}\n# TYPE ${name} ${type}`;
+    this.name = name;
+    this.labels = labels;
+  }
+}
+
+/** One number per set of label values. */
+export class Series extends Metric implements Family {
   readonly kind: Kind;
-  readonly #labels: readonly string[];
   readonly #values = new Map<string, number>();
   readonly isConstant: boolean;
 
   /** `isConstant`: shown also while it has no values, as kube-apiserver's always has some. */
   constructor(kind: Kind, name: string, help: string, labels: readonly string[], isConstant = false) {
-    this.head = `# HELP ${name} ${help}\n# TYPE ${name} ${kind === 'limit' ? 'gauge' : kind}`;
+    super(kind === 'limit' ? 'gauge' : kind, name, help, labels);
     this.kind = kind;
-    this.name = name;
-    this.#labels = labels;
     this.isConstant = isConstant;
   }
 
@@ -78,7 +86,7 @@ export class Series implements Family {
   }
 
   lines([, key, [value = 0]]: Sample): string[] {
-    return [`${this.name}${braces(labelText(this.#labels, key))} ${number(value)}`];
+    return [`${this.name}${braces(labelText(this.labels, key))} ${number(value)}`];
   }
 }
 
@@ -102,19 +110,13 @@ interface Buckets {
 }
 
 /** Observations per set of label values, counted in buckets. */
-export class Histogram implements Family {
-  limit?: SeriesLimit;
-  readonly head: string;
-  readonly name: string;
+export class Histogram extends Metric implements Family {
   readonly kind = 'counter';
-  readonly #labels: readonly string[];
   readonly #bounds: readonly number[];
   readonly #values = new Map<string, Buckets>();
 
   constructor(name: string, help: string, labels: readonly string[], bounds: readonly number[]) {
-    this.head = `# HELP ${name} ${help}\n# TYPE ${name} histogram`;
-    this.name = name;
-    this.#labels = labels;
+    super('histogram', name, help, labels);
     this.#bounds = bounds;
   }
 
@@ -158,7 +160,7 @@ export class Histogram implements Family {
 
   lines([, key, [sum = 0, count, ...counts]]: Sample): string[] {
     const out: string[] = [];
-    const labels = labelText(this.#labels, key);
+    const labels = labelText(this.labels, key);
     const prefix = labels === '' ? '' : `${labels},`;
     let below = 0;
     counts.forEach((n, i) => {
@@ -182,19 +184,13 @@ interface Recent {
 }
 
 /** Observations per set of label values, with quantiles of the latest. */
-export class Summary implements Family {
-  limit?: SeriesLimit;
-  readonly head: string;
-  readonly name: string;
+export class Summary extends Metric implements Family {
   readonly kind = 'counter';
-  readonly #labels: readonly string[];
   readonly #quantiles: readonly number[];
   readonly #values = new Map<string, Recent>();
 
   constructor(name: string, help: string, labels: readonly string[], quantiles: readonly number[]) {
-    this.head = `# HELP ${name} ${help}\n# TYPE ${name} summary`;
-    this.name = name;
-    this.#labels = labels;
+    super('summary', name, help, labels);
     this.#quantiles = quantiles;
   }
 
@@ -218,7 +214,7 @@ export class Summary implements Family {
   /** Quantiles cannot be summed: they are this isolate's. */
   lines([, key, [sum = 0, count]]: Sample): string[] {
     const out: string[] = [];
-    const labels = labelText(this.#labels, key);
+    const labels = labelText(this.labels, key);
     const prefix = labels === '' ? '' : `${labels},`;
     const sorted = this.#values.get(key)?.values.toSorted((a, b) => a - b) ?? [];
     for (const quantile of this.#quantiles) {

@@ -3,6 +3,7 @@ import { JsonSyntaxError, parseJson } from '../../machinery/codec/json.ts';
 import { jsonTypeName } from '../../machinery/codec/json-type.ts';
 import { badRequest, type StatusError } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
+import { toBase64 } from '../../util/base64.ts';
 
 /** Where the next page of a chunked list starts. */
 export interface ContinueToken {
@@ -24,10 +25,7 @@ export function encodeContinue(prefix: string, token: ContinueToken, tenant = 'd
     start: `${token.after.slice(prefix.length)}\u0000`,
     cluster: tenantMember(tenant),
   });
-  const bytes = new TextEncoder().encode(json);
-  let binary = '';
-  for (const b of bytes) binary += String.fromCharCode(b);
-  return btoa(binary).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+  return toBase64(new TextEncoder().encode(json)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 }
 
 const refused = (why: string) => badRequest(`invalid continue token: ${why}`);

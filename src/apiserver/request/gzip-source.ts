@@ -1,4 +1,5 @@
 import { constants, crc32, deflateRawSync } from 'node:zlib';
+import { concatBytes } from '../../util/bytes.ts';
 import type { BodySource } from './streamed-response.ts';
 
 /** RFC 1952: deflate, no flags, no time, fastest level, unknown system. */
@@ -89,12 +90,7 @@ const members = new WeakMap<Uint8Array, Uint8Array>();
 export function gzipMember(bytes: Uint8Array): Uint8Array {
   let member = members.get(bytes);
   if (member === undefined) {
-    const data = deflate(bytes);
-    const end = trailer(crc32(bytes), bytes.length);
-    member = new Uint8Array(HEADER.length + data.length + end.length);
-    member.set(HEADER);
-    member.set(data, HEADER.length);
-    member.set(end, HEADER.length + data.length);
+    member = concatBytes([Uint8Array.from(HEADER), deflate(bytes), trailer(crc32(bytes), bytes.length)]);
     members.set(bytes, member);
   }
   return member;

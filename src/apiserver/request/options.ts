@@ -14,13 +14,9 @@ export interface WriteOptions {
 }
 
 /** metav1.DeleteOptions, from the body or else the query. */
-export interface DeleteOptions {
+export interface DeleteOptions extends Omit<RawDeleteOptions, 'dryRun' | 'propagationPolicy'> {
   dryRun: boolean;
-  gracePeriodSeconds?: number;
   propagationPolicy?: 'Orphan' | 'Background' | 'Foreground';
-  orphanDependents?: boolean;
-  preconditions?: { uid?: string; resourceVersion?: string };
-  ignoreStoreReadErrorWithClusterBreakingPotential?: boolean;
 }
 
 /** The delete option for an object that cannot be read from storage. */

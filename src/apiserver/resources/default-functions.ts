@@ -1,7 +1,7 @@
 /** Defaults that the generated table cannot express: they depend on more than one field, or make an object. */
 
 import { cpuMetric, DEFAULT_CPU } from '../../machinery/api/conversions/autoscaler.ts';
-import { objects, size } from '../../machinery/api/fields.ts';
+import { atPath, objects, size } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
 import { deepCopy, EmptyMap, isObject, setKey } from '../../machinery/api/object.ts';
 import { formatTime } from '../../machinery/api/time.ts';
@@ -29,10 +29,14 @@ function fillEmpty(target: JsonObject, field: string, value: JsonValue): void {
   if (old === '' || (typeof old !== 'string' && size(old) === 0)) target[field] = value;
 }
 
-const template = (object: KubeObject): void => {
-  const spec = member(member(object.spec, 'template'), 'spec');
-  if (spec !== undefined) defaultPodSpec(spec);
-};
+const podSpecAt =
+  (...path: string[]) =>
+  (object: KubeObject): void => {
+    const spec = atPath(object, path);
+    if (isObject(spec)) defaultPodSpec(spec);
+  };
+
+const template = podSpecAt('spec', 'template', 'spec');
 
 const pod: Default = ({ spec, status }) => {
   if (isObject(status)) defaultPodStatus(status);
@@ -92,11 +96,6 @@ const job: Default = (object) => {
   if (spec.completions === undefined && spec.parallelism === undefined) spec.completions = 1;
   fill(spec, 'backoffLimit', spec.backoffLimitPerIndex === undefined ? 6 : 2147483647);
   fill(spec, 'podReplacementPolicy', spec.podFailurePolicy === undefined ? 'TerminatingOrFailed' : 'Failed');
-};
-
-const cronJob: Default = ({ spec }) => {
-  const podSpec = member(member(member(member(spec, 'jobTemplate'), 'spec'), 'template'), 'spec');
-  if (podSpec !== undefined) defaultPodSpec(podSpec);
 };
 
 const replicationController: Default = (object) => {
@@ -247,7 +246,7 @@ export const defaultFunctions: ReadonlyMap<string, Default> = new Map<string, De
   ['apps/v1 StatefulSet', statefulSet],
   ['autoscaling/v1 HorizontalPodAutoscaler', oldAutoscaler],
   ['autoscaling/v2 HorizontalPodAutoscaler', autoscaler],
-  ['batch/v1 CronJob', cronJob],
+  ['batch/v1 CronJob', podSpecAt('spec', 'jobTemplate', 'spec', 'template', 'spec')],
   ['batch/v1 Job', job],
   ['networking.k8s.io/v1 NetworkPolicy', networkPolicy],
   ['rbac.authorization.k8s.io/v1 ClusterRoleBinding', subjects],
@@ -282,13 +281,7 @@ export const defaultFunctions: ReadonlyMap<string, Default> = new Map<string, De
   ],
   ['v1 Node', node],
   ['v1 Pod', pod],
-  [
-    'v1 PodTemplate',
-    (object) => {
-      const spec = member(object.template, 'spec');
-      if (spec !== undefined) defaultPodSpec(spec);
-    },
-  ],
+  ['v1 PodTemplate', podSpecAt('template', 'spec')],
   ['v1 ReplicationController', replicationController],
   ['v1 Secret', secret],
   ['v1 Service', service],

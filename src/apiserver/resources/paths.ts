@@ -1,4 +1,4 @@
-import { present } from '../../machinery/api/fields.ts';
+import { atPath, present } from '../../machinery/api/fields.ts';
 import { deepCopy, isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
 
 /** A path of the strategy tables: keys separated by dots, `[]` after a key for each element of its list or map. */
@@ -64,16 +64,10 @@ export function setPath(object: JsonObject, path: TablePath, value: JsonValue): 
   });
 }
 
-/** The value at a path without lists, if all of it exists. */
-function valueAt(object: JsonObject, path: TablePath): JsonValue | undefined {
-  let current: JsonValue | undefined = object;
-  for (const { key } of path) current = isObject(current) ? current[key] : undefined;
-  return current;
-}
-
 /** Makes the value at a path that of `old`, absent when it is absent there, in place. */
 export function keepPath(object: JsonObject, old: JsonObject, path: TablePath): void {
-  const kept = valueAt(old, path);
+  const keys = path.map(({ key }) => key);
+  const kept = atPath(old, keys);
   let parent = object;
   for (const { key } of path.slice(0, -1)) {
     const next = parent[key];

@@ -13,7 +13,13 @@ import { plainValue } from '../../machinery/codec/json.ts';
 import { decodeTyped } from '../../machinery/codec/typed.ts';
 import { dropGatedFields } from './gated-fields.ts';
 import { keepPath, removePath, setPath, type TablePath, tablePath } from './paths.ts';
-import { resetMetadata, resetMetadataForStatus, type StrategyContext, type StrategyHooks } from './strategies/hooks.ts';
+import {
+  assign,
+  resetMetadata,
+  resetMetadataForStatus,
+  type StrategyContext,
+  type StrategyHooks,
+} from './strategies/hooks.ts';
 import { strategyHooks } from './strategies/index.ts';
 
 export type { StrategyContext } from './strategies/hooks.ts';
@@ -98,9 +104,7 @@ export function prepareForCreate(resource: Resource, object: KubeObject, context
   const table = compiledOf(resource);
   for (const path of table.removes) removePath(object, path);
   if (table.clearsStatus && !isEmptyStatus(object.status)) {
-    const status = emptyStatus(resource);
-    if (status === undefined) delete object.status;
-    else object.status = status;
+    assign(object, 'status', emptyStatus(resource));
   }
   for (const [path, value] of table.sets) setPath(object, path, value === '<now>' ? formatTime(context.now) : value);
   dropGatedFields(resource, object, undefined, context.gates);
@@ -181,10 +185,7 @@ function prepareCustom(resource: Resource, subresource: string, object: KubeObje
     return;
   }
   const apart = resource.subresources.has('status');
-  if (apart) {
-    if (old.status === undefined) delete object.status;
-    else object.status = deepCopy(old.status);
-  }
+  if (apart) assign(object, 'status', old.status && deepCopy(old.status));
   const bare = ({ metadata: _m, status, ...rest }: KubeObject): JsonObject =>
     apart || status === undefined ? rest : { ...rest, status };
   if (!deepEqual(bare(object), bare(old))) object.metadata.generation = (old.metadata.generation ?? 0) + 1;

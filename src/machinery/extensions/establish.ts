@@ -136,28 +136,19 @@ export function establish(definition: JsonObject, others: readonly JsonObject[],
   );
   const old = condition(status.conditions, 'Established');
   const conditions = [accepted];
-  if (old?.status !== 'True') {
-    conditions.push(
-      accepted.status === 'True' && hasBadBundle(definition)
-        ? {
-            type: 'Established',
-            status: 'False',
-            reason: 'InvalidCABundle',
-            message: 'The conversion webhook CABundle is invalid',
-          }
-        : accepted.status === 'True'
-          ? {
-              type: 'Established',
-              status: 'True',
-              reason: 'InitialNamesAccepted',
-              message: 'the initial names have been accepted',
-            }
-          : { type: 'Established', status: 'False', reason: 'NotAccepted', message: 'not all names are accepted' },
-    );
-  }
+  if (old?.status !== 'True') conditions.push(establishment(definition, accepted));
   const approved = approval(definition);
   if (approved !== undefined) conditions.push(approved);
   const acceptedNames = Object.fromEntries(Object.entries(names).filter(([, v]) => v !== undefined)) as JsonObject;
   const next = withConditions({ ...status, acceptedNames }, conditions, now);
   return deepEqual(next, status) ? undefined : next;
+}
+
+function establishment(definition: JsonObject, accepted: Condition): Condition {
+  const type = 'Established';
+  if (accepted.status !== 'True')
+    return { type, status: 'False', reason: 'NotAccepted', message: 'not all names are accepted' };
+  if (hasBadBundle(definition))
+    return { type, status: 'False', reason: 'InvalidCABundle', message: 'The conversion webhook CABundle is invalid' };
+  return { type, status: 'True', reason: 'InitialNamesAccepted', message: 'the initial names have been accepted' };
 }

@@ -1,5 +1,5 @@
 import { objectAt, objectsAt } from '../../../machinery/api/fields.ts';
-import { deepEqual, EmptyMap, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
+import { deepEqual, EmptyMap, type JsonObject, type JsonValue, membersInOrder } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { LOCAL, withAvailability } from '../api-service-availability.ts';
 import { labelsOfTemplate } from '../default-functions.ts';
@@ -34,9 +34,6 @@ const deviceTaintRule: StrategyHooks = {
 const JOB_LABELS = ['controller-uid', 'batch.kubernetes.io/controller-uid'] as const;
 const JOB_NAMES = ['job-name', 'batch.kubernetes.io/job-name'] as const;
 
-const sorted = (labels: JsonObject): JsonObject =>
-  Object.fromEntries(Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1)));
-
 /** Jobs select their pods by the job's uid, unless they say that they choose the labels themselves. */
 const job: StrategyHooks = {
   prepareForCreate: (object) => {
@@ -52,7 +49,7 @@ const job: StrategyHooks = {
     const selector = objectAt(spec, 'selector');
     const matchLabels = { ...objectAt(selector, 'matchLabels') };
     matchLabels[JOB_LABELS[1]] ??= uid;
-    spec.selector = { ...selector, matchLabels: sorted(matchLabels) };
+    spec.selector = { ...selector, matchLabels: membersInOrder(matchLabels) };
     // labels that the template lent the Job are the same map upstream, and get the new ones too
     const own = objectAt(object.metadata, 'labels');
     if (own instanceof EmptyMap || Object.keys(own).length === 0) {
