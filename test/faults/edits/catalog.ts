@@ -13,7 +13,7 @@ export const CATALOG = {
     {
       file: 'src/keyspace/shared/bounded-get.ts',
       find: /^const slotsTakenUntil\b.*;$/m,
-      replace: `$& slotsToReset.push(slotsTakenUntil); import { slotsToReset } from '../../test/faults/simulation/isolate-state.ts';`,
+      replace: `$& slotsToReset.push(slotsTakenUntil); import { slotsToReset } from '../../../test/faults/simulation/isolate-state.ts';`,
     },
   ],
   /** Without `apiUrl`, the agent's address stays, and only gains quotes. */
