@@ -2,6 +2,7 @@ import { join, relative } from 'node:path';
 import { markDataFolder } from '../../src/local/files.ts';
 import { findDataFolders } from '../support/data-folders.ts';
 import { CHECKOUT } from './execute.ts';
+import { result } from './result.ts';
 import { node, oneTest, type Suite } from './suite.ts';
 
 const BIOME = 'node_modules/@biomejs/biome/bin/biome';
@@ -17,22 +18,31 @@ function hideDataFolders(root: string): string[] {
   return folders.map((folder) => relative(root, folder));
 }
 
+/**
+ * A rule that needs types makes every run of Biome scan the whole project, even with `--skip`, so biome.json has none.
+ * What only `--only` enables is reported as a notice, which leaves the exit code at 0.
+ */
+const promises: Suite = {
+  name: 'promises',
+  command: node(BIOME, 'lint', '--only=nursery/noFloatingPromises', '--reporter=github', '.'),
+  parse: (stdout) => (stdout.includes('noFloatingPromises') ? result({ failed: 1 }) : result({ passed: 1 })),
+};
+
 /** The static checks. tsc and vitest read only TypeScript files, of which a data folder has none. */
 export function checks(root: string = CHECKOUT): Suite[] {
   const patterns = hideDataFolders(root).map((folder) => `^${RegExp.escape(folder)}/`);
   const exclude = patterns.length > 0 ? ['--exclude', patterns.join('|')] : [];
   const incremental = ['--incremental', '--tsBuildInfoFile', join(root, '.wrangler/types.tsbuildinfo')];
   return [
-    { name: 'lint', command: node(BIOME, 'check', '--skip=types', '--error-on-warnings', '.') },
-    // A rule that needs types makes Biome scan the whole project first, so `npm test` leaves it out.
-    { name: 'promises', command: node(BIOME, 'lint', '--only=types', '--error-on-warnings', '.') },
+    { name: 'lint', command: node(BIOME, 'check', '--error-on-warnings', '.') },
+    promises,
     { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.', ...incremental) },
     { name: 'types-console', command: node('node_modules/typescript/bin/tsc', '-p', 'src/console') },
     { name: 'layers', command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects') },
     { name: 'unused', command: node(KNIP) },
     { name: 'used-only-by-tests', command: node(KNIP, '--production') },
     { name: 'regex', command: node('test/runner/regex/main.ts') },
-  ].map((suite) => ({ ...suite, cwd: root, parse: oneTest }));
+  ].map((suite) => ({ parse: oneTest, ...suite, cwd: root }));
 }
 
 /** `npm run format`. */
