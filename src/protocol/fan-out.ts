@@ -1,15 +1,15 @@
 import { Reader, Writer } from './bytes.ts';
 
 /**
- * What goes over the stream that an isolate shares among its answers: `join`: more of an answer comes here, after so many
- * bytes of its own; `data`: the same bytes for several answers; `end`: nothing more comes here.
+ * What goes over the stream that an isolate shares among its responses: `join`: more of a response comes here, after so many
+ * bytes of its own; `data`: the same bytes for several responses; `end`: nothing more comes here.
  */
 export type FanOutFrame =
   | { type: 'join'; response: number; after: number }
   | { type: 'data'; answers: number[]; parts: readonly Uint8Array[] }
   | { type: 'end'; response: number };
 
-/** The part of `request.cf` that the front sets: the header in which an answer says its number, and what is asked for. */
+/** The part of `request.cf` that the front sets: the header in which a response says its number, and what is asked for. */
 export interface FanOutOffer {
   header: string;
   /** The request is for the stream itself. */
@@ -33,7 +33,7 @@ export function encodeFanOut(frames: readonly FanOutFrame[], bytes: number): Uin
   return message;
 }
 
-/** Begins with the number of answers and one more: 0 and 1 stand for the other types. */
+/** Begins with the number of responses and one more: 0 and 1 stand for the other types. */
 function writeData(writer: Writer, { answers, parts }: Extract<FanOutFrame, { type: 'data' }>): void {
   writer.varint(answers.length + 1);
   for (const response of answers) writer.varint(response);

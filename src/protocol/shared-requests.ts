@@ -11,7 +11,7 @@ export interface SharedRequestsOffer {
 }
 
 /**
- * From the front. `head`: request line and headers as in HTTP/1.1, as bytes; `pause` and `resume`: of an answer that comes
+ * From the front. `head`: request line and headers as in HTTP/1.1, as bytes; `pause` and `resume`: of a response that comes
  * piece by piece; `abort`: the client has gone.
  */
 export type RequestFrame =
@@ -19,7 +19,7 @@ export type RequestFrame =
   | { type: 'pause' | 'resume' | 'abort'; id: number };
 
 /**
- * From the Worker: an answer begins with `head`, goes on with `data` and ends with one that is `last`, or with `failed`.
+ * From the Worker: a response begins with `head`, goes on with `data` and ends with one that is `last`, or with `failed`.
  * `lines`: its headers as in HTTP/1.1.
  */
 export type ResponseFrame =

@@ -103,7 +103,7 @@ export function pathOf(
 
 type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepMeter } };
 
-/** A client of the API in this process; throws an `ApiError` for every answer but 2xx. */
+/** A client of the API in this process; throws an `ApiError` for every response but 2xx. */
 export class ApiClient {
   readonly #connection: ApiAccess;
   readonly #identity: Record<string, string>;
