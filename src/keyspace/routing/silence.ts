@@ -65,5 +65,7 @@ const notingLink = (route: Replicas, id: number): Caller => ({
 
 function pingAll(route: Replicas): void {
   const pings = route.members.map((id) => call(notingLink(route, id), OPERATIONS.passiveGet, NO_KEYS, PING_MS));
-  route.keep?.(Promise.allSettled(pings).then(() => undefined));
+  // Outside the optional call, which would leave the rejections unhandled in a route without `keep`.
+  const settled = Promise.allSettled(pings).then(() => undefined);
+  route.keep?.(settled);
 }
