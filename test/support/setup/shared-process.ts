@@ -1,4 +1,6 @@
 /** Runs before each test file that shares its process with others, and keeps it from affecting them. */
+// It starts its service in the folder that was current when it was loaded, which must not be a test's temporary one.
+import 'esbuild';
 import { afterAll, expect, vi } from 'vitest';
 import { registerLoader } from './loader.ts';
 import { resetModuleState } from './module-state.ts';
