@@ -80,10 +80,10 @@ export interface Rules {
   idleTimeoutMs: number;
   /** The edge holds a response's headers until its body has this many bytes, or ends. */
   heldBytes: number;
-  /** Whether `cf.clientAcceptEncoding` has the client's header, which the edge replaces in any case. */
+  /** Whether `cf.clientAcceptEncoding` has the client's header, which the edge replaces. */
   reportsAcceptEncoding: boolean;
-  /** What `cf.clientAcceptEncoding` says of a client that sends no such header. */
-  defaultAcceptEncoding?: string;
+  /** Off only for earlier releases, which then compress for every client. Cloudflare would decode that, and the rig does not. */
+  replacesAcceptEncoding: boolean;
   /** https://developers.cloudflare.com/durable-objects/platform/spend-management/ */
   atSpendingLimit: boolean;
   /** https://developers.cloudflare.com/network/websockets/ */
@@ -114,6 +114,7 @@ export const DEFAULT_RULES: Rules = {
   idleTimeoutMs: IDLE_LIMIT_MS,
   heldBytes: 1,
   reportsAcceptEncoding: true,
+  replacesAcceptEncoding: true,
   atSpendingLimit: false,
   webSockets: true,
   socketWindowBytes: 4 << 20,

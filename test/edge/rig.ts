@@ -157,7 +157,7 @@ async function start(options: RigOptions, resources: AsyncDisposableStack): Prom
   const rig = new Rig(
     data,
     keys,
-    { ...(lacksPadding && { heldBytes: 0, defaultAcceptEncoding: 'identity' }), ...options },
+    { ...(lacksPadding && { heldBytes: 0, replacesAcceptEncoding: false }), ...options },
     resources,
   );
   rig.operatorToken = await operatorToken(rig.rootKey);

@@ -185,7 +185,7 @@ export class EdgeProxy {
       port: await this.#options.portOf(worker.name),
       method: request.method,
       path: url,
-      headers: { ...forwardedHeaders(request.rawHeaders), ...extra, host, 'mf-cf-blob': cf },
+      headers: { ...forwardedHeaders(request.rawHeaders, this.#options.rules), ...extra, host, 'mf-cf-blob': cf },
       agent: this.#agent,
       maxHeaderSize: MAX_HEAD_BYTES,
     });

@@ -31,14 +31,14 @@ export function requireSizeLimits(url: string, rawHeaders: string[]): void {
 }
 
 /** Repeated headers are joined: https://developers.cloudflare.com/workers/runtime-apis/headers/ */
-export function forwardedHeaders(rawHeaders: string[]): OutgoingHttpHeaders {
+export function forwardedHeaders(rawHeaders: string[], rules: Rules): OutgoingHttpHeaders {
   const headers = new Headers({ 'cf-connecting-ip': '127.0.0.1' });
   for (let i = 0; i < rawHeaders.length; i += 2) {
     const name = rawHeaders[i]!.toLowerCase();
     if (!HOP_BY_HOP.test(name) && !RESERVED.test(name)) headers.append(name, rawHeaders[i + 1]!);
   }
   // https://developers.cloudflare.com/speed/optimization/content/compression/
-  headers.set('accept-encoding', 'br, gzip');
+  if (rules.replacesAcceptEncoding) headers.set('accept-encoding', 'br, gzip');
   return Object.fromEntries(headers);
 }
 
@@ -51,9 +51,7 @@ export function cfOf(request: Http2ServerRequest, worker: Party, rules: Rules): 
   return {
     ...GEOGRAPHY[worker.region],
     httpProtocol: request.httpVersionMajor === 2 ? 'HTTP/2' : 'HTTP/1.1',
-    clientAcceptEncoding: rules.reportsAcceptEncoding
-      ? (request.headers['accept-encoding'] ?? rules.defaultAcceptEncoding)
-      : undefined,
+    clientAcceptEncoding: rules.reportsAcceptEncoding ? request.headers['accept-encoding'] : undefined,
     ...JSON.parse(cfBlob(certificate ? [certificate] : [])),
     ...JSON.parse(String(request.headers[CF_HEADER] ?? '{}')),
   };
