@@ -34,7 +34,7 @@ import { computing, measurement, mostlyWaiting, node, type Suite, select, vitest
 
 /** What `npm test` runs of the checks, transcripts and end-to-end files. The CI tier runs all the others. */
 const QUICK_CHECKS = ['lint', 'types', 'types-console'];
-const QUICK_AREAS = ['authn', 'bootstrap', 'discovery', 'negotiation', 'patch', 'rest'];
+const QUICK_AREAS = ['bootstrap', 'discovery', 'negotiation', 'patch'];
 const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
 const SLOW_E2E = [
@@ -168,7 +168,10 @@ export function ciTier(): Groups {
       ...select(clientSuites, ['client-node', 'python']),
       suite('testing', vitest('cli', 'testing.e2e')),
     ]),
-    releases: sideBySide(25, [...laterTranscripts('transcripts', [...QUICK_AREAS, 'builtin']), ...permissionsShort()]),
+    releases: sideBySide(25, [
+      ...laterTranscripts('transcripts', [...QUICK_AREAS, 'authn', 'builtin', 'rest']),
+      ...permissionsShort(),
+    ]),
     scenarios: sideBySide(25, [
       computing(suite('scenarios', vitest(['scenarios', 'scenarios-isolated'], ...excluding(SLOW_SCENARIOS)))),
       computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '50'))),

@@ -8,28 +8,28 @@ import { join } from 'node:path';
  */
 const SCENARIOS: Readonly<Record<string, string>> = {
   apiserver:
-    'admission/quota admission/reference/recorded admission/work-limit app/fuzz app/inherited-keys audit/limits authn/reviews/reviews authz/rbac.property discovery/openapi-large flowcontrol/shares ingress/pods policy/failed-revocation proxy/streams registry/delete-at-limit registry/object-size registry/streamed-lists releases-side-by-side values/reference',
+    'admission/quota admission/reference/recorded admission/work-limit app/fuzz app/inherited-keys audit/limits authn/jwt authn/reviews/reviews authn/tokens authz/rbac.property discovery/openapi-large flowcontrol/shares ingress/pods policy/failed-revocation proxy/streams registry/delete-at-limit registry/object-size registry/streamed-lists releases-side-by-side values/reference',
   'apiserver/tenants/encryption': 'migration root-key',
   cli: 'agent/cluster deploy/plan deploy/target mistakes program server-certificates sign-in',
   controllers:
-    'denials/ certificate-identities certificate-signer computation generations independence large-collections migrations obstacles server-objects set-aside storage tokens write-limit',
+    'denials/ certificate-identities certificate-signer certificates computation generations independence large-collections migrations obstacles server-objects set-aside storage tokens write-limit',
   'controllers/workloads':
-    'apps-trouble attachments autoscaler backlog cron-jobs deployments disruption failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-lifecycle node-trouble ordinary-cluster releases scheduler-trouble simulated-nodes simulated-peers stateful-sets volumes',
-  deployment: 'eviction isolate-gate',
-  'durable-objects/keyspace': 'damage label-index list-costs storage watch-dispatch',
+    'apps-trouble attachments autoscaler backlog cron-jobs deployments disruption endpoints failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-lifecycle node-trouble ordinary-cluster releases scheduler scheduler-trouble simulated-nodes simulated-peers stateful-sets volumes',
+  deployment: 'eviction isolate-gate routing',
+  'durable-objects/keyspace': 'damage label-index list-costs state storage watch-dispatch',
   'durable-objects/raft': 'simulation',
   'durable-objects/replica':
     'cold-start cost deferral elections finding-a-group impaired limits loops-failover move quorum-loss recovery renewals replace round-trips state-transfer',
   harness: 'checks edits growth-search progress regex-check resume runner simulation-replay',
-  keyspace: 'bootstrap watch-budget',
+  keyspace: 'bootstrap shared-watches watch-budget',
   local:
     'check pki/legacy-tokens pki/serving pki/token-flags terminal tls-proxy/front tls-proxy/front-clients tls-proxy/shared-requests',
   machinery:
-    'cel/parser.property cel/stored-settings codec/cost codec/protobuf codec/stored-protobuf codec/yaml extensions/limits',
+    'apply/server-side-apply cel/parser.property cel/stored-settings cel/work-limit codec/cost codec/protobuf codec/stored-protobuf codec/yaml extensions/limits',
   management:
     'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
   'management/lifecycle':
-    'guards/ operations/ bootstrap controller dispatch jurisdiction limits lost-storage names quotas restrictions stored-expressions supersession suspension',
+    'guards/ operations/ bootstrap controller dispatch jurisdiction limits lost-storage names owners quotas restrictions stored-expressions supersession suspension',
   'management/settings': 'protections',
   'management/usage': 'api',
   protocol: 'wire-frames.property',
