@@ -25,7 +25,7 @@ jobs:
     # .ci/run installs Debian's packages, and the suites create network namespaces. Node.js 20 is the oldest supported.
     container:
       image: node:20-bookworm
-      options: --privileged --init --ulimit nofile=65536 --shm-size 1g
+      options: --privileged --init --ulimit nofile=65536 --shm-size 4g
     env:
       GROUP: ${{ inputs.group }}
     steps:

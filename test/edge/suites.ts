@@ -62,10 +62,13 @@ const FEATURES = [
   'ingress',
   'lifecycle',
   'limit-rules',
+  'limits',
   'placement',
   'provider-outage',
+  'quiet-streams',
   'quota',
   'repair',
+  'revocation',
   'rig-hosts',
   'rules',
   'settings',
@@ -76,6 +79,7 @@ const FEATURES = [
   'telemetry',
   'tenants',
   'usage',
+  'versions',
 ].map((name) => `test/edge/${name}.edge.ts`);
 const ISOLATION = 'test/edge/isolation.edge.ts';
 const ISOLATED = '--isolate-clusters';

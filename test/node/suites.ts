@@ -9,6 +9,8 @@ import { nodeRequirements } from './requirements.ts';
 
 const base = {
   isolate: true,
+  // The upper layer of an overlay needs a disk.
+  inMemory: false,
   prepare: [node('test/node/prepare.ts')],
   requires: [...nodeRequirements, networkNamespace],
 };

@@ -8,6 +8,7 @@ import { inSuite, parseClosingLines, type Result, result, sum } from './result.t
 import { schedule } from './schedule.ts';
 import type { Suite } from './suite.ts';
 import { suiteRow } from './summary.ts';
+import { memoryFolder } from './temporary-folder.ts';
 import { provideTools } from './tools.ts';
 
 type Print = (text: string) => void;
@@ -86,7 +87,8 @@ export function programsOf({ requires = [], isolate }: Suite): string[] {
 async function runSuite(suite: Suite, print: Print): Promise<Result> {
   const { command, isolate, parse = parseClosingLines } = suite;
   using tools = provideTools(programsOf(suite));
-  const options: ExecuteOptions = { ...suite, env: { ...tools.env, ...suite.env }, print };
+  using temporary = suite.inMemory ? memoryFolder() : undefined;
+  const options: ExecuteOptions = { ...suite, env: { ...tools.env, ...temporary?.env, ...suite.env }, print };
   const unprepared = await prepare(suite, options);
   if (unprepared !== undefined) return result({ failures: [unprepared] });
   const inNamespace = isolate && networkNamespace.met();

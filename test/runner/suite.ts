@@ -15,6 +15,8 @@ export interface Suite extends Omit<ExecuteOptions, 'print'> {
   isolate?: boolean;
   /** The cores that it keeps busy on average. Others run beside it on the rest. Default: it runs alone. */
   cores?: number;
+  /** Its temporary folder is in memory, where the machine has room. */
+  inMemory?: boolean;
   /** Its output is shown even when it passes. */
   verbose?: boolean;
   /** Reads the result from stdout. Default: the closing lines. */

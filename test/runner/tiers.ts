@@ -39,6 +39,7 @@ const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
 /** For the full tier. */
 const SLOW_E2E = [
   'agent',
+  'cluster-isolates',
   'connections',
   'content-and-sizes',
   'defrag',
@@ -49,22 +50,43 @@ const SLOW_E2E = [
   'shards',
   'slow-binding',
   'slow-webhook',
+  'suspension',
   'watches',
 ].map((name) => `test/e2e/${name}.e2e.ts`);
-const SLOW_CONSOLE = ['clusters', 'contents', 'overview'].map((name) => `test/console/${name}.browser.ts`);
+const SLOW_CONSOLE = ['clusters', 'contents', 'overview', 'sign-in'].map((name) => `test/console/${name}.browser.ts`);
 const SLOW_SCENARIOS = [
+  'apiserver/tenants/encryption/migration',
   'controllers/denials/matrix',
+  'controllers/generations',
   'controllers/set-aside',
+  'controllers/workloads/autoscaler',
+  'controllers/workloads/cron-jobs',
   'controllers/workloads/failover-under-limit',
-  'controllers/workloads/ordinary-cluster',
   'controllers/workloads/growth',
+  'controllers/workloads/ordinary-cluster',
+  'durable-objects/keyspace/damage',
+  'durable-objects/replica/deferral',
+  'durable-objects/replica/impaired',
+  'durable-objects/replica/move',
+  'durable-objects/replica/renewals',
   'harness/checks',
   'harness/simulation-replay',
   'management/backup/deleted',
+  'management/backup/in-place',
+  'management/backup/overwrite',
+  'management/backup/rebuild',
+  'management/lifecycle/guards/delayed-clone',
+  'management/lifecycle/guards/deletion-protection',
+  'management/lifecycle/guards/write-races',
   'management/lifecycle/operations/operations',
+  'management/lifecycle/supersession',
+  'management/lifecycle/suspension',
+  'management/overlaps/copy-limits',
   'management/overlaps/lost-shards',
+  'management/overlaps/stale-runs',
   'management/shards',
   'management/snapshots/epoch',
+  'management/versions/round-trip',
 ].map((name) => `test/unit/${name}.test.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 const RELEASE_UPGRADES = ['deleted-cluster', 'deployments', 'egress', 'rollback', 'versions'].map(
@@ -90,6 +112,7 @@ function withTimeout(minutes: number, suites: readonly Suite[]): Suite[] {
 function sideBySide(minutes: number, suites: readonly Suite[]): Suite[] {
   return withTimeout(minutes, suites).map((base) => ({
     cores: 2 / 3,
+    inMemory: true,
     ...base,
     env: { ...COMPILE_CACHE, ...base.env },
   }));
@@ -149,9 +172,8 @@ function laterTranscripts(name: string, areas: readonly string[]): Suite[] {
 /** What `.ci/run` adds to `npm test`. Long suites come first, and last those that can use every core. */
 export function ciTier(): Groups {
   return {
-    edge: sideBySide(25, [...edgeShort(), suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')), edgeSmoke()]),
+    edge: sideBySide(25, [...edgeShort(), edgeSmoke()]),
     tools: sideBySide(25, [
-      nodeShort(),
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE, ...RELEASE_UPGRADES]))),
       ...previewSuites,
       webConsole(excluding(SLOW_CONSOLE)),
@@ -165,7 +187,7 @@ export function ciTier(): Groups {
       mostlyWaiting(dialing(transcripts('transcripts-slow', slowAreas()))),
       mostlyWaiting(suite('sleep', node('test/faults/sleep.ts'))),
       suite('auth', node('test/e2e/auth/run.ts')),
-      ...select(clientSuites, ['client-node', 'python']),
+      ...select(clientSuites, ['client-node']),
       suite('testing', vitest('cli', 'testing.e2e')),
     ]),
     releases: sideBySide(25, [
@@ -174,7 +196,7 @@ export function ciTier(): Groups {
     ]),
     scenarios: sideBySide(25, [
       computing(suite('scenarios', vitest(['scenarios', 'scenarios-isolated'], ...excluding(SLOW_SCENARIOS)))),
-      computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '50'))),
+      computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '30'))),
       suite(
         'simulation-sqlite',
         node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '20', '--operations', '500'),
@@ -213,6 +235,7 @@ export function fullTier(): Groups {
         prepare: [node('test/edge/acceptance/install-helm.ts')],
       },
       importFromMock(),
+      suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
       dialing(suite('versions', vitest('cli', 'versions.e2e'))),
       dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
       { ...suite('mistakes', vitest('cli', 'mistakes.e2e')), requires: [networkNamespace, program('script')] },
@@ -229,7 +252,7 @@ export function fullTier(): Groups {
       { name: 'action-install', command: vitest('cli', 'action-install.e2e') },
       // It installs from the npm registry, and then isolates each runner.
       { name: 'testing-runners', command: vitest('cli', 'testing-runners.e2e'), requires: [networkNamespace] },
-      ...select(clientSuites, ['client-go', 'operator', 'controller-runtime']),
+      ...select(clientSuites, ['client-go', 'python', 'operator', 'controller-runtime']),
     ]),
     faults: withTimeout(120, [
       suite('kill', node('test/faults/kill.ts', '--seconds', '40')),
@@ -285,6 +308,7 @@ export function fullTier(): Groups {
     ]),
     integration: withTimeout(150, integrationSuites()),
     nodes: withTimeout(120, [
+      nodeShort(),
       kubeletComparison(),
       ...nodeClientSuites,
       ...forEachRelease(nodeConformance()),

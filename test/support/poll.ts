@@ -10,8 +10,10 @@ export interface Pace {
 /** A function is called at the timeout, so it can describe the last state. */
 type Subject = string | (() => string);
 
-const timedOut = (what: Subject, cause?: unknown): Error =>
-  new Error(`Timed out waiting for ${typeof what === 'string' ? what : what()}`, { cause });
+const timedOut = (what: Subject, cause?: Error): Error =>
+  new Error(`Timed out waiting for ${typeof what === 'string' ? what : what()}${cause ? `: ${cause.message}` : ''}`, {
+    cause,
+  });
 
 /** Returns the first result of `attempt` that is neither undefined nor false. Its errors end the wait. */
 export async function pollUntil<T>(
@@ -38,8 +40,7 @@ export async function retry<T>(
     try {
       return await attempt();
     } catch (error) {
-      if (performance.now() >= deadline)
-        throw timedOut(`${typeof what === 'string' ? what : what()}: ${(error as Error).message}`, error);
+      if (performance.now() >= deadline) throw timedOut(what, error as Error);
     }
   }
 }
