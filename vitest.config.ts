@@ -59,6 +59,12 @@ export default defineConfig({
       project('edge', ['test/edge/**/*.edge.ts'], polling),
       project('acceptance', ['test/e2e/kubectl.e2e.ts', 'test/edge/acceptance/*.e2e.ts'], polling),
       project('node', ['test/node/*.node.ts'], { ...serial, testTimeout: 5 * MINUTE, hookTimeout: 10 * MINUTE }),
+      project('containers', ['test/containers/*.containers.ts'], {
+        ...serial,
+        setupFiles: [FIND_KUBECTL, 'test/runner/setup/require-namespace.ts'],
+        expect: { poll: { timeout: 3 * MINUTE, interval: 500 } },
+        testTimeout: 20 * MINUTE,
+      }),
       project('node-clients', ['test/clients/nodes/*.e2e.ts'], {
         ...serial,
         testTimeout: 10 * MINUTE,

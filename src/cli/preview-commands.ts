@@ -42,7 +42,13 @@ export function declareRun(
     const [flags, words] = [args.slice(0, separator), args.slice(separator + 1)];
     if (flags.includes('--help') || flags.includes('-h')) command.help();
     if (!words[0]) throw new UsageError('Give a command after --, as in: gunwale run -- kubectl get namespaces');
-    process.exitCode = await withFlags(flags, async () => (await import('../local/commands/run.ts')).run(flags, words));
+    process.exitCode = await withFlags(flags, async () =>
+      (await import('../local/commands/run.ts')).run(
+        flags,
+        words,
+        (await import('./host/start-cluster.ts')).startClusterWithNodes,
+      ),
+    );
   });
 }
 

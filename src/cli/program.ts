@@ -49,7 +49,11 @@ function addLocalCommands(program: Command): void {
         process.exitCode = await run(command.args);
       });
   };
-  const start: Run = async (args) => (await import('../local/commands/start.ts')).start(args);
+  const start: Run = async (args) =>
+    (await import('../local/commands/start.ts')).start(
+      args,
+      (await import('./host/start-cluster.ts')).startClusterWithNodes,
+    );
   const dev: Run = async (args) => (await import('../local/commands/dev.ts')).dev(args);
   const egress: Run = async (args) => (await import('../local/commands/egress.ts')).egress(args);
   const login: Run = async (args) => (await import('./deploy/wrangler.ts')).login(args);

@@ -22,6 +22,7 @@ type SelectFlags = TargetFlags & { owner?: string; default?: boolean; retained?:
 type SetFlags = SelectFlags & {
   clusters?: number;
   replicas?: number;
+  nodes?: number;
   storage?: string;
   maxTtl?: string;
   names?: string[];
@@ -41,6 +42,7 @@ export function declareQuota(parent: Command): void {
   withSelection(managementCommand(quota, 'set', 'create a quota, or change the limits that the flags name'))
     .option('--clusters <count>', 'number of clusters', count)
     .option('--replicas <count>', 'sum of their replicas', count)
+    .option('--nodes <count>', 'sum of their container nodes', count)
     .option('--storage <quantity>', 'sum of their storage limits, such as 20Gi')
     .option('--max-ttl <duration>', 'longest TTL, such as 72h, or "unlimited"')
     .option('--names <patterns>', 'names that the clusters may have, such as team-a-*,dev-{owner-id}', commaList)
@@ -79,12 +81,21 @@ const nameFor = (owner: string | undefined): string =>
   owner === undefined ? DEFAULT_QUOTA : `owner-${createHash('sha256').update(owner).digest('hex').slice(0, 12)}`;
 
 async function setQuota(flags: SetFlags): Promise<void> {
-  const { owner, clusters, replicas, storage, maxTtl: maxTTL, creationsPerDay } = flags;
-  if ((clusters ?? replicas ?? storage ?? maxTTL ?? creationsPerDay ?? flags.names) === undefined)
+  const { owner, clusters, replicas, nodes, storage, maxTtl: maxTTL, creationsPerDay } = flags;
+  if ((clusters ?? replicas ?? nodes ?? storage ?? maxTTL ?? creationsPerDay ?? flags.names) === undefined)
     throw new UsageError(
-      'Pass at least one of --clusters, --replicas, --storage, --max-ttl, --creations-per-day and --names.',
+      'Pass at least one of --clusters, --replicas, --nodes, --storage, --max-ttl, --creations-per-day and --names.',
     );
-  const spec: OwnerQuotaSpec = { owner, clusters, replicas, storage, maxTTL, creationsPerDay, names: flags.names };
+  const spec: OwnerQuotaSpec = {
+    owner,
+    clusters,
+    replicas,
+    nodes,
+    storage,
+    maxTTL,
+    creationsPerDay,
+    names: flags.names,
+  };
   const { system, names } = await selected(flags);
   const quota = { apiVersion: TENANCY_VERSION, kind: 'OwnerQuota', metadata: { name: nameFor(owner) }, spec };
   const requests =
@@ -104,6 +115,7 @@ async function deleteQuota(flags: SelectFlags): Promise<void> {
 }
 
 function printQuotas(quotas: OwnerQuota[]): void {
+  const hasNodes = quotas.some(({ spec }) => spec.nodes !== undefined);
   const rows = quotas.map(({ metadata, spec }) => [
     metadata.name,
     spec.owner ?? '<all>',
@@ -111,8 +123,10 @@ function printQuotas(quotas: OwnerQuota[]): void {
     spec.names === undefined ? '-' : spec.names.join() || '<none>',
     String(spec.creationsPerDay ?? '-'),
     formatLimits(spec.limits) || '-',
+    ...(hasNodes ? [String(spec.nodes ?? '-')] : []),
   ]);
-  printTable([['NAME', 'OWNER', 'CLUSTERS', 'REPLICAS', 'STORAGE', 'MAX TTL', 'NAMES', 'PER DAY', 'LIMITS'], ...rows]);
+  const columns = ['NAME', 'OWNER', 'CLUSTERS', 'REPLICAS', 'STORAGE', 'MAX TTL', 'NAMES', 'PER DAY', 'LIMITS'];
+  printTable([[...columns, ...(hasNodes ? ['NODES'] : [])], ...rows]);
   for (const { metadata, spec } of quotas)
     if (spec.retainedFrom !== undefined)
       say(

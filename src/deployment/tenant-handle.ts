@@ -44,6 +44,7 @@ const configurationOf = ({
   deployment,
   keys,
   nodeAgents,
+  nodes,
   limits,
   kubernetesVersion,
 }: StoredSettings): string =>
@@ -55,6 +56,7 @@ const configurationOf = ({
     keys,
     nodeAgents,
     limits?.simulatedNodes,
+    Boolean(nodes),
   ]);
 
 /** A change of settings and the end of a restore or suspension are to a tenant what a restart is to kube-apiserver. */

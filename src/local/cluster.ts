@@ -57,6 +57,8 @@ export interface LocalCluster {
   openPort(name: string): Promise<Front>;
   /** The text of the administrator's kubeconfig for another URL, such as that of {@link openPort}. */
   kubeconfigFor(url: string): string;
+  /** Resolves when one of its clusters asks for nodes. */
+  nodesWanted: Promise<void>;
   /** Lets requests finish and ends watches. Waits no longer once `force` is aborted. */
   drain(force: AbortSignal): Promise<void>;
   /** Ends the front and every process. */
@@ -105,8 +107,18 @@ async function startServices(options: Options, { runFolder, plans, keys, files }
   const meter = new ProcessMeter();
   await transport.serve('bucket', await bucketService(join(options.data, 'snapshots')));
   await transport.serve('stats', processStatsService(meter));
-  await transport.serve('record', creationsService(options.data));
-  return { transport, frontWiring, front, egress, egressKey, meter, url: localUrl(options.bindAddress, front.port) };
+  const { promise: nodesWanted, resolve: onNodesWanted } = Promise.withResolvers<void>();
+  await transport.serve('record', creationsService(options.data, onNodesWanted));
+  return {
+    transport,
+    frontWiring,
+    front,
+    egress,
+    egressKey,
+    meter,
+    nodesWanted,
+    url: localUrl(options.bindAddress, front.port),
+  };
 }
 
 type Services = Awaited<ReturnType<typeof startServices>>;
@@ -226,6 +238,7 @@ export async function startCluster(
     url,
     get,
     stop,
+    nodesWanted: services.nodesWanted,
     settings: () => ({ ...files.value.settings, clientCA: files.value.fields.clientCA }),
     openPort: (name) =>
       openFront({ ...options, port: 0 }, { ...frontWiring, fixedHost: `${name}.localhost:${front.port}` }),

@@ -8,6 +8,7 @@ import { MAIN, shardNames } from '../keyspace/shared/shards.ts';
 import { replicaName } from '../protocol/address.ts';
 import type { CreationRequest } from '../protocol/creation.ts';
 import { FOLDER_SHARDS_PATH, type FolderShardsRequest } from '../protocol/folder-shards.ts';
+import { NODES_WANTED_PATH } from '../protocol/node-host.ts';
 import { type ClusterRecord, noteMembers, readRecord, updateRecord } from './data-folder.ts';
 import { KUBECONFIG } from './kubeconfig.ts';
 import type { ProcessPlan } from './layout.ts';
@@ -60,8 +61,9 @@ function applyShards(data: string, { current }: FolderShardsRequest): ClusterRec
 }
 
 /** Serves the `CREATIONS` binding. */
-export function creationsService(data: string): RequestListener {
+export function creationsService(data: string, onNodesWanted: () => void = () => {}): RequestListener {
   return (request, response) => {
+    if (request.url?.endsWith(NODES_WANTED_PATH)) return void response.end(onNodesWanted);
     const apply = (body: unknown): unknown =>
       request.url?.endsWith(FOLDER_SHARDS_PATH)
         ? applyShards(data, body as FolderShardsRequest)

@@ -22,6 +22,8 @@ export interface Options extends ParsedFlags {
   inspect: number | undefined;
   admissionPlugins: PluginChoice;
   auditPolicyFile: string | undefined;
+  /** The data folder is removed afterwards. */
+  isTemporary?: boolean;
 }
 
 /** Throws UsageError naming the first flag that is wrong. */

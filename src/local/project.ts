@@ -23,3 +23,6 @@ export const readProjectFile = (path: string): string => embedded?.[path] ?? rea
 
 /** The bundle of the `gunwale` command. */
 export const programFile: string = embedded ? fileURLToPath(import.meta.url) : join(buildFolder, 'local.mjs');
+
+/** The standalone client. */
+export const clientFile: string = embedded ? programFile : join(buildFolder, 'assets', 'client', 'gunwale.cjs');

@@ -4,6 +4,8 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import type { ParsedFlags } from './flags/group.ts';
+import { parseFlags } from './flags/parse.ts';
+import { type Options, parseOptions } from './options.ts';
 import { startReaper } from './platform/children.ts';
 import { removeFolder } from './platform/files.ts';
 
@@ -17,6 +19,15 @@ export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>
     removeFolder(folder);
     reaper.end();
   }
+}
+
+/** The options of a cluster on a free port, whose data is below `folder` unless the flags name a place. */
+export function throwawayOptions(flags: readonly string[], folder: string): Options {
+  const parsed = parseFlags(flags);
+  return {
+    ...parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]),
+    isTemporary: !('data' in parsed.given),
+  };
 }
 
 /** Flags that put the data below `folder`, unless the user chose a place. One replica starts sooner and needs less memory. */

@@ -6,5 +6,6 @@ export const management: Management = {
   versionFence,
   serveSystem: async (...args) => (await import('./api.ts')).serveManagement(...args),
   agent: () => import('./routes/agent.ts'),
+  host: () => import('./routes/host.ts'),
   signIn: () => import('./routes/sign-in.ts'),
 };

@@ -2,6 +2,7 @@ import { reconcileEncryption } from './encryption/step.ts';
 import { reconcileKubeconfigSecret } from './kubeconfig-secret/step.ts';
 import { forgetRequest } from './lifecycle/clone-request.ts';
 import { protectedTTLStep } from './lifecycle/protected-ttl.ts';
+import { reconcileNodes } from './nodes/step.ts';
 import type { ReconcileStep } from './operations.ts';
 import { reconcilePlacement } from './placement/step.ts';
 import { recordUsage } from './usage/accounts.ts';
@@ -19,6 +20,7 @@ export const steps: Record<string, ReconcileStep> = {
   snapshots: unlessSuspended(async (managed) => (await import('./snapshots/schedule.ts')).scheduledSnapshots(managed)),
   encryption: reconcileEncryption,
   kubeconfigSecret: reconcileKubeconfigSecret,
+  nodes: reconcileNodes,
   usage: recordUsage,
   ttl: protectedTTLStep,
   cloneRequest: forgetRequest,

@@ -23,6 +23,7 @@ const subresources: Record<string, () => Promise<Subresource>> = {
   overview: async () => (await import('./overview.ts')).overview,
   rotate: async () => (await import('./rotation/subresource.ts')).rotate,
   credentials: async () => (await import('./credentials/subresources.ts')).credentials,
+  hosts: async () => (await import('./nodes/hosts-subresource.ts')).hosts,
   nodes: async () => (await import('./nodes/subresource.ts')).nodes,
 };
 

@@ -269,6 +269,12 @@ export interface ClusterOptions {
   etcdCompactionInterval?: string | undefined;
   /** size of a replica from which writes that grow it are refused (8Gi) */
   quotaBackendBytes?: string | undefined;
+  /** nodes that run real containers, with Docker or Podman; implies --workload-controllers; a data folder keeps them, and 0 removes them and their volumes */
+  nodes?: number | undefined;
+  /** a prebuilt node image; by default one is built on first use */
+  nodeImage?: string | undefined;
+  /** the container engine; by default the first that works */
+  nodeEngine?: string | undefined;
   /** run the workload controllers and the scheduler (false) */
   workloadControllers?: boolean | undefined;
   /** nodes whose pods become Ready without running; implies --workload-controllers (0) */

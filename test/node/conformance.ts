@@ -1,5 +1,8 @@
 // Kubernetes' conformance tests on two real nodes. Run it through test/runner/network.sh, after prepare.ts.
 
+import { SERVICE_RANGE } from './network.ts';
+import { baseImages } from './images.ts';
+import { startContainerCluster } from '../containers/cluster.ts';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -16,7 +19,7 @@ import { SERVERS } from './servers.ts';
 import { startTestbed, type TestbedOptions } from './testbed.ts';
 
 const program = new Command('conformance.ts')
-  .addArgument(new Argument('<SERVER>').choices(Object.keys(SERVERS)))
+  .addArgument(new Argument('<SERVER>').choices([...Object.keys(SERVERS), 'containers']))
   .option('--serial', 'the [Serial] tests in place of the others')
   .option('--workload-controllers', "Gunwale's controllers under npm start too, as on the edge rig")
   .option('--focus <REGEXP>', 'only tests with such a name', '')
@@ -25,7 +28,7 @@ const program = new Command('conformance.ts')
   .option('--no-retry', 'do not run failed tests again')
   .option('--out <DIR>', 'new folder for logs and data')
   .parse();
-const server = program.args[0] as TestbedOptions['server'];
+const server = program.args[0] as TestbedOptions['server'] | 'containers';
 const options = program.opts<{
   serial?: true;
   exceptions?: true;
@@ -50,18 +53,23 @@ const names = chosen.filter((name) => !excepted.includes(name));
 if (names.length === 0) program.error('No test to run has such a name.');
 
 const out = resolve(options.out ?? mkdtempSync(join(tmpdir(), 'gunwale-conformance-')));
-await using testbed = await startTestbed({
-  server,
-  realControllers: server === 'reference' || (server === 'local' && !options.workloadControllers),
-  nodes: 2,
-  kubelet: RELEASE,
-  images: [await conformanceImages()],
-  // One test waits for two compactions.
-  flags: ['--etcd-compaction-interval=2m'],
-  out,
-});
+// One test waits for two compactions.
+const flags = ['--etcd-compaction-interval=2m'];
+const images = [await conformanceImages()];
+await using testbed =
+  server === 'containers'
+    ? await startContainerCluster(out, [...flags, `--service-cluster-ip-range=${SERVICE_RANGE}`], [await baseImages(RELEASE), ...images])
+    : await startTestbed({
+        server,
+        realControllers: server === 'reference' || (server === 'local' && !options.workloadControllers),
+        nodes: 2,
+        kubelet: RELEASE,
+        images,
+        flags,
+        out,
+      });
 await usePresentImages(testbed.kubectl);
-const { kubeconfig } = testbed.server;
+const { kubeconfig } = testbed;
 const first = await runTests(names, kubeconfig, options.serial ? 1 : options.procs, join(out, 'first'));
 for (const [name, message] of first) console.log(`${name}\n    ${message.slice(0, 500).replaceAll('\n', '\n    ')}`);
 const last =

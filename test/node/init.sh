@@ -16,26 +16,10 @@ mount -t tmpfs tmpfs /run
 
 umount --lazy /sys
 mount -t sysfs sysfs /sys
-mount -o remount,bind,ro /sys
 mount -t tmpfs tmpfs /sys/fs/cgroup
 for controller; do mount --mkdir -t cgroup -o "$controller" cgroup "/sys/fs/cgroup/$controller"; done
 
-# Sysctls outside net are global. The kubelet wants these values, so it gets files that hold them.
-mount --bind /proc/sys /proc/sys
-mount --bind /proc/sys/net /proc/sys/net
-mount -o remount,bind,ro /proc/sys
-while read -r sysctl value; do
-  file=$(mktemp -p /run)
-  echo "$value" >"$file"
-  mount --bind "$file" "/proc/sys/$sysctl"
-done <<END
-kernel/keys/root_maxbytes 25000000
-kernel/keys/root_maxkeys 1000000
-kernel/panic 10
-kernel/panic_on_oops 1
-vm/overcommit_memory 1
-vm/panic_on_oom 0
-END
+sh "$(dirname "$0")/../../src/cli/host/image/protect-host.sh"
 
 # Propagates to pods only: unshare has cut the ties to the machine's mounts.
 mount --make-rshared /

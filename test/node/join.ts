@@ -1,11 +1,12 @@
 /** The two ways in which a machine becomes a node. */
+
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { kubeconfig } from '../../src/local/kubeconfig.ts';
 import { CHECKOUT, type Command } from '../runner/execute.ts';
 import type { Daemon, Machine } from './machine.ts';
 import { SERVER_URL } from './network.ts';
+import { imageFile } from './programs.ts';
 import { eventually, run } from './run.ts';
 import type { ControlPlane } from './servers.ts';
 
@@ -15,25 +16,9 @@ export const GUNWALE: Command = [process.execPath, join(CHECKOUT, 'src/cli/gunwa
 const AGENT_STATE = '/var/lib/gunwale';
 const KUBELET_CONFIGURATION = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration' };
 
-/** What a kubelet needs to run in namespaces, on cgroup v1 and without a registry. */
-const overrides = (): object => ({
-  ...KUBELET_CONFIGURATION,
-  cgroupDriver: 'cgroupfs',
-  failCgroupV1: false,
-  failSwapOn: false,
-  protectKernelDefaults: true,
-  oomScoreAdj: 0,
-  maxOpenFiles: Number(/^Max open files +\d+ +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))![1]),
-  volumePluginDir: '/var/lib/kubelet/volume-plugins',
-  resolvConf: '/etc/resolv.conf',
-  imageGCHighThresholdPercent: 100,
-  evictionHard: { 'memory.available': '100Mi' },
-  syncFrequency: '10s',
-});
-
 /** Writes /etc/kubernetes/kubelet.conf.d, for the kubelet's `--config-dir`. */
 export function writeKubeletOverrides(machine: Machine): Promise<void> {
-  return machine.write('/etc/kubernetes/kubelet.conf.d/50-test-node.conf', JSON.stringify(overrides()));
+  return machine.write('/etc/kubernetes/kubelet.conf.d/50-test-node.conf', imageFile('kubelet.conf'));
 }
 
 function startKubelet(machine: Machine, kubelet: string, flags: string[]): Daemon {

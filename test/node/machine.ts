@@ -6,19 +6,14 @@ import { dirname, join } from 'node:path';
 import type { Command } from '../runner/execute.ts';
 import { CONTROLLERS, createCgroups, removeCgroups } from './cgroups.ts';
 import { PAUSE } from './images.ts';
-import { DEBIAN, ENVIRONMENT } from './programs.ts';
+import { DEBIAN, ENVIRONMENT, imageFile } from './programs.ts';
 import { eventually, run } from './run.ts';
 
 const NAMESPACES = ['--net', '--mount', '--pid', '--cgroup', '--ipc', '--uts'];
 
-const CONTAINERD = `version = 2
-disabled_plugins = ["io.containerd.internal.v1.opt", "io.containerd.snapshotter.v1.aufs"]
-[plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "${PAUSE}"
-disable_apparmor = true
-restrict_oom_score_adj = true # lower scores need CAP_SYS_RESOURCE
-cni.bin_dir = "${DEBIAN}/usr/lib/cni"
-`;
+const CONTAINERD = imageFile('containerd.toml')
+  .replace(/(?<=sandbox_image = ")[^"]+/, PAUSE)
+  .replace('/usr/lib/cni', `${DEBIAN}$&`);
 
 const podNetwork = (subnet: string): object => ({
   cniVersion: '1.0.0',

@@ -26,6 +26,9 @@ export const cachePath = (name: string, ...recipe: string[]): string =>
 export const sources = (...files: string[]): string[] =>
   files.map((file) => readFileSync(join(import.meta.dirname, file), 'utf8'));
 
+/** A file of the node image, whose settings these nodes share. */
+export const imageFile = (name: string): string => sources(`../../src/cli/host/image/${name}`)[0]!;
+
 const DEBIAN_PACKAGES = [
   'containerd',
   'runc',

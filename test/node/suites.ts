@@ -37,7 +37,7 @@ export const kubeletComparison = (): Suite => ({
   prepare: [downloadSource, node('test/node/prepare.ts', 'kubelet')],
 });
 
-const CONTROL_PLANE = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler'];
+export const CONTROL_PLANE = ['kube-apiserver', 'etcd', 'kube-controller-manager', 'kube-scheduler'];
 
 export function copyBenchmark(args: readonly string[] = []): Suite {
   const command = node('test/bench/cp.ts', ...args);
@@ -69,11 +69,13 @@ export function nodeConformance(): Suite[] {
     requires: [...base.requires, program('go')],
     prepare: [downloadSource, buildPrograms(PROGRAMS), node('test/node/prepare.ts', 'conformance')],
   };
-  return ['reference', 'local', 'edge'].flatMap((server) => {
-    const name = `node-${server}`;
+  // The halves would share one Podman.
+  const inContainers = { ...common, cores: undefined, prepare: [...common.prepare!, node('test/containers/prepare.ts', 'matching')] };
+  return ['reference', 'local', 'edge', 'containers'].flatMap((server) => {
+    const [name, suite] = [`node-${server}`, server === 'containers' ? inContainers : common];
     return [
-      { ...common, name, command: node('test/node/conformance.ts', server) },
-      { ...common, name: `${name}-serial`, command: node('test/node/conformance.ts', server, '--serial') },
+      { ...suite, name, command: node('test/node/conformance.ts', server) },
+      { ...suite, name: `${name}-serial`, command: node('test/node/conformance.ts', server, '--serial') },
     ];
   });
 }

@@ -1,6 +1,7 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
+import { containersFull, containersShort } from '../containers/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
 import { helmSource } from '../edge/acceptance/helm.ts';
 import { edgeFull, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
@@ -188,6 +189,7 @@ export function ciTier(): Groups {
   return {
     edge: sideBySide(25, [...edgeShort(), edgeSmoke()]),
     tools: sideBySide(25, [
+      containersShort(),
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE, ...RELEASE_UPGRADES]))),
       ...previewSuites,
       webConsole(excluding(SLOW_CONSOLE)),
@@ -322,6 +324,7 @@ export function fullTier(): Groups {
     ]),
     integration: withTimeout(150, integrationSuites()),
     nodes: withTimeout(120, [
+      ...containersFull(),
       nodeShort(),
       kubeletComparison(),
       ...nodeClientSuites,

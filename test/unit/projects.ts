@@ -27,7 +27,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   machinery:
     'apply/server-side-apply cel/parser.property cel/stored-settings cel/work-limit codec/cost codec/protobuf codec/stored-protobuf codec/yaml extensions/limits',
   management:
-    'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login rollback rotation shards sign-in',
+    'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login node-hosts rollback rotation shards sign-in',
   'management/lifecycle':
     'guards/ operations/ bootstrap controller dispatch jurisdiction limits lost-storage names owners quotas restrictions stored-expressions supersession suspension',
   'management/settings': 'protections',

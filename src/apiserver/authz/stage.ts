@@ -1,7 +1,9 @@
 import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
 import { INGRESS_LINKS_PATH } from '../../machinery/meta/ingress.ts';
+import { forbiddenPath } from '../../machinery/status/status.ts';
 import { fenceOf } from '../../protocol/fence.ts';
+import { isHostPath } from '../../protocol/node-host.ts';
 import { isAgentPath } from '../../protocol/tunnel.ts';
 import { sleep as realSleep } from '../../util/delay.ts';
 import { type Filter, timed } from '../audit/filter.ts';
@@ -61,6 +63,11 @@ export const authorization: Filter<{ deployment?: Deployment }> =
     const told = (verdict: Verdict) => record?.authorized(verdict);
     const [user, info] = [c.get('user'), c.get('info')];
     const { issued } = c.get('policy');
+    if (issued?.host !== undefined) {
+      const isAllowed = isHostPath(info.route);
+      told({ decision: isAllowed ? 'allow' : 'deny', reason: "the credential is a node host's" });
+      return isAllowed ? next() : refuse(forbiddenPath('the credential of a node host can only join nodes'));
+    }
     if ((issued?.node ?? issued?.join) !== undefined && isAgentPath(info.route)) {
       told({ decision: 'allow', reason: "the credential is an agent's" });
       return next();

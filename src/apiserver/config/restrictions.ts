@@ -36,6 +36,8 @@ export interface Restrictions {
   ingressDomain?: string;
   /** Absent: every destination is allowed. */
   egress?: EgressPolicy;
+  /** The Cluster's `spec.nodes`. */
+  containerNodes?: number;
   /** Set from the cluster's first join token on. */
   agents?: {
     /** PEM certificates of the CAs that sign agents' serving certificates. */

@@ -3,6 +3,7 @@
 import type { Revision, StoredRecord } from '../../protocol/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import type { CredentialInfo } from '../tenants/credentials.ts';
+import type { HostGrant } from '../tenants/node-hosts.ts';
 
 export const CREDENTIALS_PREFIX = '/gunwale/settings/credentials/';
 
@@ -14,6 +15,8 @@ export interface JoinGrant {
   node?: string | undefined;
   serviceTraffic: boolean;
   credentialSeconds: number;
+  /** Besides `system:nodes`. */
+  groups?: string[];
 }
 
 export interface CredentialFields extends CredentialInfo {
@@ -21,6 +24,8 @@ export interface CredentialFields extends CredentialInfo {
   join?: JoinGrant;
   /** Set on the credential of this node's agent. */
   node?: string;
+  /** Set on the credential of a node host, which is good only for the routes of hosts. */
+  host?: HostGrant;
   /** Set on a sign-in link, which is good only for opening one session. */
   link?: { sessionSeconds: number; notAfter?: string | undefined };
   /** Ids of the credentials that this one is revoked with. */

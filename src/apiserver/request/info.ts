@@ -1,5 +1,6 @@
 import type { RequestInfo } from '../../machinery/api/identity.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
+import { HOST_CHANGES_PATH } from '../../protocol/node-host.ts';
 import { trim } from '../../util/go-strings.ts';
 import { matchNonResource } from './non-resource-routes.ts';
 import { integerFault, queryFlag } from './numbers.ts';
@@ -127,8 +128,8 @@ function selectedName({ fieldSelector, labelSelector }: RequestInfo, query: URLS
 const STREAMS: ReadonlySet<string> = new Set(['attach', 'exec', 'proxy', 'log', 'portforward']);
 
 /** Whether a request takes no seats because it may last for ever; a watch takes them until it is open. */
-export const isLongRunning = ({ isResourceRequest, verb, subresource }: RequestInfo): boolean =>
-  isResourceRequest && (verb === 'proxy' || STREAMS.has(subresource));
+export const isLongRunning = ({ isResourceRequest, verb, subresource, route }: RequestInfo): boolean =>
+  isResourceRequest ? verb === 'proxy' || STREAMS.has(subresource) : route === HOST_CHANGES_PATH;
 
 /** Whether an answer may last for ever. */
 export const isLasting = (info: RequestInfo): boolean =>

@@ -21,6 +21,10 @@ const EXACT = [
   '/gunwale/v1/agent/settings',
   '/gunwale/v1/agent/tunnel',
   '/gunwale/v1/agent/stream',
+  '/gunwale/v1/host',
+  '/gunwale/v1/host/sync',
+  '/gunwale/v1/host/changes',
+  '/gunwale/v1/host/token',
 ] as const;
 
 /** Trailing slashes are accepted only where kube-apiserver accepts them. */

@@ -26,6 +26,7 @@ export interface Management {
   agent(): Promise<
     Record<`serve${'Nodes' | 'Join' | 'Credential' | 'Settings' | 'Tunnel' | 'AgentStream'}`, PathHandler>
   >;
+  host(): Promise<Record<`serveHost${'' | 'Sync' | 'Changes' | 'Token'}`, PathHandler>>;
   signIn(): Promise<Record<`serve${'Link' | 'SignIn' | 'SignOut'}`, PathHandler>>;
 }
 

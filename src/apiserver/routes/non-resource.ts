@@ -29,6 +29,7 @@ const lazy =
     (await load(deps))[name](ctx, policy, deps);
 
 const agent = lazy(({ management }) => management.agent());
+const host = lazy(({ management }) => management.host());
 const ingressLinks = lazy(() => import('./ingress-links.ts'));
 const signIn = lazy(({ management }) => management.signIn());
 const serveMetrics: PathHandler = async (...args) => (await import('./metrics.ts')).serveMetrics(...args);
@@ -88,6 +89,10 @@ const ROUTES: Readonly<Record<NonResourceRoute, Route>> = {
   '/gunwale/v1/agent/settings': { serve: { POST: agent('serveSettings') } },
   '/gunwale/v1/agent/tunnel': { serve: { GET: agent('serveTunnel') } },
   '/gunwale/v1/agent/stream': { serve: { GET: agent('serveAgentStream') } },
+  '/gunwale/v1/host': { confirm: passively, serve: { GET: host('serveHost') } },
+  '/gunwale/v1/host/sync': { serve: { POST: host('serveHostSync') } },
+  '/gunwale/v1/host/changes': { confirm: passively, serve: { GET: host('serveHostChanges') } },
+  '/gunwale/v1/host/token': { serve: { POST: host('serveHostToken') } },
 };
 
 export async function serveNonResource(ctx: RequestContext, policy: RequestPolicy, deps: AppDeps): Promise<Response> {

@@ -6,6 +6,7 @@ import type { Release } from '../../machinery/api/releases.ts';
 import type { Subject } from '../../machinery/status/status.ts';
 import { type Placement, tenantUidParts } from '../../protocol/placement.ts';
 import type { Protection } from '../config/protections.ts';
+import type { HostClaim } from './node-hosts.ts';
 
 export const TENANCY_GROUP = 'tenancy.gunwale.dev';
 export const TENANCY_VERSION: string = `${TENANCY_GROUP}/v1`;
@@ -115,6 +116,8 @@ export interface ClusterSpec extends Partial<Placement> {
   suspended?: boolean;
   /** Resources that each have their own Raft group. Absent: those that the cluster has. */
   shards?: string[];
+  /** Nodes that a host runs as containers. Above 0 it turns on the workload controllers. */
+  nodes?: number;
   /** Top-level fields of the configuration. */
   settings?: Record<string, unknown>;
   limits?: ClusterLimits;
@@ -157,6 +160,9 @@ export interface ClusterStatus {
   /** Version 0: not encrypted. */
   encryption?: { keyVersion: number; migrating: boolean };
   members?: number[];
+  /** The `spec.nodes` that the controller has applied. */
+  nodes?: number | undefined;
+  nodeHost?: HostClaim | undefined;
   /** Besides `main`. */
   shards?: ShardSpec[];
   /** By name, as `sizeBytes`. */

@@ -6,6 +6,9 @@ export const WORK_SET_ASIDE = 'WorkSetAside';
 export const CONTROLLERS_THROTTLED = 'ControllersThrottled';
 export const STORAGE_LOST = 'StorageLost';
 
+/** Only a cluster that has asked for nodes has it. */
+export const NODES_READY = 'NodesReady';
+
 /** What holds back a cluster's control loops. */
 export interface LoopHealth {
   /** The items that never finished. */
@@ -35,6 +38,15 @@ export function failureOf(cluster: ClusterObject): string | undefined {
   return condition?.reason === 'Failed' ? condition.message : undefined;
 }
 
+/** Why the nodes of `spec.nodes` are not Ready; undefined if they are, or none are due. */
+export function nodesWait(cluster: ClusterObject): Pick<ClusterCondition, 'reason' | 'message'> | undefined {
+  if (!cluster.spec.nodes || cluster.spec.suspended) return undefined;
+  const condition = conditionOf(cluster, NODES_READY);
+  if (condition === undefined || condition.observedGeneration !== cluster.metadata.generation)
+    return { reason: 'Starting', message: 'waiting for its nodes' };
+  return condition.status === 'True' ? undefined : condition;
+}
+
 export const finalizerWait = (finalizers: string[]): string =>
   `the data is erased, and the deletion waits for the finalizer${finalizers.length > 1 ? 's' : ''} ${finalizers.join(', ')}`;
 
@@ -42,7 +54,7 @@ export function progressOf(cluster: ClusterObject): string {
   const { deletionTimestamp, finalizers = [] } = cluster.metadata;
   if (deletionTimestamp && finalizers.length > 0 && !finalizers.includes(CLUSTER_FINALIZER))
     return finalizerWait(finalizers);
-  return reconciled(cluster)?.message || 'waiting for the controller';
+  return (isSettled(cluster) ? nodesWait(cluster) : reconciled(cluster))?.message || 'waiting for the controller';
 }
 
 /** One word for a table. */
@@ -54,5 +66,6 @@ export function phaseOf(cluster: ClusterObject): string {
   if (ready?.status !== 'True') return ready?.reason ?? 'Provisioning';
   if (failureOf(cluster) !== undefined || conditionOf(cluster, WORK_SET_ASIDE)?.status === 'True') return 'Degraded';
   if (conditionOf(cluster, CONTROLLERS_THROTTLED)?.status === 'True') return 'Throttled';
-  return isSettled(cluster) ? 'Ready' : 'Updating';
+  if (!isSettled(cluster)) return 'Updating';
+  return nodesWait(cluster) === undefined ? 'Ready' : 'NodesNotReady';
 }

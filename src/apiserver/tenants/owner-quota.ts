@@ -24,6 +24,7 @@ export interface OwnerQuotaSpec {
   owner?: string;
   clusters?: number;
   replicas?: number;
+  nodes?: number;
   /** A quantity. */
   storage?: string;
   /** A duration, or {@link UNLIMITED_TTL}. */

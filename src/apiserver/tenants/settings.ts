@@ -89,6 +89,8 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** In `system`: the origin of the request that created it. */
   origin?: string;
   encryption?: EncryptionSettings;
+  /** The Cluster's `spec.nodes`. */
+  nodes?: number | undefined;
   /** Set by the first join token. */
   nodeAgents?: boolean;
   /** In `system`: root keys that stored snapshots may still need. */
@@ -112,6 +114,10 @@ export function protectionsOf(name: string, stored: StoredSettings | undefined):
   if (traitsOfName(name).hasDeploymentSettings) return stored?.protections ?? [];
   return keptProtections({ ...stored?.inherited, ...stored?.settings }, stored?.protections);
 }
+
+/** The settings that follow from `spec.nodes`. Simulated nodes can only be inherited ones. */
+export const nodeSettings = (stored: StoredSettings | undefined): Partial<Config> =>
+  stored?.nodes ? { containerNodes: stored.nodes, workloadControllers: true, simulatedNodes: 0 } : {};
 
 /** Begins or ends an operation that stops the cluster. A suspended cluster stays suspended. */
 export function withState(stored: StoredSettings, state: StoredSettings['interrupted']): StoredSettings {

@@ -6,7 +6,7 @@ import type { Config } from '../config/index.ts';
 import { protect } from '../config/protections.ts';
 import { restrict } from './limits.ts';
 import { operatorTokens, type TenantSecrets } from './root-key.ts';
-import { protectionsOf, type StoredSettings } from './settings.ts';
+import { nodeSettings, protectionsOf, type StoredSettings } from './settings.ts';
 import type { SettingsSource } from './settings-source.ts';
 import type { TenantRef } from './tenant.ts';
 
@@ -55,5 +55,6 @@ export async function configOf(
   const agents = stored?.nodeAgents && { agents: agentsOf(ref, config, stored) };
   const tenant = stored?.shards ? { ...config.tenant, shards: stored.shards } : config.tenant;
   const domain = deployment.ingressDomain && { ingressDomain: deployment.ingressDomain };
-  return restrict({ ...config, tenant, staticTokens, ...agents, ...domain }, stored ?? {}, traitsOfName(ref.name));
+  const whole = { ...config, tenant, staticTokens, ...agents, ...domain, ...nodeSettings(stored) };
+  return restrict(whole, stored ?? {}, traitsOfName(ref.name));
 }

@@ -34,7 +34,8 @@ export async function agent(flags: AgentFlags): Promise<void> {
   createStateDir(stateDir);
   const lock = await lockFolder(stateDir);
   try {
-    await run(new NodeIdentity(stateDir, await joinOrResume({ ...flags, stateDir })), stateDir, listen, stop);
+    const identity = new NodeIdentity(stateDir, await joinOrResume({ ...flags, stateDir }));
+    await runAgent(identity, stateDir, listen, stop, (url) => announce(stateDir, identity.state.node, url));
   } catch (error) {
     if ((error as Error).name !== 'AbortError') throw error;
   } finally {
@@ -59,11 +60,13 @@ export async function joinOnly(flags: AgentFlags): Promise<AgentState> {
   }
 }
 
-async function run(
+/** Runs until `stop` is aborted. `onReady` gets the URL at which the agent serves the API, when its tunnel is first up. */
+export async function runAgent(
   identity: NodeIdentity,
   dir: string,
   listen: Endpoint | undefined,
   stop: AbortController,
+  onReady: (url: string, settings: AgentSettings) => void,
 ): Promise<void> {
   const { signal } = stop;
   const settings = await refresh(identity, signal);
@@ -82,7 +85,7 @@ async function run(
     serve: (stream, head) => void calls.serve(stream, head),
     onConnect() {
       if (isReady) say('The tunnel is up.');
-      else announce(dir, identity.state.node, url);
+      else onReady(url, settings);
       isReady = true;
     },
     onUnauthorized: () => refreshNow.abort(),

@@ -22,7 +22,7 @@ import { checkedWrite } from '../version-check.ts';
 import { deleteCluster } from './delete.ts';
 import { explainUnknownProtection, patchSpec, unprotected } from './protection.ts';
 import { declareSpecFlags, type SpecChange } from './spec-flags.ts';
-import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
+import { untilNodesReady, untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
 interface CreateFlags extends TargetFlags, WaitFlags, KeyFlags, ImportFlags {
   from?: string;
@@ -58,7 +58,7 @@ export function declareCreate(parent: Command): void {
       change({}, flags.from === undefined ? undefined : 'unknown'),
       flags,
     );
-    report(system, flags.wait && !flags.dryRun ? await untilSettled(system, created, flags) : created, flags);
+    report(system, flags.wait && !flags.dryRun ? await untilNodesReady(system, created, flags) : created, flags);
   });
 }
 
@@ -94,7 +94,7 @@ async function createFromSnapshot(
     await retry(flags.timeout * 1000, protectIt, isTransient).catch(({ message }: Error) => {
       throw new UsageError(`Cluster ${name} is restored, but its deletion protection is not on: ${message}`);
     });
-  return untilSettled(system, created, flags);
+  return untilNodesReady(system, created, flags);
 }
 
 export function postCluster(

@@ -8,7 +8,7 @@ import {
   TENANCY_VERSION,
   versionOf,
 } from '../../apiserver/tenants/cluster-resource.ts';
-import { conditionOf, isSettled, phaseOf, progressOf } from '../../apiserver/tenants/conditions.ts';
+import { conditionOf, isSettled, nodesWait, phaseOf, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { isObject } from '../../machinery/api/object.ts';
 import { humanDuration } from '../../machinery/printers/format.ts';
 import type { Client } from '../client.ts';
@@ -41,6 +41,8 @@ const DETAILS: Fields = {
   'Deletion protection': ({ spec }) => (spec.deletionProtection ? 'on' : undefined),
   Jurisdiction: ({ spec }) => spec.jurisdiction,
   Shards: ({ status }) => status?.shards?.map(({ name }) => name).join(),
+  Nodes: ({ spec, status }) =>
+    spec.nodes ? `${spec.nodes}${status?.nodeHost ? ` on host ${status.nodeHost.name}` : ''}` : undefined,
   'Cloned from': ({ spec }) => spec.from,
   Limits: ({ spec }) => pairs(spec.limits),
   Egress: ({ spec }) => spec.egress?.allow?.join(', '),
@@ -53,7 +55,7 @@ const DETAILS: Fields = {
       .join(', '),
   Protections: ({ status }) =>
     status?.protections?.map((each) => (stateOf(status.settings, each) ? each : `${each} (off)`)).join(', '),
-  Message: (cluster) => (isSettled(cluster) ? undefined : progressOf(cluster)),
+  Message: (cluster) => (isSettled(cluster) ? nodesWait(cluster)?.message : progressOf(cluster)),
 };
 
 const pairs = (fields: object = {}): string =>

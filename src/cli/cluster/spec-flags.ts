@@ -18,6 +18,7 @@ interface SpecFlags extends Partial<Placement> {
   ttl?: string | false;
   deletionProtection?: boolean;
   from?: string;
+  nodes?: number;
   shard?: string[] | false;
   storageLimit?: string;
   rateLimit?: number;
@@ -46,6 +47,11 @@ export function declareSpecFlags(command: Command): SpecChange {
   command
     .option('--dry-run', 'let the server check the request, and a change of version; nothing is changed')
     .option('--ttl <duration>', 'delete the cluster this long after its creation, such as 2h')
+    .option(
+      '--nodes <n>',
+      "nodes that a node host runs as containers (a clone's source's); implies --workload-controllers",
+      countOrZero,
+    )
     .option('--deletion-protection', 'refuse deletion, a TTL and a restore')
     .option('--no-deletion-protection', 'allow them')
     .option('--replicas <1|3|5>', "Raft replicas (the deployment's)", replicaCount)
@@ -124,6 +130,7 @@ function specOf(current: ClusterSpec, flags: SpecFlags, cluster: ParsedFlags): C
     locations: flags.locations ?? current.locations?.slice(0, replicas),
     jurisdiction,
     from,
+    nodes: flags.nodes,
     shards: flags.shard === false ? [] : flags.shard,
     egress: allowEgress && { allow: allowEgress },
     snapshots: scheduleOf(current, flags),

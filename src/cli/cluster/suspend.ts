@@ -3,7 +3,7 @@ import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts'
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
 import type { TargetFlags } from '../target.ts';
-import { untilSettled, untilSuspended, type WaitFlags, withWaitFlags } from './wait.ts';
+import { untilNodesReady, untilSuspended, type WaitFlags, withWaitFlags } from './wait.ts';
 
 type Flags = TargetFlags & WaitFlags & { output?: 'json' };
 
@@ -15,7 +15,9 @@ function declare(parent: Command, usage: string, summary: string, suspended: boo
       // Strict, because a server of an earlier release would drop the field.
       const path = `${clusterPath(name)}?fieldValidation=Strict`;
       const changed = await system.json<ClusterObject>('PATCH', path, { spec: { suspended: suspended || null } });
-      const cluster = flags.wait ? await (suspended ? untilSuspended : untilSettled)(system, changed, flags) : changed;
+      const cluster = flags.wait
+        ? await (suspended ? untilSuspended : untilNodesReady)(system, changed, flags)
+        : changed;
       if (flags.output === 'json') return printJson(cluster);
       process.stdout.write(`Cluster ${name} is ${flags.wait ? '' : 'being '}${suspended ? 'suspended' : 'resumed'}.\n`);
     });

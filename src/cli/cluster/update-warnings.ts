@@ -10,6 +10,7 @@ export function updateWarnings(before: ClusterObject, spec: ClusterSpec, now: Da
     settingsWarning(before, spec),
     limitsWarning(before, spec),
     egressWarning(before, spec),
+    nodesWarning(before, spec),
   ].filter((warning) => warning !== undefined);
 }
 
@@ -21,6 +22,12 @@ function settingsWarning(
   const { flags, serviceClusterIPRange: _, ...stored } = spec.settings ?? {};
   const after = protect(settings, keptProtections(stored, status?.protections), settings);
   return droppedSettingsWarning(metadata.name, droppedPaths(stored, after), flags as Record<string, string>);
+}
+
+function nodesWarning({ metadata, spec }: ClusterObject, { nodes }: ClusterSpec): string | undefined {
+  return spec.nodes && nodes === 0
+    ? `this removes the nodes of cluster ${metadata.name}, and all data in their volumes.`
+    : undefined;
 }
 
 function limitsWarning({ metadata, spec }: ClusterObject, { limits = {} }: ClusterSpec): string | undefined {

@@ -12,7 +12,7 @@ import { checkedWrite } from '../version-check.ts';
 import { explainUnknownProtection } from './protection.ts';
 import { declareRemovalFlags, declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { updateWarnings } from './update-warnings.ts';
-import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
+import { untilNodesReady, untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
 interface UpdateFlags extends TargetFlags, WaitFlags, ConfirmFlags {
   output?: 'json';
@@ -38,7 +38,11 @@ export function declareUpdate(parent: Command): void {
     const attempt = async (): Promise<[ClusterObject, ClusterObject]> =>
       replaceSpec(system, planned.pop() ?? (await plan()), flags, confirmed);
     const [before, after] = await retry(CONFLICT_RETRY_MS, attempt, (error) => hasStatus(error, 409));
-    const cluster = flags.wait && !flags.dryRun ? await untilSettled(system, after, flags) : after;
+    // Other changes do not wait for a node host.
+    const isAboutNodes =
+      before.spec.nodes !== after.spec.nodes || before.metadata.generation === after.metadata.generation;
+    const wait = isAboutNodes ? untilNodesReady : untilSettled;
+    const cluster = flags.wait && !flags.dryRun ? await wait(system, after, flags) : after;
     const { localData } = findTarget(flags);
     if (name === 'default' && localData !== undefined && !flags.dryRun)
       updateRecord(localData, { kubernetesVersion: versionOf(cluster) });

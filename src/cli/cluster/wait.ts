@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
-import { conditionOf, failureOf, isSettled, progressOf } from '../../apiserver/tenants/conditions.ts';
+import { conditionOf, failureOf, isSettled, nodesWait, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { withTimeoutFlag } from '../busy.ts';
@@ -21,6 +21,9 @@ export interface WaitOptions {
   timeout: number;
   /** How long the controller may retry before its error ends the wait. */
   failureGraceMs?: number;
+  signal?: AbortSignal | undefined;
+  /** Prints no progress. */
+  isQuiet?: boolean;
 }
 
 /** Undefined: the cluster is gone. */
@@ -37,6 +40,28 @@ export function withWaitFlags(command: Command): Command {
 /** Resolves when the cluster is ready and its spec is in force. */
 export function untilSettled(system: Client, cluster: ClusterObject, options: WaitOptions): Promise<ClusterObject> {
   return untilReached(system, cluster, (state) => isSettled(state) || isPaused(state), options);
+}
+
+/** The reasons of the condition `NodesReady` that waiting does not cure. */
+const HOPELESS: readonly string[] = ['Failed', 'Offline'];
+
+/**
+ * As {@link untilSettled}, and until the nodes of `spec.nodes` are Ready. With `needsHost` it does not wait for a host
+ * that has the cluster to make room.
+ */
+export function untilNodesReady(
+  system: Client,
+  cluster: ClusterObject,
+  options: WaitOptions & { needsHost?: boolean },
+): Promise<ClusterObject> {
+  const isReached = (state: ClusterObject): boolean => {
+    if (!isSettled(state)) return isPaused(state);
+    const { reason = '', message } = nodesWait(state) ?? {};
+    if (HOPELESS.includes(reason) || (options.needsHost && reason === 'NoHost' && state.status?.nodeHost))
+      throw new UsageError(`The nodes of cluster ${state.metadata.name} are not Ready: ${oneLine(message!)}`);
+    return message === undefined;
+  };
+  return untilReached(system, cluster, isReached, options);
 }
 
 /** A move or a failing step need not end first. */
@@ -119,7 +144,8 @@ async function* statesOf(system: Client, { metadata }: ClusterObject, signal: Ab
 /** Prints what the controller reports. Aborts at the timeout, or when a failure lasts. */
 class Progress {
   readonly #abort = new AbortController();
-  readonly signal: AbortSignal = this.#abort.signal;
+  readonly signal: AbortSignal;
+  readonly #isQuiet: boolean;
   readonly #name: string;
   readonly #graceMs: number;
   readonly #startedAt = Date.now();
@@ -127,7 +153,9 @@ class Progress {
   #grace: NodeJS.Timeout | undefined;
   #message = 'no response';
 
-  constructor(name: string, { timeout, failureGraceMs = 5000 }: WaitOptions) {
+  constructor(name: string, { timeout, failureGraceMs = 5000, signal, isQuiet = false }: WaitOptions) {
+    this.signal = AbortSignal.any([this.#abort.signal, signal ?? []].flat());
+    this.#isQuiet = isQuiet;
     this.#name = name;
     this.#graceMs = failureGraceMs;
     this.#timeout = this.#failAfter(timeout * 1000, `is not done after ${timeout} s`);
@@ -144,7 +172,8 @@ class Progress {
   }
 
   report(message: string): void {
-    if (message !== this.#message && Date.now() - this.#startedAt > QUIET_MS) say(`${this.#name}: ${message}`);
+    if (!this.#isQuiet && message !== this.#message && Date.now() - this.#startedAt > QUIET_MS)
+      say(`${this.#name}: ${message}`);
     this.#message = message;
   }
 

@@ -10,11 +10,13 @@ import { isInstalled } from './install.mjs';
 
 const OUTPUT = 'assets/client/gunwale.cjs';
 const ENTRY = 'src/cli/standalone.ts';
-const EXAMPLES = 'docs/examples/node';
+const EMBEDDED_FOLDERS = ['docs/examples/node', 'src/cli/host/image'];
 
-/** @type {(root: string) => string[]} None if the checkout was copied without its manual. */
+/** @type {(root: string) => string[]} A checkout may have been copied without its manual. */
 const embeddedFiles = (root) =>
-  existsSync(join(root, EXAMPLES)) ? readdirSync(join(root, EXAMPLES)).map((name) => `${EXAMPLES}/${name}`) : [];
+  EMBEDDED_FOLDERS.filter((folder) => existsSync(join(root, folder))).flatMap((folder) =>
+    readdirSync(join(root, folder)).map((name) => `${folder}/${name}`),
+  );
 
 /**
  * CommonJS, because every Node.js runs that from a file without an extension.

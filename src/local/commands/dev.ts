@@ -8,6 +8,7 @@ import { openFront } from '../cluster.ts';
 import { DEVELOPMENT, openDataFolder } from '../data-folder.ts';
 import { developmentCluster } from '../development.ts';
 import { writePrivately } from '../files.ts';
+import { refuseNodeFlags } from '../flags/nodes.ts';
 import { processFlags } from '../flags/process.ts';
 import { lockFolder } from '../folder-lock.ts';
 import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
@@ -35,6 +36,7 @@ export async function dev(args: string[]): Promise<number> {
   const options = forDataFolder({ ...chosen, data }, existsSync(join(data, STATE)));
   const { suspend, 'dry-run': isDryRun } = processFlags.values(options);
   if (suspend?.length) throw new UsageError('--suspend applies only to gunwale start: omit it.');
+  refuseNodeFlags(options);
   if (isDryRun && options.existing === undefined) return dryRunOfNewFolder(options);
   const settings = checkInputs(options);
   const record = openDataFolder(options, 1);

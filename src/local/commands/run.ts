@@ -1,19 +1,17 @@
 import { join } from 'node:path';
 import { formatReport, type Scope, settledReport } from '../check/index.ts';
-import { type LocalCluster, startCluster } from '../cluster.ts';
-import { parseFlags } from '../flags/parse.ts';
+import type { LocalCluster, startCluster } from '../cluster.ts';
 import { OPERATOR_KUBECONFIG } from '../kubeconfig.ts';
 import { untilNodesReady } from '../node-readiness.ts';
-import { type Options, parseOptions } from '../options.ts';
+import type { Options } from '../options.ts';
 import { onStopSignal } from '../signals.ts';
-import { dataFlags, withTemporaryFolder } from '../throwaway.ts';
+import { throwawayOptions, withTemporaryFolder } from '../throwaway.ts';
 import { say } from '../usage.ts';
 import { exitCodeOf, UserCommand } from '../user-command.ts';
 import { webhookHint } from '../webhook-hint.ts';
 
 /** `gunwale run`: a cluster for one command. Returns the command's exit code. */
-export function run(flags: string[], command: readonly string[]): Promise<number> {
-  const parsed = parseFlags(flags);
+export function run(flags: string[], command: readonly string[], launch: typeof startCluster): Promise<number> {
   const [stopping, force] = [new AbortController(), new AbortController()];
   const signalled = new AbortController();
   let running: UserCommand | undefined;
@@ -25,17 +23,22 @@ export function run(flags: string[], command: readonly string[]): Promise<number
   });
 
   return withTemporaryFolder(async (folder) => {
-    const options = parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]);
+    const options = throwawayOptions(flags, folder);
     if (options.values['dry-run']) return (await import('./dry-run.ts')).dryRun(options);
-    const cluster = await startCluster(options, say, stopping.signal, webhookHint(say));
+    const cluster = await launch(options, say, stopping.signal, webhookHint(say));
     try {
       await untilNodesReady(cluster, Number(options.values['simulated-nodes'] ?? 0), stopping.signal);
       if (stopping.signal.aborted) return exitCodeOf(stopping.signal.reason);
       running = new UserCommand(command, environmentOf(options, cluster.kubeconfig, folder), say);
       const exitCode = await running.exitCode;
       // Without controllers no workload is meant to become ready, unless the command has waited for one.
-      const { 'simulated-nodes': nodes, 'workload-controllers': controllers, ingress = 'off' } = options.values;
-      if (nodes || controllers || exitCode !== 0) await printReport(cluster, 'all', signalled.signal);
+      const {
+        'simulated-nodes': simulated,
+        nodes,
+        'workload-controllers': controllers,
+        ingress = 'off',
+      } = options.values;
+      if (simulated || nodes || controllers || exitCode !== 0) await printReport(cluster, 'all', signalled.signal);
       else if (ingress !== 'off') await printReport(cluster, 'ingresses', signalled.signal);
       stopping.abort();
       await cluster.drain(force.signal);

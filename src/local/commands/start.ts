@@ -1,29 +1,33 @@
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { startCluster } from '../cluster.ts';
+import { HOST_FILE } from '../flags/nodes.ts';
 import { dataFlag, firstCommands } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { SAME_SIGNAL_MS } from '../signals.ts';
 import { commandName, say } from '../usage.ts';
 
-const NODES_HINT = 'Pods stay Pending without nodes. To roll them out on simulated ones, add --simulated-nodes 3.';
+const NODES_HINT =
+  'Pods stay Pending without nodes. Add --nodes 1 to run containers, or --simulated-nodes 3 to only roll them out.';
 
 /** `npm start`: runs a cluster in the foreground until a signal, or until the process that started this one is gone. */
-export async function start(args: string[]): Promise<number> {
+export async function start(args: string[], launch: typeof startCluster = startCluster): Promise<number> {
   const options = parseOptions(args);
   if (options.values['dry-run']) return (await import('./dry-run.ts')).dryRun(options);
   // Frees the buffers of proxied responses every few MB instead of every 64. Other versions may lack the flag.
   if (process.versions.node.startsWith('24.')) setFlagsFromString('--scavenger-max-new-space-capacity-mb=2');
   const { stopping, force } = stopRequested();
   const startedAt = performance.now();
-  const cluster = await startCluster(options, say, stopping);
+  const cluster = await launch(options, say, stopping);
   if (!stopping.aborted) {
     process.stdout.write(
       `Ready after ${((performance.now() - startedAt) / 1000).toFixed(2)} s on ${cluster.url}. Ctrl-C ends it.\n\n` +
         `${firstCommands(cluster.kubeconfig)}\n`,
     );
     say(`For the web console, run: ${commandName()} console${dataFlag(options.data)}`);
-    if (!options.values['simulated-nodes']) say(NODES_HINT);
+    if (!options.values['simulated-nodes'] && !existsSync(join(options.data, HOST_FILE))) say(NODES_HINT);
     await once(stopping, 'abort');
     await cluster.drain(force);
   }

@@ -1,4 +1,5 @@
 import { start } from '../commands/start.ts';
+import { refuseNodeFlags } from '../flags/nodes.ts';
 import { parseFlags, printNotices } from '../flags/parse.ts';
 import { dataFlags, withTemporaryFolder } from '../throwaway.ts';
 import { envtestDefaults } from './defaults.ts';
@@ -7,6 +8,7 @@ import { etcdDataFolder } from './etcd.ts';
 /** Stands in for kube-apiserver. Its data is in etcd's folder, so envtest decides whether that survives a restart. */
 export async function apiserver(args: string[]): Promise<number> {
   const parsed = parseFlags(args);
+  refuseNodeFlags(parsed);
   const defaults = envtestDefaults(parsed, process.env);
   const startIn = (folder: string): Promise<number> => start([...defaults, ...dataFlags(parsed, folder), ...args]);
   const folder = await etcdDataFolder(parsed.given['etcd-servers'] ?? '');

@@ -7,6 +7,7 @@ import { keyFlags, serviceAccountFlags } from './keys.ts';
 import { lifecycleFlags } from './lifecycle.ts';
 import { metricFlags } from './metrics.ts';
 import { networkFlags } from './network.ts';
+import { nodeFlags } from './nodes.ts';
 import { processFlags } from './process.ts';
 import { auditFlags } from './readers/audit.ts';
 import { authenticationGroups } from './readers/authentication.ts';
@@ -31,6 +32,7 @@ export const sections: Readonly<Record<string, readonly FlagGroup[]>> = {
   'APIs and features': gateFlags,
   Services: networkFlags,
   'Storage and control loops': storageFlags,
+  'Container nodes': [nodeFlags],
   Workloads: workloadFlags,
   Metrics: metricFlags,
 };

@@ -54,8 +54,8 @@ const identityOf = ({ user, groups }: Identity): Required<Identity> =>
 
 /** Issues a credential in the name of the request's user. */
 export function issueFor(
-  { tenant, deployment, user: issuer }: SubresourceRequest,
-  fields: Pick<CredentialFields, 'user' | 'groups' | 'join'>,
+  { tenant, deployment, user: issuer }: Pick<SubresourceRequest, 'tenant' | 'deployment' | 'user'>,
+  fields: Pick<CredentialFields, 'user' | 'groups' | 'join' | 'host'>,
   expirationSeconds: number,
 ): Promise<KubeconfigResponse> {
   const now = deployment.now();

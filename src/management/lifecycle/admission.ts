@@ -66,7 +66,8 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
 /** The schema has not been checked yet, so fields may have any type. */
 function setSpecDefaults(spec: JsonObject, old: KubeObject | undefined, placement: Placement): void {
   const defaults = (old?.spec ?? placement) as JsonObject;
-  for (const field of ['replicas', 'jurisdiction']) if (defaults[field] !== undefined) spec[field] ??= defaults[field];
+  for (const field of ['replicas', 'jurisdiction', 'nodes'])
+    if (defaults[field] !== undefined) spec[field] ??= defaults[field];
   spec.locations ??= old === undefined ? defaultLocations(spec, placement) : [...list(defaults.locations)];
   // The empty list records that the deletion must look for shards.
   if (defaults.shards !== undefined) spec.shards ??= [];
@@ -123,6 +124,8 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (warning !== undefined) ctx.warnings.push(warning);
   if (old !== undefined && !haveSameOwner(cluster, old) && cluster.metadata.ownerReferences?.length)
     ctx.warnings.push('the cluster keeps its ownerReferences: whoever can delete those objects can delete it');
+  if (cluster.spec.nodes && !old?.spec.nodes && old?.status?.settings?.simulatedNodes)
+    ctx.warnings.push('spec.nodes replaces the simulated nodes');
   await validateCloneChange(attributes, deployment);
   await admitBulkChange(attributes, deployment);
   // Last, because it reads the cluster's objects and names them.

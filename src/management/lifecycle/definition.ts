@@ -2,11 +2,12 @@
 
 import { SECRET_FORMATS, TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
+import { MAX_CONTAINER_NODES } from '../../machinery/meta/container-nodes.ts';
 import { JURISDICTIONS, LOCATIONS } from '../../protocol/placement.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 9;
+export const DEFINITION_VERSION = 10;
 
 type Field = (description: string, more?: JsonObject) => JsonObject;
 
@@ -74,6 +75,11 @@ const spec = object('The desired state. Every field is optional.', {
     "Stops the cluster's requests and controllers, and keeps its data. " +
       'If someone with the verb "escalate" suspended it, changing, copying or deleting it requires that verb.',
   ),
+  nodes: integer(
+    'Nodes that a node host runs as containers. They turn on the workload controllers. 0 removes them and their volumes. ' +
+      "Defaults to a clone's source's. An update that leaves it out keeps it.",
+    { minimum: 0, maximum: MAX_CONTAINER_NODES },
+  ),
   settings: field('object')(
     'Configuration of the API server, such as authentication, authorization, admissionPlugins and auditPolicy. ' +
       'serviceClusterIPRange can only gain a second IP family. Everyone who may read this object can read the settings.',
@@ -136,7 +142,7 @@ const condition = object(
 
 const status = object('The observed state. Reading it does not wake the cluster.', {
   observedGeneration: integer('The latest generation whose settings, limits and TTL are in effect.'),
-  conditions: array('Ready and Reconciled.', {
+  conditions: array('Ready, Reconciled, and with spec.nodes NodesReady.', {
     items: condition,
     'x-kubernetes-list-type': 'map',
     'x-kubernetes-list-map-keys': ['type'],
@@ -156,6 +162,11 @@ const status = object('The observed state. Reading it does not wake the cluster.
   size: string('sizeBytes, rounded for display.'),
   placement: object('Where the replicas are now.', placement),
   members: array('Ids of the replicas.', { items: { type: 'integer' } }),
+  nodes: integer('The spec.nodes that is in effect.'),
+  nodeHost: object("The host that runs the cluster's nodes and keeps their volumes.", {
+    name: string('The name in its credential.'),
+    id: string('Tells apart machines that share a credential.'),
+  }),
   shards: array('The Raft groups besides "main".', {
     items: object('A shard.', {
       name: string('For the flag --shard of "gunwale replicas".'),

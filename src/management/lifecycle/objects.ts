@@ -10,9 +10,10 @@ import {
 import type { Deployment, Tenant, TenantRef } from '../../apiserver/tenants/tenant.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { type Status, StatusError } from '../../machinery/status/status.ts';
+import { StatusError } from '../../machinery/status/status.ts';
 import type { Keyspace, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
 import { firstMembers, type Placement, tenantUidOf } from '../../protocol/placement.ts';
+import { callTenant } from '../tenant-api.ts';
 
 const PAGE_BYTES = 1 << 20;
 const CONFLICT_ATTEMPTS = 8;
@@ -46,21 +47,13 @@ export async function* eachRecord(
 }
 
 /** Calls the API of `system`. Throws a StatusError unless the response is 2xx. */
-export async function callSystem<T>(
+export const callSystem = <T>(
   { system }: Deployment,
   method: string,
   path: string,
   body: object,
-  type: string = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
-): Promise<T> {
-  const headers = { Accept: 'application/json', 'Content-Type': type, 'User-Agent': 'gunwale' };
-  const response = await system.api(
-    new Request(`https://loopback${path}`, { method, headers, body: JSON.stringify(body) }),
-  );
-  if (response.ok) return response.json();
-  if (response.headers.get('content-type')?.includes('json')) throw new StatusError((await response.json()) as Status);
-  throw new Error(`${method} ${path}: ${response.status} ${await response.text()}`);
-}
+  type?: string,
+): Promise<T> => callTenant(system, method, path, body, type);
 
 export const isConflict = (error: unknown): boolean => error instanceof StatusError && error.status.code === 409;
 

@@ -26,6 +26,8 @@ const withRestrictions: Change = (stored, cluster) => ({
   owner: ownerOf(cluster),
   limits: cluster.spec.limits,
   egress: cluster.spec.egress,
+  nodes: cluster.spec.nodes || undefined,
+  ...(cluster.spec.nodes && { nodeAgents: true }),
 });
 
 /** The version of `default` also has other sources, so only a new value in its spec changes it. */

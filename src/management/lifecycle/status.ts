@@ -131,7 +131,8 @@ function withoutFormerSizes({ status }: ClusterObject, { shards }: ClusterStatus
   return shards === undefined ? null : Object.fromEntries(former.map((name) => [name, null]));
 }
 
-async function patchStatus(
+/** As {@link updateStatus}, but with `conditions` it throws 409 if the object has changed since it was read. */
+export async function patchStatus(
   deployment: Deployment,
   cluster: ClusterObject,
   fields: ClusterStatus,

@@ -26,6 +26,7 @@ import { causes, type StatusCause } from '../../machinery/status/status.ts';
 import { LOCATIONS_WITHIN } from '../../protocol/placement.ts';
 import { jsonBytes } from '../../util/json-bytes.ts';
 import { scheduleRefusal } from '../jurisdiction.ts';
+import { OFFLINE_NODES } from '../nodes/conditions.ts';
 
 const MIN_TTL_MS = 1_000;
 const MAX_TTL_HOURS = 87_600;
@@ -61,6 +62,7 @@ export function specErrors(cluster: ClusterObject, old: ClusterObject | undefine
     ...(cluster.metadata.name === 'system' && spec.suspended
       ? [causes.forbidden('spec.suspended', '"system" serves the request that would resume it')]
       : []),
+    ...nodeErrors(cluster),
     ...locationErrors(spec),
     ...shardErrors(cluster, old),
     ...settingsErrors(cluster, old),
@@ -73,6 +75,15 @@ function ttlErrors({ metadata, spec: { ttl } }: ClusterObject): StatusCause[] {
   if (ttl === undefined) return [];
   if (isBuiltIn(metadata.name)) return [causes.forbidden('spec.ttl', 'a built-in cluster cannot expire')];
   return durationErrors('spec.ttl', ttl);
+}
+
+function nodeErrors({ metadata: { name }, spec }: ClusterObject): StatusCause[] {
+  if (!spec.nodes) return [];
+  if (name === 'system') return [causes.forbidden('spec.nodes', '"system" manages the others and takes no nodes')];
+  const { settings } = spec;
+  if (settings?.simulatedNodes)
+    return [causes.forbidden('spec.nodes', 'cannot be combined with simulated nodes, which would take the pods')];
+  return settings?.offline === true ? [causes.forbidden('spec.nodes', OFFLINE_NODES)] : [];
 }
 
 function scheduleErrors({ metadata, spec: { snapshots } }: ClusterObject): StatusCause[] {

@@ -35,10 +35,10 @@ async function issue(
   { config, now }: NodeStore,
   node: string,
   lifetimeMs: number,
-  issuedBy: string,
+  { issuedBy, groups }: Pick<IssuedCredential, 'issuedBy' | 'groups'>,
 ): Promise<{ credential: NodeCredential; operation: Operation }> {
   const times = validity(now, lifetimeMs);
-  const info = { user: `system:node:${node}`, groups: ['system:nodes'], ...times, issuedBy, node };
+  const info = { user: `system:node:${node}`, groups, ...times, issuedBy, node };
   const { token, operation } = await newCredential(config, info);
   return { credential: { token, ...times }, operation };
 }
@@ -53,7 +53,8 @@ export async function join(
   const { keyspace, now } = store;
   if (grant.node !== undefined && grant.node !== name)
     throw forbidden(NODES, name, `the token is for node ${JSON.stringify(grant.node)}: pass that as --node-name`);
-  const { credential, operation } = await issue(store, name, grant.credentialSeconds * 1000, token.issuedBy);
+  const holder = { issuedBy: token.issuedBy, groups: ['system:nodes', ...(grant.groups ?? [])] };
+  const { credential, operation } = await issue(store, name, grant.credentialSeconds * 1000, holder);
   const agent = {
     name,
     tunnel: crypto.randomUUID(),
@@ -98,7 +99,7 @@ export async function join(
 export async function renew(store: NodeStore, current: IssuedCredential, node: string): Promise<NodeCredential> {
   const { now } = store;
   const lifetimeMs = Date.parse(current.expiresAt) - Date.parse(current.issuedAt);
-  const { credential, operation } = await issue(store, node, lifetimeMs, current.issuedBy);
+  const { credential, operation } = await issue(store, node, lifetimeMs, current);
   await updatePolicy(store, (bundle) => {
     if (!bundle.credentials.has(current.id)) throw unauthorized();
     const own = nodeCredentials(bundle.credentials, node, now);

@@ -17,8 +17,9 @@ import type { Subresource, SubresourceRequest } from '../operations.ts';
 import { listNodes, markForServiceTraffic } from './store.ts';
 
 /** Has no rights of its own. */
-const JOIN_USER = 'gunwale:node-join';
+export const JOIN_USER = 'gunwale:node-join';
 const HOUR_SECONDS = 3600;
+export const CREDENTIAL_SECONDS: number = 30 * 24 * HOUR_SECONDS;
 
 /** An agent with a generated name would get the credentials of the simulated node's pods. */
 export const nodeName = v.pipe(
@@ -34,7 +35,7 @@ const tokenRequest = v.strictObject({
   node: v.optional(nodeName),
   serviceTraffic: v.optional(v.boolean(), false),
   expirationSeconds: v.optional(lifetimeSchema, HOUR_SECONDS),
-  credentialSeconds: v.optional(lifetimeSchema, 30 * 24 * HOUR_SECONDS),
+  credentialSeconds: v.optional(lifetimeSchema, CREDENTIAL_SECONDS),
 });
 
 function warningsOf({ admissionPlugins, authorization }: Config): string[] {

@@ -4,13 +4,20 @@ import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts'
 import { amountOf, limitsOf } from '../../apiserver/tenants/limits.ts';
 import { type OwnerQuotaSpec, UNLIMITED_TTL } from '../../apiserver/tenants/owner-quota.ts';
 
-const SUMMED = ['clusters', 'replicas', 'storage', 'creationsPerDay'] as const;
+const SUMMED = ['clusters', 'replicas', 'nodes', 'storage', 'creationsPerDay'] as const;
 export const DIMENSIONS = [...SUMMED, 'maxTTL'] as const;
 export type Dimension = (typeof DIMENSIONS)[number];
 /** Storage in bytes, the TTL in ms. */
 export type Amounts = Record<Dimension, number>;
 
-export const NOTHING: Readonly<Amounts> = { clusters: 0, replicas: 0, storage: 0, creationsPerDay: 0, maxTTL: 0 };
+export const NOTHING: Readonly<Amounts> = {
+  clusters: 0,
+  replicas: 0,
+  nodes: 0,
+  storage: 0,
+  creationsPerDay: 0,
+  maxTTL: 0,
+};
 
 const summed = (amount: (name: Dimension) => number): Amounts => ({
   ...NOTHING,
@@ -38,6 +45,7 @@ export function amountsOf({ spec, status }: ClusterObject): Amounts {
   return {
     clusters: 1,
     replicas: groups * (spec.replicas ?? 0),
+    nodes: spec.nodes ?? 0,
     storage: Math.max(groups * limitsOf(spec, false).storage, size),
     creationsPerDay: 0,
     maxTTL: durationMilliseconds(spec.ttl ?? '') ?? Infinity,

@@ -33,6 +33,7 @@ const spec: JsonObject = {
     owner: text(`The owner's user name. The quota "${DEFAULT_QUOTA}" has none, and applies to every owner.`, 1024),
     clusters: count('Number of clusters, including those that are being deleted.'),
     replicas: count('Sum of spec.replicas.'),
+    nodes: count('Sum of spec.nodes.'),
     storage: text('Sum of spec.limits.storage, for example 20Gi.', 32),
     maxTTL: text(`Longest spec.ttl, for example 72h, or "${UNLIMITED_TTL}". With a limit, clusters need a TTL.`, 32),
     creationsPerDay: count(
@@ -65,6 +66,7 @@ export const quotaDefinition: JsonObject = definitionOf('OwnerQuota', {
     { name: 'Max TTL', type: 'string', jsonPath: '.spec.maxTTL' },
     { name: 'Names', type: 'string', jsonPath: '.spec.names' },
     { name: 'Retained From', type: 'string', jsonPath: '.spec.retainedFrom' },
+    { name: 'Nodes', type: 'integer', jsonPath: '.spec.nodes' },
   ],
   schema: {
     openAPIV3Schema: object('Limits the clusters of an owner. Lowering a limit deletes nothing.', { spec }),

@@ -12,7 +12,7 @@ import { type Batch, type Keyspace, PLAIN_META, type Revision, type StoredRecord
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 import { deletesOf } from '../snapshots/writer.ts';
-import type { Amounts } from './amounts.ts';
+import { type Amounts, NOTHING } from './amounts.ts';
 
 /** Removes the reservations of cancelled requests. */
 const TTL_SECONDS = 120;
@@ -54,7 +54,8 @@ export class Reservation {
   async earlier(): Promise<Reserved[]> {
     const all = await Array.fromAsync(eachRecord(this.#keyspace, { prefix: this.#prefix }));
     this.#earlier = all.filter(({ modRevision }) => modRevision < this.#revision);
-    return this.#earlier.map(({ value }) => parseJsonBytes<Reserved>(value));
+    // An earlier release reserves fewer dimensions.
+    return this.#earlier.map(({ value }) => ({ ...NOTHING, ...parseJsonBytes<Reserved>(value) }));
   }
 
   async revokeEarlier(): Promise<void> {

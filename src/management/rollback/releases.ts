@@ -85,6 +85,15 @@ const noOriginalUid: Check<StoredCluster> = ({ name, settings }) => {
   );
 };
 
+const noContainerNodes: Check<StoredCluster> = ({ name, object }) => {
+  if (!object?.spec.nodes) return undefined;
+  return error(
+    'ContainerNodes',
+    'The release serves no node host, so its nodes would not start again, and it would stop the workload controllers.',
+    `Save what their volumes hold, and run "gunwale cluster update ${name} --nodes 0". Revoke the credentials of all hosts, which the release takes for ordinary users.`,
+  );
+};
+
 const suspending = (name: string, ...commands: string[]): string =>
   [`suspend ${name}`, ...commands, `resume ${name}`].map((command) => `"gunwale cluster ${command}"`).join(', then ');
 
@@ -179,8 +188,8 @@ export const EARLIER_RELEASES: readonly EarlierRelease[] = [
   {
     version: '0.3.0',
     deployment: [],
-    cluster: [noOperation, formatUpTo(4), noOriginalUid, noDeletionProtection],
-    quota: [],
+    cluster: [noOperation, formatUpTo(4), noOriginalUid, noDeletionProtection, noContainerNodes],
+    quota: [withoutQuotaFields(['nodes'])],
   },
   {
     version: '0.2.0',

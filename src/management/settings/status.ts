@@ -5,7 +5,7 @@
 
 import { SETTING_NAMES } from '../../apiserver/config/index.ts';
 import type { ClusterStatus } from '../../apiserver/tenants/cluster-resource.ts';
-import { protectionsOf, type StoredSettings } from '../../apiserver/tenants/settings.ts';
+import { nodeSettings, protectionsOf, type StoredSettings } from '../../apiserver/tenants/settings.ts';
 import { shardsOf } from '../../apiserver/tenants/settings-source.ts';
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import { protectedByRecord } from '../../apiserver/tenants/tenant-config.ts';
@@ -60,7 +60,11 @@ export function settingsStatus(
   { ref, source }: Tenant,
   stored: StoredSettings | undefined,
 ): Pick<ClusterStatus, 'settings' | 'protections' | 'shards'> {
-  const { flags: _flags, kubernetesVersion: _version, ...given } = protectedByRecord(ref, source.given(stored), stored);
+  const {
+    flags: _flags,
+    kubernetesVersion: _version,
+    ...given
+  } = { ...protectedByRecord(ref, source.given(stored), stored), ...nodeSettings(stored) };
   const limit = stored?.limits?.simulatedNodes ?? Infinity;
   if ((given.simulatedNodes ?? 0) > limit) given.simulatedNodes = limit;
   const fields = Object.entries(redact(given as JsonObject, SHOWN) as JsonObject)

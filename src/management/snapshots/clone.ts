@@ -21,6 +21,7 @@ import { withInherited } from '../settings/inherit.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { addFinding, messagesOf, noFindings } from '../versions/check.ts';
 import { adaptedEntries, entryBlocker } from '../versions/copies.ts';
+import { forContainerNodes } from './container-nodes.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { type Job, runOperationJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
@@ -148,6 +149,7 @@ async function* copyObjects(
   }
   const copied = (records: StoredRecord[]): AsyncIterable<Entry> => {
     const entries = adaptedEntries(checked(records), change);
+    if (config.containerNodes) return forContainerNodes(entries, config.containerNodes);
     return census ? withoutRealNodes(entries, config.simulatedNodes, census) : entries;
   };
   for (; !reader.done; yield) {

@@ -21,18 +21,19 @@ import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 /** Whether this names a node that the copy does not have. */
 export type IsGone = (node: JsonValue | undefined) => boolean;
 /** Returns the object itself to keep it unchanged, and undefined to leave it out. */
-type Rule = (object: KubeObject, isGone: IsGone) => KubeObject | undefined;
+export type Rule = (object: KubeObject, isGone: IsGone) => KubeObject | undefined;
 
 /** A larger object must not grow, because a restore has already checked its size. */
 const SMALL_BYTES = 64 << 10;
 const MAX_NAME = 253;
-const TOPOLOGY_LABELS: readonly string[] = ['topology.kubernetes.io', 'failure-domain.beta.kubernetes.io'].flatMap(
-  (prefix) => [`${prefix}/zone`, `${prefix}/region`],
-);
+export const TOPOLOGY_LABELS: readonly string[] = [
+  'topology.kubernetes.io',
+  'failure-domain.beta.kubernetes.io',
+].flatMap((prefix) => [`${prefix}/zone`, `${prefix}/region`]);
 /** Of the source's provisioner and attacher, which would never remove them. */
-const STORAGE_FINALIZER = /^external-(attacher|provisioner)[./]|^kubernetes\.io\/pv-controller$/;
+export const STORAGE_FINALIZER = /^external-(attacher|provisioner)[./]|^kubernetes\.io\/pv-controller$/;
 /** All but the volume's source and its node affinity. */
-const VOLUME_FIELDS: readonly string[] = [
+export const VOLUME_FIELDS: readonly string[] = [
   'accessModes',
   'capacity',
   'claimRef',
@@ -43,7 +44,7 @@ const VOLUME_FIELDS: readonly string[] = [
   'volumeMode',
 ];
 
-const without = <T>(map: Record<string, T> | undefined, ...keys: readonly string[]): Record<string, T> =>
+export const without = <T>(map: Record<string, T> | undefined, ...keys: readonly string[]): Record<string, T> =>
   Object.fromEntries(Object.entries(map ?? {}).filter(([key]) => !keys.includes(key)));
 
 /** Other pods are scheduled again under their names: a bare pod has no controller, and an operator does not run. */
@@ -190,9 +191,17 @@ export async function* withoutRealNodes(
   if (kept.size > 0 && !census.hasOthers) return yield* entries;
   const isGone: IsGone = (node) =>
     text(node) !== '' && !kept.has(text(node)) && (simulatedIndex(text(node)) ?? Infinity) >= simulatedNodes;
+  yield* applyRules(entries, RULES, isGone);
+}
+
+export async function* applyRules(
+  entries: AsyncIterable<Entry> | Iterable<Entry>,
+  rules: ReadonlyMap<string, Rule>,
+  isGone: IsGone,
+): AsyncGenerator<Entry, void> {
   for await (const entry of entries) {
     const resource = builtinAt(entry.key);
-    const rule = RULES.get(resource?.kind ?? '');
+    const rule = rules.get(resource?.kind ?? '');
     const object = rule === undefined ? entry.object : rule(entry.object, isGone);
     if (object === undefined) continue;
     const moved = object === entry.object ? entry : encodeEntry(resource!, object);

@@ -26,6 +26,7 @@ import { givenUpAmong } from '../shards/availability.ts';
 import { dropGivenUpShards, without } from '../shards/shard-map.ts';
 import { changeInto } from '../versions/change.ts';
 import { adaptedEntries } from '../versions/copies.ts';
+import { forContainerNodes } from './container-nodes.ts';
 import { type Entry, entryOf } from './entries.ts';
 import { linesOf, snapshotProtections } from './format.ts';
 import { beginOperation, type Job, runOperationJob } from './jobs.ts';
@@ -154,7 +155,9 @@ async function* rollForward(managed: ManagedCluster, record: RestoreRecord): Job
     const staged = adaptedEntries(stagedEntries(managed, part), change);
     const entries = record.value.replacesNodes
       ? withoutRealNodes(staged, config.simulatedNodes, record.value.census)
-      : staged;
+      : record.value.isClone && config.containerNodes
+        ? forContainerNodes(staged, config.containerNodes)
+        : staged;
     await writeEntries(entries, config, commit, admit).finally(memory.release);
     await record.update({ partsWritten: part + 1 }, [{ type: 'delete', key: partKey(part) }]);
     yield;

@@ -15,7 +15,7 @@ import {
 import { portableSettings } from '../../apiserver/tenants/settings.ts';
 import { Client, hasStatus } from '../../cli/client.ts';
 import { deleteCluster } from '../../cli/cluster/delete.ts';
-import { untilSettled } from '../../cli/cluster/wait.ts';
+import { untilNodesReady } from '../../cli/cluster/wait.ts';
 import type { LocalCluster } from '../../local/cluster.ts';
 import { writePrivately } from '../../local/files.ts';
 import { localUrl, OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
@@ -27,7 +27,7 @@ import type { ClusterAddress } from '../messages.ts';
 
 const SYSTEM_SECRETS = '/api/v1/namespaces/kube-system/secrets';
 const TOKENS = `${SYSTEM_SECRETS}?fieldSelector=type=${BOOTSTRAP_TOKEN_SECRET}`;
-const WAIT = { wait: true, timeout: 600 };
+const WAIT = { wait: true, timeout: 600, needsHost: true };
 
 /** As close as a Cluster comes to `default`, which has no limits and may call any address. */
 const UNRESTRICTED: ClusterSpec = {
@@ -106,7 +106,7 @@ export class Clones {
       metadata: { name, annotations: { [KEEP_NODES_ANNOTATION]: 'true' } },
       spec,
     };
-    await untilSettled(this.#system, await this.#system.json<ClusterObject>('POST', CLUSTERS_PATH, cluster), WAIT);
+    await untilNodesReady(this.#system, await this.#system.json<ClusterObject>('POST', CLUSTERS_PATH, cluster), WAIT);
     clone.front = await this.#server.openPort(name);
     const url = localUrl(this.#options.bindAddress, clone.front.port);
     writePrivately(this.#kubeconfigOf(name), this.#server.kubeconfigFor(url));

@@ -1,15 +1,14 @@
 /** The process behind `startCluster`: runs one cluster and its clones until the test process disconnects. */
 
+import { startClusterWithNodes } from '../../cli/host/start-cluster.ts';
 import '../../local/polyfills.ts';
 import { once } from 'node:events';
-import { startCluster } from '../../local/cluster.ts';
 import { localNotices } from '../../local/flags/commands.ts';
 import { parseFlags, printNotices } from '../../local/flags/parse.ts';
 import { untilNodesReady } from '../../local/node-readiness.ts';
-import { parseOptions } from '../../local/options.ts';
 import { onStopSignal } from '../../local/signals.ts';
 import { escapeControls } from '../../local/terminal.ts';
-import { dataFlags, withTemporaryFolder } from '../../local/throwaway.ts';
+import { throwawayOptions, withTemporaryFolder } from '../../local/throwaway.ts';
 import { say } from '../../local/usage.ts';
 import { forDataFolder } from '../../local/version-change.ts';
 import { webhookHint } from '../../local/webhook-hint.ts';
@@ -29,9 +28,9 @@ const reply = (message: ReplyMessage): Promise<unknown> => new Promise((sent) =>
 
 async function serve(id: number, flags: string[], folder: string): Promise<void> {
   const parsed = parseFlags(flags);
-  const options = parseOptions(['--port=0', ...dataFlags(parsed, folder), ...flags]);
+  const options = throwawayOptions(flags, folder);
   printNotices(localNotices('start', { ...parsed, existing: forDataFolder(options).existing }));
-  const cluster = await startCluster(options, say, stopping.signal, webhookHint(say));
+  const cluster = await startClusterWithNodes(options, say, stopping.signal, webhookHint(say));
   try {
     await untilNodesReady(cluster, Number(options.values['simulated-nodes'] ?? 0), stopping.signal);
     if (stopping.signal.aborted) return;

@@ -25,6 +25,8 @@ interface Issuer {
 
 export interface Deployment extends Pick<Issuer, 'tokens'> {
   server: string;
+  /** Where `operator` runs. */
+  folder: string;
   /** For a job with `id-token: write`. */
   env: NodeJS.ProcessEnv;
   /** Runs a script as the operator. */
@@ -60,9 +62,17 @@ async function startIssuer(): Promise<Issuer> {
 }
 
 /** `root` has the manual. The server always runs the current code. */
-export async function startDeployment(PATH: string, root?: string): Promise<Deployment> {
+export async function startDeployment(
+  PATH: string,
+  root?: string,
+  kind: 'local' | 'rig' = 'local',
+): Promise<Deployment> {
   const folder = temporaryFolder();
-  const running = gunwale(['start', '--port=0', '--replicas=1'], folder);
+  const rig = [projectFile('test/edge/main.ts'), '--data=.gunwale', '--rtt=20', '--ingress-domain=ingress.localhost'];
+  const running =
+    kind === 'rig'
+      ? launch([process.execPath, ...rig, '--port=6443'], folder)
+      : gunwale(['start', '--port=0', '--replicas=1'], folder);
   onTestFinished(async () => void (await running.stop()));
   const issuer = await startIssuer();
   const [server] = /https:\S+\d/.exec(await running.printed('kubectl get'))!;
@@ -93,5 +103,5 @@ export async function startDeployment(PATH: string, root?: string): Promise<Depl
     ACTIONS_ID_TOKEN_REQUEST_URL: `${issuer.url}/token?api-version=2.0`,
     ACTIONS_ID_TOKEN_REQUEST_TOKEN: REQUEST_TOKEN,
   };
-  return { server, env, operator, tokens: issuer.tokens };
+  return { server, folder, env, operator, tokens: issuer.tokens };
 }

@@ -16,10 +16,15 @@ interface Step {
 
 const STARTS_SERVER = /^(gunwale|npm) start\b/;
 
+/** test/containers runs these. */
+const NEEDS_ENGINE = / --nodes |^helm install hello /;
+
 function stepsOf(markdown: string): Step[] {
   return codeBlocksOf(markdown).flatMap(({ language, text }, index, blocks) => {
     const next = blocks[index + 1];
-    return language === 'sh' ? [{ script: text, output: next?.language === 'text' ? next.text : undefined }] : [];
+    return language === 'sh' && !NEEDS_ENGINE.test(text)
+      ? [{ script: text, output: next?.language === 'text' ? next.text : undefined }]
+      : [];
   });
 }
 

@@ -33,7 +33,7 @@ test("the workflow's machine has every program that a suite declares", () => {
   expect(workflow).toContain('image: node:20-bookworm');
   const inImage = 'apt-get dpkg file ldd nsenter openssl python3 setpriv taskset unshare'.split(' ');
   const fromActions = [...workflow.matchAll(/uses: \S+\/setup-(\w+)@/g)].map((match) => match[1]);
-  const installed = [...read('.ci/run').matchAll(/command -v ([\w-]+)/g)].map((match) => match[1]);
+  const installed = [...read('.ci/run').matchAll(/command -v ([\w.-]+)/g)].map((match) => match[1]);
   const alternatives = ['helm', 'chromium-browser', 'google-chrome'];
   const present = [...inImage, ...fromActions, ...installed, ...alternatives];
   const declared = new Set(groups.flatMap(([, suites]) => suites.flatMap(programsOf)));

@@ -44,7 +44,7 @@ test('values stay text, and an array repeats its flag', () => {
 });
 
 test.each([
-  [{ nodes: 3 }, 'Unknown option "nodes": use the flags'],
+  [{ workers: 3 }, 'Unknown option "workers": use the flags'],
   [{ 'simulated-nodes': 3 }, 'write simulatedNodes.'],
   [{ serviceClusterIPRange: '10.0.0.0/24' }, 'write serviceClusterIpRange.'],
   [{ version: '1.37' }, 'use kubernetesVersion.'],

@@ -1,0 +1,82 @@
+/** A cache of a collection, kept current by a watch. */
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { backoffMs } from '../agent/backoff.ts';
+import type { Client } from '../client.ts';
+import { say } from '../output.ts';
+
+const WATCH_SECONDS = 1_800;
+
+interface WatchEvent {
+  type: string;
+  object: KubeObject;
+}
+
+export class Follower {
+  /** By uid. Undefined until the first list has arrived. */
+  #objects: Map<string, KubeObject> | undefined;
+
+  get objects(): KubeObject[] | undefined {
+    return this.#objects && [...this.#objects.values()];
+  }
+
+  /** `client` is called for each request, because the node's credential renews itself. */
+  async run(client: () => Client, path: string, onChange: () => void, labelSelector = ''): Promise<never> {
+    for (let failures = 0; ; ) {
+      const query = new URLSearchParams({ labelSelector });
+      try {
+        const list = await client().json<KubeObject & { items: KubeObject[] }>('GET', `${path}?${query}`);
+        this.#objects = new Map(list.items.map((object) => [object.metadata.uid!, object]));
+        onChange();
+        const watch = `${path}?${query}&watch=true&timeoutSeconds=${WATCH_SECONDS}`;
+        await this.#watch(client(), `${watch}&resourceVersion=${list.metadata.resourceVersion}`, onChange);
+        failures = 0;
+      } catch (error) {
+        if (failures++ === 0) say(`${path} cannot be watched: ${(error as Error).message}`);
+      }
+      await sleep(backoffMs(failures));
+    }
+  }
+
+  async #watch(client: Client, path: string, onChange: () => void): Promise<void> {
+    const { body } = await client.withTimeout((WATCH_SECONDS + 30) * 1000).transfer('GET', path);
+    try {
+      for await (const line of createInterface({ input: body })) {
+        if (line.trim() === '') continue;
+        const { type, object } = JSON.parse(line) as WatchEvent;
+        if (type === 'ERROR') return;
+        if (type === 'DELETED') this.#objects!.delete(object.metadata.uid!);
+        else this.#objects!.set(object.metadata.uid!, object);
+        onChange();
+      }
+    } finally {
+      body.destroy();
+    }
+  }
+}
+
+/** Returns a function that asks for a run of `work`. Runs do not overlap, and a failed one is repeated with backoff. */
+export function serialized(what: string, work: () => Promise<void>): () => void {
+  let [isRunning, isDue] = [false, false];
+  const drain = async (): Promise<void> => {
+    for (let failures = 0; isDue; ) {
+      isDue = false;
+      try {
+        await work();
+        failures = 0;
+      } catch (error) {
+        say(`${what} failed: ${(error as Error).message}`);
+        isDue = true;
+        await sleep(backoffMs(failures++));
+      }
+    }
+    isRunning = false;
+  };
+  return () => {
+    isDue = true;
+    if (isRunning) return;
+    isRunning = true;
+    void drain();
+  };
+}

@@ -1,0 +1,140 @@
+/** Gives claims of the default StorageClass a folder on this node, and removes it with the claim. */
+import { chmodSync, mkdirSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { at, mapOf, text } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import {
+  containerNodeName,
+  LOCAL_PROVISIONER,
+  localSource,
+  nodeOfVolume,
+  VOLUME_FOLDER,
+} from '../../machinery/meta/container-nodes.ts';
+import { type Client, ignoreStatus } from '../client.ts';
+
+const VOLUMES = '/api/v1/persistentvolumes';
+const PROVISIONED_BY = 'pv.kubernetes.io/provisioned-by';
+const CLAIM_PROVISIONER = 'volume.kubernetes.io/storage-provisioner';
+const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
+
+const volumeNameOf = (claim: KubeObject): string => `pvc-${claim.metadata.uid}`;
+
+/** What a folder cannot give to this claim. */
+function unsupported(claim: KubeObject): string | undefined {
+  const { volumeMode, selector, dataSource, dataSourceRef } = mapOf(claim.spec);
+  if (volumeMode === 'Block') return 'it has no block devices';
+  if (selector !== undefined) return 'it does not support a selector';
+  return (dataSource ?? dataSourceRef) === undefined ? undefined : 'it cannot fill a volume from a data source';
+}
+
+export class Provisioner {
+  readonly #node: string;
+  readonly #client: () => Client;
+  readonly #folder: string;
+  /** The last warning for each claim, by uid. */
+  #warned = new Map<string, string>();
+
+  constructor(node: string, client: () => Client, folder: string = VOLUME_FOLDER) {
+    this.#node = node;
+    this.#client = client;
+    this.#folder = folder;
+  }
+
+  /** One object that fails does not hold up the others. */
+  async sync(claims: readonly KubeObject[], volumes: readonly KubeObject[]): Promise<void> {
+    const names = new Set(volumes.map(({ metadata }) => metadata.name));
+    const waiting = claims.filter((claim) => this.#awaitsThisNode(claim) && !names.has(volumeNameOf(claim)));
+    const own = volumes.filter(
+      (volume) =>
+        volume.metadata.annotations?.[PROVISIONED_BY] === LOCAL_PROVISIONER && nodeOfVolume(volume) === this.#node,
+    );
+    this.#warned = new Map([...this.#warned].filter(([uid]) => waiting.some(({ metadata }) => metadata.uid === uid)));
+    const results = await Promise.allSettled([
+      ...waiting.map((claim) => this.#provision(claim)),
+      ...own.map((volume) => this.#keep(volume)),
+    ]);
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  }
+
+  /** A class that binds at once names no node. */
+  #awaitsThisNode(claim: KubeObject): boolean {
+    const { annotations = {}, deletionTimestamp } = claim.metadata;
+    return (
+      annotations[CLAIM_PROVISIONER] === LOCAL_PROVISIONER &&
+      (annotations[SELECTED_NODE] ?? containerNodeName(1)) === this.#node &&
+      !at(claim, 'spec', 'volumeName') &&
+      deletionTimestamp === undefined
+    );
+  }
+
+  async #provision(claim: KubeObject): Promise<void> {
+    const obstacle = unsupported(claim);
+    if (obstacle !== undefined) return this.#warn(claim, `${LOCAL_PROVISIONER} provides folders: ${obstacle}`);
+    const { accessModes, storageClassName, resources } = mapOf(claim.spec);
+    const name = volumeNameOf(claim);
+    try {
+      const path = `/apis/storage.k8s.io/v1/storageclasses/${encodeURIComponent(text(storageClassName))}`;
+      const { reclaimPolicy } = await this.#client().json<KubeObject>('GET', path);
+      const spec = {
+        accessModes,
+        storageClassName,
+        capacity: { storage: at(resources, 'requests', 'storage') },
+        claimRef: referenceTo(claim),
+        persistentVolumeReclaimPolicy: reclaimPolicy,
+        ...localSource(name, this.#node),
+      };
+      const volume = { metadata: { name, annotations: { [PROVISIONED_BY]: LOCAL_PROVISIONER } }, spec };
+      this.#createFolder(name);
+      await this.#client().json('POST', VOLUMES, volume).catch(ignoreStatus(409));
+    } catch (error) {
+      await this.#warn(claim, (error as Error).message);
+      throw error;
+    }
+  }
+
+  /** A clone has its source's volumes without their folders. */
+  async #keep(volume: KubeObject): Promise<void> {
+    const { name, uid, resourceVersion, deletionTimestamp } = volume.metadata;
+    const isReleased = at(volume, 'status', 'phase') === 'Released';
+    if (!isReleased || at(volume, 'spec', 'persistentVolumeReclaimPolicy') !== 'Delete')
+      return this.#createFolder(name!);
+    // The precondition keeps the data if the policy has become Retain meanwhile.
+    const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid, resourceVersion } };
+    if (deletionTimestamp === undefined)
+      await this.#client().json('DELETE', `${VOLUMES}/${name}`, options).catch(ignoreStatus(404));
+    await rm(join(this.#folder, name!), { recursive: true, force: true });
+  }
+
+  /** A pod may run as any user. */
+  #createFolder(name: string): void {
+    const path = join(this.#folder, name);
+    if (mkdirSync(path, { recursive: true }) !== undefined) chmodSync(path, 0o777);
+  }
+
+  async #warn(claim: KubeObject, message: string): Promise<void> {
+    const { uid, name, namespace } = claim.metadata;
+    if (this.#warned.get(uid!) === message) return;
+    const now = new Date().toISOString().replace(/\.\d+Z$/, 'Z');
+    await this.#client().json('POST', `/api/v1/namespaces/${namespace}/events`, {
+      metadata: { generateName: `${name!.slice(0, 200)}-` },
+      involvedObject: referenceTo(claim),
+      type: 'Warning',
+      reason: 'ProvisioningFailed',
+      message,
+      source: { component: LOCAL_PROVISIONER, host: this.#node },
+      firstTimestamp: now,
+      lastTimestamp: now,
+      count: 1,
+    });
+    this.#warned.set(uid!, message);
+  }
+}
+
+const referenceTo = ({ metadata: { namespace, name, uid } }: KubeObject): object => ({
+  apiVersion: 'v1',
+  kind: 'PersistentVolumeClaim',
+  namespace,
+  name,
+  uid,
+});

@@ -1,0 +1,92 @@
+/** `gunwale node host`: runs the nodes of a deployment's clusters on this machine. */
+import { createHash } from 'node:crypto';
+import { mkdirSync } from 'node:fs';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { formatBytes } from '../../apiserver/tenants/limits.ts';
+import { type HostGrant, LOCAL_HOST } from '../../apiserver/tenants/node-hosts.ts';
+import { lockFolder } from '../../local/folder-lock.ts';
+import { onStopSignal } from '../../local/signals.ts';
+import { UsageError } from '../../local/usage.ts';
+import { HOST_PATH } from '../../protocol/node-host.ts';
+import { type Client, hasStatus } from '../client.ts';
+import { systemClient } from '../management.ts';
+import { say } from '../output.ts';
+import type { HostFlags } from './commands.ts';
+import { Containers } from './containers.ts';
+import { HostIdentity } from './identity.ts';
+import { NodeImages } from './node-image.ts';
+import { NodeHost } from './reconciler.ts';
+
+/** The node's own programs take about half of it. */
+const MIN_NODE_BYTES = 512 << 20;
+const NEW_CREDENTIAL = 'Create one with "gunwale node host-kubeconfig".';
+
+const revoked = (): UsageError => new UsageError(`The host's credential was revoked or has expired. ${NEW_CREDENTIAL}`);
+
+async function grantOf(system: Client): Promise<HostGrant> {
+  const grant = await system.json<HostGrant>('GET', HOST_PATH).catch((error: unknown) => {
+    if (hasStatus(error, 401)) throw revoked();
+    if (hasStatus(error, 404))
+      throw new UsageError('The deployment is of a release without node hosts: deploy this one.');
+    if (!hasStatus(error, 403)) throw error;
+  });
+  if (grant !== undefined && grant.name !== LOCAL_HOST) return grant;
+  throw new UsageError(`The kubeconfig is not that of a node host. ${NEW_CREDENTIAL}`);
+}
+
+/** Hosts must not share an id, because each removes the volumes that are not of its own clusters. */
+function stateFolder({ stateDir }: HostFlags, system: Client, { name }: HostGrant): string {
+  const server = createHash('sha256').update(system.target.server).digest('hex').slice(0, 8);
+  return join(stateDir ?? join(homedir(), '.local', 'state', 'gunwale'), `host-${name}-${server}`);
+}
+
+export async function runHost(flags: HostFlags): Promise<void> {
+  const { maxNodes, memory, nodeImage, nodeEngine } = flags;
+  const memoryBytes = Math.floor(memory / maxNodes);
+  if (memoryBytes < MIN_NODE_BYTES)
+    throw new UsageError(`Each of ${maxNodes} nodes needs 512Mi or more: raise --memory, or lower --max-nodes.`);
+  const system = systemClient(flags);
+  const grant = await grantOf(system);
+  const folder = stateFolder(flags, system, grant);
+  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const lock = await lockFolder(folder);
+  const stop = new AbortController();
+  try {
+    const identity = new HostIdentity(folder);
+    const { id } = identity;
+    const runtime = new Containers({
+      id,
+      findEngine: () => identity.engine(nodeEngine),
+      images: new NodeImages(nodeImage, { onLine: say, signal: stop.signal }),
+      target: () => system.target,
+      memoryBytes,
+    });
+    const engine = await runtime.engine();
+    onStopSignal(() => stop.abort());
+    const served = [
+      ...grant.owners.map((owner) => `owner ${owner}`),
+      ...grant.clusters.map(({ name }) => `cluster ${name}`),
+    ];
+    say(`Host ${grant.name} serves ${served.join(', ')}.`);
+    process.stdout.write(
+      `Ready: up to ${maxNodes} nodes of ${formatBytes(memoryBytes)} each, with ${engine.name}. Ctrl-C stops them.\n`,
+    );
+    const isFatal = (error: unknown): boolean => hasStatus(error, 401);
+    const host = new NodeHost({
+      id,
+      capacity: maxNodes,
+      system: () => system,
+      runtime,
+      isFatal,
+      inform: say,
+      warn: (line) => say(line),
+    });
+    await host.run(stop.signal).catch((error: unknown) => {
+      throw isFatal(error) ? revoked() : error;
+    });
+  } finally {
+    stop.abort();
+    lock.close();
+  }
+}

@@ -1,0 +1,95 @@
+/** The node host inside `gunwale start`, `run` and `gunwale/testing`. */
+import { once } from 'node:events';
+import { join } from 'node:path';
+import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { nodeFlags } from '../../local/flags/nodes.ts';
+import { OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
+import type { Options } from '../../local/options.ts';
+import { oneLine } from '../../local/terminal.ts';
+import { UsageError } from '../../local/usage.ts';
+import { connectionOf } from '../../local/webhook-kubeconfig.ts';
+import { Client } from '../client.ts';
+import { untilNodesReady } from '../cluster/wait.ts';
+import { clusterPath } from '../management.ts';
+import { Containers } from './containers.ts';
+import type { Engine } from './engine.ts';
+import { HostIdentity } from './identity.ts';
+import { NodeImages } from './node-image.ts';
+import { NodeHost } from './reconciler.ts';
+
+export { findEngine } from './engine.ts';
+
+/** For all clusters of the server together. */
+const CAPACITY = 64;
+/** A node reports its own failure much sooner, so this bounds only the build of its image. */
+const WAIT_SECONDS = 3_600;
+
+export class LocalHost {
+  readonly #options: Options;
+  readonly #stop = new AbortController();
+  readonly #host: NodeHost;
+  readonly #ended: Promise<void>;
+  /** While the start waits for the nodes of `default`, their failure is its error and not a warning. */
+  #isStarting = false;
+
+  constructor(options: Options, say: (line: string) => void, found?: Engine) {
+    this.#options = options;
+    const { 'node-image': image, 'node-engine': chosen } = nodeFlags.values(options);
+    const identity = new HostIdentity(options.data);
+    const { signal } = this.#stop;
+    const runtime = new Containers({
+      id: identity.id,
+      findEngine: () => identity.engine(found ?? chosen),
+      images: new NodeImages(image, { onLine: (line) => say(oneLine(line)), signal }),
+      target: () => this.#system().target,
+      relays: true,
+      isTemporary: options.isTemporary === true,
+    });
+    this.#host = new NodeHost({
+      id: identity.id,
+      capacity: CAPACITY,
+      system: () => this.#system(),
+      runtime,
+      isFatal: () => false,
+      inform: () => {},
+      warn: (line, cluster) => (this.#isStarting && cluster === 'default') || say(oneLine(line)),
+    });
+    this.#ended = this.#host.run(signal);
+  }
+
+  /** The file changes with the root key. */
+  #system(): Client {
+    return new Client(connectionOf('kubeconfig', join(this.#options.data, OPERATOR_KUBECONFIG)));
+  }
+
+  /** Gives `default` the nodes of `--nodes`, and waits for them. Without that flag it keeps those that it has. */
+  async applyFlags(signal: AbortSignal | undefined): Promise<void> {
+    const { nodes } = nodeFlags.values(this.#options);
+    const isSimulated = Boolean(this.#options.values['simulated-nodes']);
+    if (nodes === undefined && !isSimulated) return;
+    const [system, path] = [this.#system(), clusterPath('default')];
+    const before = await system.json<ClusterObject>('GET', path);
+    if (nodes === undefined && before.spec.nodes)
+      throw new UsageError(
+        '--simulated-nodes cannot be combined with the nodes of this data folder. --nodes 0 removes them and their volumes.',
+      );
+    if (nodes === undefined) return;
+    this.#isStarting = true;
+    const cluster = await system.json<ClusterObject>('PATCH', path, { spec: { nodes } });
+    try {
+      // Until then, the condition may be that of the last start.
+      await Promise.race([this.#host.nextSync(), ...(signal ? [once(signal, 'abort')] : [])]);
+      await untilNodesReady(system, cluster, { timeout: WAIT_SECONDS, signal, isQuiet: true, needsHost: true });
+    } catch (error) {
+      // Otherwise every later start would try again. There is no data yet.
+      if (!before.spec.nodes) await system.json('PATCH', path, { spec: { nodes: 0 } }).catch(() => undefined);
+      throw error;
+    }
+    this.#isStarting = false;
+  }
+
+  async stop(): Promise<void> {
+    this.#stop.abort();
+    await this.#ended;
+  }
+}

@@ -1,0 +1,82 @@
+/** Tells a host which nodes to run, and when to ask again. */
+import { Buffer } from 'node:buffer';
+import { CLUSTERS_PREFIX, type ClusterObject, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
+import type { Assignment, HostChanges, HostGrant, HostPlan, HostSync } from '../../apiserver/tenants/node-hosts.ts';
+import type { Deployment } from '../../apiserver/tenants/tenant.ts';
+import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
+import { decodeStored } from '../../machinery/codec/stored.ts';
+import type { Keyspace, StoredRecord } from '../../protocol/keyspace.ts';
+import { HOST_WAIT_MS } from '../../protocol/node-host.ts';
+import { isExpired } from '../lifecycle/expiry.ts';
+import { clusterKey, eachRecord, isConflict } from '../lifecycle/objects.ts';
+import { patchStatus } from '../lifecycle/status.ts';
+import { placeNodes, serves } from './placement.ts';
+
+const ATTEMPTS = 5;
+
+/** The cluster, if it has or has had nodes and could be this host's. Most are ruled out without decoding. */
+function concerning(grant: HostGrant, record: StoredRecord): ClusterObject | undefined {
+  const { buffer, byteOffset, length } = record.value;
+  if (!Buffer.from(buffer, byteOffset, length).includes('"nodes"')) return undefined;
+  const cluster = decodeStored(record) as unknown as ClusterObject;
+  return serves(grant, cluster) || cluster.status?.nodeHost?.name === grant.name ? cluster : undefined;
+}
+
+/** Throws 409 if a cluster has changed meanwhile. That is what keeps two hosts from claiming the same one. */
+async function plan(deployment: Deployment, grant: HostGrant, sync: HostSync): Promise<HostPlan> {
+  const keyspace = deployment.system.keyspace();
+  const { revision } = await keyspace.get([clusterKey('system')], { type: 'linearizable' });
+  const wanting: ClusterObject[] = [];
+  for await (const record of eachRecord(keyspace, { prefix: CLUSTERS_PREFIX })) {
+    const cluster = concerning(grant, record);
+    if (!cluster?.spec.nodes || cluster.metadata.deletionTimestamp || isExpired(deployment, cluster)) continue;
+    // The settings can be large.
+    const { settings: _, ...spec } = cluster.spec;
+    wanting.push({ ...cluster, spec });
+  }
+  const clusters: Assignment[] = [];
+  for (const { cluster, nodes, condition } of placeNodes(grant, sync, wanting)) {
+    const claim = nodes === undefined ? {} : { nodeHost: { name: grant.name, id: sync.id } };
+    if (condition !== undefined) await patchStatus(deployment, cluster, claim, [condition]);
+    const { name, uid } = cluster.metadata;
+    if (nodes !== undefined) clusters.push({ name, uid: uid!, version: versionOf(cluster) ?? DEFAULT_RELEASE, nodes });
+  }
+  return { revision, clusters };
+}
+
+export async function syncHost(deployment: Deployment, grant: HostGrant, sync: HostSync): Promise<HostPlan> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await plan(deployment, grant, sync);
+    } catch (error) {
+      if (!isConflict(error) || attempt === ATTEMPTS) throw error;
+    }
+  }
+}
+
+/** A watch leaves an idle `system` idle, which reading the clusters at intervals would not. */
+export async function awaitChange(
+  keyspace: Keyspace,
+  grant: HostGrant,
+  after: number,
+  cancelled: AbortSignal,
+): Promise<HostChanges> {
+  const stream = await keyspace.watch(
+    { prefix: CLUSTERS_PREFIX, start: { type: 'after', revision: after } },
+    cancelled,
+  );
+  const timer = setTimeout(() => stream.close(), HOST_WAIT_MS);
+  let revision = after;
+  try {
+    for (let events = await stream.next(); events !== undefined; events = await stream.next())
+      for (const event of events) {
+        revision = 'record' in event ? event.record.modRevision : event.revision;
+        const changed = 'record' in event ? concerning(grant, event.record) !== undefined : event.type !== 'progress';
+        if (changed) return { changed, revision };
+      }
+    return { changed: false, revision };
+  } finally {
+    clearTimeout(timer);
+    stream.close();
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * Decides which nodes a host runs. All nodes of a cluster share one host, because their pods must reach each other. A
+ * cluster stays with that host until it has no nodes, because its volumes are there.
+ */
+import { type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
+import { type HostGrant, type HostSync, LOCAL_HOST, type NodeReport } from '../../apiserver/tenants/node-hosts.ts';
+import { annotatedOwner } from '../lifecycle/objects.ts';
+import { type NodesCondition, nodesCondition, OFFLINE_NODES } from './conditions.ts';
+
+export interface Placement {
+  cluster: ClusterObject;
+  /** How many nodes to run. Undefined if the host does not get the cluster. */
+  nodes: number | undefined;
+  condition: NodesCondition | undefined;
+}
+
+export function serves({ name: host, owners, clusters }: HostGrant, cluster: ClusterObject): boolean {
+  const [{ name }, owner = ''] = [cluster.metadata, annotatedOwner(cluster)];
+  if (host === LOCAL_HOST && name === 'default') return true;
+  return (
+    owners.some((pattern) => (pattern.endsWith('*') ? owner.startsWith(pattern.slice(0, -1)) : owner === pattern)) ||
+    clusters.some((named) => named.name === name && named.owner === owner)
+  );
+}
+
+/** A local server has one host, whose id changes in a copy of its data folder. */
+export const isClaimedBy = ({ name }: HostGrant, id: string, { status }: ClusterObject): boolean =>
+  status?.nodeHost?.name === name && (status.nodeHost.id === id || name === LOCAL_HOST);
+
+const isOffline = ({ status }: ClusterObject): boolean => status?.settings?.offline === true;
+
+/** The controller has applied the spec, and will remove these nodes when the spec no longer has them. */
+const isApplied = (cluster: ClusterObject): boolean =>
+  isReady(cluster) &&
+  cluster.status?.observedGeneration === cluster.metadata.generation &&
+  cluster.status?.nodes === cluster.spec.nodes;
+
+/** Why a host must run none of the nodes of a cluster that it has claimed. */
+function obstacleOf(grant: HostGrant, cluster: ClusterObject): NodesCondition | undefined {
+  if (cluster.spec.suspended) return nodesCondition('Suspended');
+  if (isOffline(cluster)) return nodesCondition('Offline', OFFLINE_NODES);
+  if (serves(grant, cluster)) return undefined;
+  return nodesCondition('NoHost', `host ${grant.name} has the cluster's volumes, but no longer serves it`);
+}
+
+function reported(host: string, cluster: ClusterObject, nodes: number, report: NodeReport | undefined): NodesCondition {
+  if (nodes < cluster.spec.nodes!)
+    return nodesCondition('NoHost', `host ${host} has the cluster's volumes, and room for ${nodes} of its nodes`);
+  return report?.nodes === nodes && report.version === cluster.status?.version
+    ? nodesCondition(report.state, report.message)
+    : nodesCondition('Starting', `host ${host} is starting the nodes`);
+}
+
+/** Running nodes keep their room. The rest goes to the host's own clusters, and then to others, oldest first. */
+export function placeNodes(grant: HostGrant, sync: HostSync, clusters: readonly ClusterObject[]): Placement[] {
+  const byAge = clusters.toSorted((a, b) => a.metadata.creationTimestamp!.localeCompare(b.metadata.creationTimestamp!));
+  const reports = new Map(sync.reports.map((report) => [report.uid, report]));
+  let free = sync.capacity;
+  const take = (wanted: number): number => {
+    const taken = Math.min(wanted, free);
+    free -= taken;
+    return taken;
+  };
+  const own = byAge
+    .filter((cluster) => isClaimedBy(grant, sync.id, cluster))
+    .map((cluster) => {
+      const [obstacle, report] = [obstacleOf(grant, cluster), reports.get(cluster.metadata.uid!)];
+      return {
+        cluster,
+        obstacle,
+        report,
+        kept: obstacle ? 0 : take(Math.min(report?.nodes ?? 0, cluster.spec.nodes!)),
+      };
+    });
+  const placements = own.map(({ cluster, obstacle, report, kept }): Placement => {
+    if (obstacle !== undefined) return { cluster, nodes: 0, condition: obstacle };
+    if (!isApplied(cluster)) return { cluster, nodes: kept, condition: undefined };
+    const nodes = kept + take(cluster.spec.nodes! - kept);
+    return { cluster, nodes, condition: reported(grant.name, cluster, nodes, report) };
+  });
+  for (const cluster of sync.isStopping ? [] : byAge) {
+    const { spec, status } = cluster;
+    if (status?.nodeHost !== undefined || spec.suspended || !isApplied(cluster) || !serves(grant, cluster)) continue;
+    if (isOffline(cluster)) placements.push({ cluster, nodes: undefined, condition: obstacleOf(grant, cluster) });
+    else if (spec.nodes! <= free) {
+      const nodes = take(spec.nodes!);
+      placements.push({ cluster, nodes, condition: reported(grant.name, cluster, nodes, undefined) });
+    }
+  }
+  return placements;
+}

@@ -1,0 +1,45 @@
+/** The Cluster controller's part in `spec.nodes`. Hosts start the nodes, and report on them. */
+import { Tunnels } from '../../apiserver/nodes/tunnel.ts';
+import { conditionOf, NODES_READY } from '../../apiserver/tenants/conditions.ts';
+import { containerNodeName, isContainerNode } from '../../machinery/meta/container-nodes.ts';
+import { wakeLocalHost } from '../../protocol/node-host.ts';
+import { revokeCredentials } from '../credentials/store.ts';
+import type { ManagedCluster, ReconcileStep } from '../operations.ts';
+import { callTenant, readObject } from '../tenant-api.ts';
+import { type NodesCondition, nodesCondition } from './conditions.ts';
+
+const NO_HOST = 'no node host that serves this cluster has room for its nodes: see "gunwale node host"';
+
+/** The credential goes first, so that the kubelet cannot register again. */
+async function removeNode({ deployment, tenant }: ManagedCluster, name: string): Promise<void> {
+  const path = `/api/v1/nodes/${name}`;
+  const node = await readObject(tenant, path);
+  if (node !== undefined && !isContainerNode(node)) return;
+  const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
+  await revokeCredentials(tenant, (holder) => (holder.node ?? holder.join?.node) === name, deployment.now(), tunnels);
+  if (node !== undefined) await callTenant(tenant, 'DELETE', path);
+}
+
+/** Nothing once a host has the cluster, or has said why it cannot take it. */
+function conditionsOf({ cluster }: ManagedCluster): NodesCondition[] {
+  const { metadata, spec, status } = cluster;
+  if (!spec.nodes) return [nodesCondition('NoNodes')];
+  if (spec.suspended) return [nodesCondition('Suspended')];
+  const isReported = conditionOf(cluster, NODES_READY)?.observedGeneration === metadata.generation;
+  return status?.nodeHost !== undefined || isReported ? [] : [nodesCondition('NoHost', NO_HOST)];
+}
+
+export const reconcileNodes: ReconcileStep = async (managed) => {
+  const { spec, status } = managed.cluster;
+  const [wanted, applied] = [spec.nodes ?? 0, status?.nodes ?? 0];
+  if (wanted === 0 && applied === 0) return {};
+  if (wanted > 0) await wakeLocalHost(managed.deployment.env);
+  // A suspended cluster's objects are removed when it resumes.
+  if (!spec.suspended)
+    for (let number = applied; number > wanted; number--) await removeNode(managed, containerNodeName(number));
+  const nodes = spec.suspended ? Math.max(applied, wanted) : wanted;
+  return {
+    status: { nodes: nodes || undefined, ...(wanted === 0 && { nodeHost: undefined }) },
+    conditions: conditionsOf(managed),
+  };
+};

@@ -1,0 +1,70 @@
+/** Runs commands as a user whose only engine is the tests' Podman. */
+import { symlinkSync, writeFileSync } from 'node:fs';
+import { delimiter, dirname, join } from 'node:path';
+import { onTestFinished } from 'vitest';
+import { HOST_LABEL } from '../../src/cli/host/engine.ts';
+import { shellWord } from '../../src/util/shell.ts';
+import { launch, outputOf, type Running } from '../e2e/cli/run.ts';
+import { findHelm } from '../edge/acceptance/helm.ts';
+import { GUNWALE } from '../node/join.ts';
+import { CHECKOUT } from '../runner/execute.ts';
+import { temporaryFolder } from '../support/temporary.ts';
+import { ENGINE_FOLDER, podman } from './podman.ts';
+
+export const PATH = [ENGINE_FOLDER, dirname(findHelm() ?? 'helm'), process.env.PATH].join(delimiter);
+
+/** The manual's commands say `docker`. */
+export const AS_DOCKER = 'docker() { podman "$@"; }\n';
+
+/** A working folder with the manual's examples, in which `gunwale` is a command. It ends with the test. */
+export class Workplace {
+  readonly folder: string = temporaryFolder();
+  readonly env: NodeJS.ProcessEnv;
+
+  constructor(env: NodeJS.ProcessEnv = {}) {
+    const bin = temporaryFolder();
+    writeFileSync(join(bin, 'gunwale'), `#!/bin/sh\nexec ${GUNWALE.map(shellWord).join(' ')} "$@"\n`, { mode: 0o755 });
+    symlinkSync(join(CHECKOUT, 'docs'), join(this.folder, 'docs'));
+    const KUBECONFIG = join(this.folder, '.gunwale/kubeconfig');
+    this.env = { PATH: bin + delimiter + PATH, KUBECONFIG, TMPDIR: temporaryFolder(), ...env };
+  }
+
+  start(script: string): Running {
+    const running = launch(['bash', '-ec', AS_DOCKER + script], this.folder, this.env);
+    onTestFinished(async () => void (await running.stop()));
+    return running;
+  }
+
+  run(script: string): Promise<string> {
+    return outputOf(this.start(script));
+  }
+
+  /** Resolves when the server is ready. */
+  async serve(command: string): Promise<Running> {
+    const running = this.start(`exec ${command}`);
+    await running.printed('kubectl get');
+    return running;
+  }
+}
+
+const lines = (output: string): string[] => output.split('\n').filter(Boolean).sort();
+
+/** The names of all nodes' containers, without their host's id. */
+export const containers = async (): Promise<string[]> =>
+  lines(await podman('ps', '--all', `--filter=label=${HOST_LABEL}`, '--format={{.Names}}')).map((name) =>
+    name.slice(0, -13),
+  );
+
+export const volumes = async (): Promise<string[]> => lines(await podman('volume', 'ls', '--quiet'));
+
+/** Removes what an earlier test has kept. */
+export async function cleanEngine(): Promise<void> {
+  await podman('rm', '--all', '--force', '--volumes', '--time=0');
+  await podman('volume', 'prune', '--force');
+}
+
+/** A script that starts a pod of the small image, and waits for it. */
+export const runPod = (name: string, node: string, script: string): string => `
+  kubectl run ${name} --image=busybox:1.37 --overrides='{"spec":{"nodeName":"${node}"}}' -- sh -c ${shellWord(script)}
+  kubectl wait --for=condition=Ready --timeout=3m pod/${name}
+`;
