@@ -40,5 +40,5 @@ export default ({ production }) => ({
     ...(production ? ['core-js'] : []),
   ],
   ignoreExportsUsedInFile: production === true,
-  ignoreBinaries: ['go', 'icacls', 'ip', 'kubectl', 'prometheus', 'promtool', 'script', 'taskset'],
+  ignoreBinaries: ['ctr', 'go', 'icacls', 'ip', 'kubectl', 'prometheus', 'promtool', 'script', 'taskset'],
 });

@@ -36,7 +36,9 @@ interface Sample {
 const secondsSince = (start: number): number => (performance.now() - start) / 1000;
 
 function descendants(pid: number): number[] {
-  const tasks = readdirSync(`/proc/${pid}/task`).map((task) => readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'));
+  const tasks = readdirSync(`/proc/${pid}/task`).map((task) =>
+    readFileSync(`/proc/${pid}/task/${task}/children`, 'utf8'),
+  );
   return [pid, ...tasks.flatMap((text) => text.split(' ').filter(Boolean).map(Number).flatMap(descendants))];
 }
 
@@ -46,7 +48,9 @@ async function mebibytes(): Promise<number> {
   const monitors = (await podman('inspect', '--format={{.State.ConmonPid}}', ...ids)).trim().split('\n').map(Number);
   const measure = async (): Promise<number> => {
     const pids = new Set([...descendants(process.pid).slice(1), ...monitors.flatMap(descendants)]);
-    const sizes = [...pids].map((pid) => Number(/^Pss: +(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))?.[1] ?? 0));
+    const sizes = [...pids].map((pid) =>
+      Number(/^Pss: +(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8'))?.[1] ?? 0),
+    );
     return sizes.reduce((sum, size) => sum + size) / 1024;
   };
   // A process may end between the listing and the reading.
@@ -54,10 +58,19 @@ async function mebibytes(): Promise<number> {
 }
 
 /** Installs the chart, and asks for its page until that comes. */
-async function serveChart(kubeconfig: string, address: (get: (...args: string[]) => Promise<string>) => Promise<string>): Promise<void> {
+async function serveChart(
+  kubeconfig: string,
+  address: (get: (...args: string[]) => Promise<string>) => Promise<string>,
+): Promise<void> {
   const env = { KUBECONFIG: kubeconfig, KUBECACHEDIR: `${kubeconfig}.cache` };
-  await run([findHelm()!, 'install', 'web', join(CHECKOUT, 'docs/examples/chart'), '--set=ingress.className=gunwale'], { env });
-  const url = await retry('an address', () => address((...args) => run([kubectlProgram(), 'get', ...args], { env })), PACE);
+  await run([findHelm()!, 'install', 'web', join(CHECKOUT, 'docs/examples/chart'), '--set=ingress.className=gunwale'], {
+    env,
+  });
+  const url = await retry(
+    'an address',
+    () => address((...args) => run([kubectlProgram(), 'get', ...args], { env })),
+    PACE,
+  );
   await retry('the page', () => run(['curl', '--fail', '--silent', '--insecure', '--max-time', '1', url]), PACE);
 }
 
@@ -71,7 +84,9 @@ async function gunwale(folder: string): Promise<Sample & { furtherSeconds: numbe
   const start = performance.now();
   const script = 'echo "$KUBECONFIG"; exec cat';
   const flags = ['--port=6443', '--nodes=1', '--ingress=public'];
-  const server = spawn(GUNWALE[0], [GUNWALE[1]!, 'run', ...flags, '--', 'sh', '-c', script], { env: { ...process.env, TMPDIR: folder } });
+  const server = spawn(GUNWALE[0], [GUNWALE[1]!, 'run', ...flags, '--', 'sh', '-c', script], {
+    env: { ...process.env, TMPDIR: folder },
+  });
   const closed = once(server, 'close');
   try {
     const [line] = await Promise.race([once(server.stdout, 'data'), closed]);
@@ -84,7 +99,10 @@ async function gunwale(folder: string): Promise<Sample & { furtherSeconds: numbe
 
     const further = performance.now();
     await command('cluster', 'create', 'second', '--nodes=1', '--ingress=public');
-    const [text] = await Promise.all([command('cluster', 'kubeconfig', 'second'), command('image', 'load', BUSYBOX_ARCHIVE, '--cluster=second')]);
+    const [text] = await Promise.all([
+      command('cluster', 'kubeconfig', 'second'),
+      command('image', 'load', BUSYBOX_ARCHIVE, '--cluster=second'),
+    ]);
     writeFileSync(join(folder, 'second'), text, { mode: 0o600 });
     await serveChart(join(folder, 'second'), ingressUrl);
     return { ...first, furtherSeconds: secondsSince(further) };
@@ -110,10 +128,23 @@ async function reference(folder: string): Promise<Sample> {
   const start = performance.now() - server.startMs;
   const controllers = resources.adopt(new Processes(folder), (processes) => processes.stop());
   for (const name of ['kube-controller-manager', 'kube-scheduler'])
-    controllers.start(join(BINARIES, name), [`--kubeconfig=${server.kubeconfig}`, '--leader-elect=false', '--secure-port=0', '--kube-api-qps=1000', '--kube-api-burst=2000']);
+    controllers.start(join(BINARIES, name), [
+      `--kubeconfig=${server.kubeconfig}`,
+      '--leader-elect=false',
+      '--secure-port=0',
+      '--kube-api-qps=1000',
+      '--kube-api-burst=2000',
+    ]);
 
   const engine = new Engine('podman');
-  const container = engine.spawn(['run', ...CONTAINER_FLAGS, '--name=reference', '--hostname=node', '--volume=/var', imageWith('1.34')]);
+  const container = engine.spawn([
+    'run',
+    ...CONTAINER_FLAGS,
+    '--name=reference',
+    '--hostname=node',
+    '--volume=/var',
+    imageWith('1.34'),
+  ]);
   const closed = once(container, 'close');
   resources.defer(async () => {
     container.stdin.destroy();
@@ -128,7 +159,8 @@ async function reference(folder: string): Promise<Sample> {
   container.stdin.write(`${JSON.stringify({ name: 'node', kubeconfig: JSON.stringify(config) })}\n`);
   serveRelay(container.stdout, container.stdin, { host: '127.0.0.1', port: 6443 });
 
-  const kubectl = (...args: string[]) => run([kubectlProgram(), `--kubeconfig=${server.kubeconfig}`, `--cache-dir=${folder}/cache`, ...args]);
+  const kubectl = (...args: string[]) =>
+    run([kubectlProgram(), `--kubeconfig=${server.kubeconfig}`, `--cache-dir=${folder}/cache`, ...args]);
   await retry('the node', () => kubectl('wait', '--for=create', '--for=condition=Ready', 'node/node'), PACE);
   await uploadThroughEngine(engine, ['reference'], { bytes: createReadStream(BUSYBOX_ARCHIVE), isGzip: false });
   await serveChart(server.kubeconfig, async (get) => {
@@ -151,6 +183,15 @@ for (let round = 0; round < ROUNDS; round++) {
   const ratios = [own.seconds / other.seconds, own.mebibytes / other.mebibytes];
   rows.push([own.seconds, own.mebibytes, own.furtherSeconds, other.seconds, other.mebibytes, ...ratios]);
 }
-const COLUMNS = ['Gunwale s', 'Gunwale MiB', 'further cluster s', 'reference s', 'reference MiB', 'time ratio', 'memory ratio'];
-const named = (values: number[]) => Object.fromEntries(COLUMNS.map((name, index) => [name, Number(values[index]!.toFixed(2))]));
+const COLUMNS = [
+  'Gunwale s',
+  'Gunwale MiB',
+  'further cluster s',
+  'reference s',
+  'reference MiB',
+  'time ratio',
+  'memory ratio',
+];
+const named = (values: number[]) =>
+  Object.fromEntries(COLUMNS.map((name, index) => [name, Number(values[index]!.toFixed(2))]));
 console.table({ ...rows.map(named), median: named(COLUMNS.map((_, index) => median(rows.map((row) => row[index]!)))) });

@@ -1,19 +1,23 @@
 // The program of a container node for the reference: the same programs and settings, with a kubeconfig in place of the agent.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { Socket } from 'node:net';
+import { CNI_CONFIG_DIR, writeCniConfig } from '../../src/cli/agent/cni-config.ts';
 import { runDns, runKubelet, runKubeProxy, STATE_FOLDER } from '../../src/cli/container-node/components.ts';
 import { runCommand, supervise } from '../../src/cli/container-node/daemons.ts';
 import { CTR_IMAGES, receiveImages } from '../../src/cli/container-node/image-receiver.ts';
 import { type NodeConfiguration, RELAY_PORT } from '../../src/cli/container-node/protocol.ts';
 import { openRelay } from '../../src/cli/container-node/relay.ts';
-import { CNI_CONFIG_DIR, writeCniConfig } from '../../src/cli/agent/cni-config.ts';
 import { retry } from '../support/poll.ts';
 
 const DNS = '10.0.0.10';
 
 async function main(): Promise<void> {
-  const configuration: NodeConfiguration & { kubeconfig: string } = JSON.parse(readFileSync(process.argv.at(-1)!, 'utf8'));
-  await openRelay(new Socket({ fd: 3, writable: false }), new Socket({ fd: 4, readable: false }), RELAY_PORT, () => process.exit());
+  const configuration: NodeConfiguration & { kubeconfig: string } = JSON.parse(
+    readFileSync(process.argv.at(-1)!, 'utf8'),
+  );
+  await openRelay(new Socket({ fd: 3, writable: false }), new Socket({ fd: 4, readable: false }), RELAY_PORT, () =>
+    process.exit(),
+  );
   mkdirSync(STATE_FOLDER);
   writeFileSync(`${STATE_FOLDER}/kubelet.kubeconfig`, configuration.kubeconfig);
   const kubelet = { apiVersion: 'kubelet.config.k8s.io/v1beta1', kind: 'KubeletConfiguration', clusterDNS: [DNS] };

@@ -7,7 +7,8 @@ import { guestCommand } from './guest.ts';
 import { BUSYBOX_ARCHIVE } from './node-image.ts';
 import { Workplace } from './support.ts';
 
-const CLAIM = '{"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"data"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Mi"}}}}';
+const CLAIM =
+  '{"apiVersion":"v1","kind":"PersistentVolumeClaim","metadata":{"name":"data"},"spec":{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Mi"}}}}';
 const POD = JSON.stringify({
   apiVersion: 'v1',
   kind: 'Pod',
@@ -26,40 +27,49 @@ const POD = JSON.stringify({
   },
 });
 
-test.for(['docker', 'podman'])('%s runs a pod with a limit, a volume, DNS and a Service', { timeout: 40 * 60_000 }, async (engine) => {
-  const place = new Workplace();
-  await place.serve('gunwale start --replicas=1');
-  // The operator's own clusters would go to the server's own host.
-  await place.run(`export KUBECONFIG=.gunwale/operator.kubeconfig
+test.for(['docker', 'podman'])(
+  '%s runs a pod with a limit, a volume, DNS and a Service',
+  { timeout: 40 * 60_000 },
+  async (engine) => {
+    const place = new Workplace();
+    await place.serve('gunwale start --replicas=1');
+    // The operator's own clusters would go to the server's own host.
+    await place.run(`export KUBECONFIG=.gunwale/operator.kubeconfig
     kubectl create clusterrole creator --verb=create --resource=clusters.tenancy.gunwale.dev
     kubectl create clusterrolebinding creator --clusterrole=creator --user=ann
     gunwale cluster kubeconfig system --user ann >ann
     gunwale node host-kubeconfig guest --owner ann >host`);
-  const path = join(place.folder, 'host');
-  const kubeconfig = JSON.parse(readFileSync(path, 'utf8'));
-  if (engine === 'podman')
-    Object.assign(kubeconfig.clusters[0].cluster, { server: 'https://10.0.2.2:6443/clusters/system', 'tls-server-name': 'localhost' });
-  writeFileSync(path, JSON.stringify(kubeconfig));
-  const guest = place.start(`exec ${guestCommand(engine, path).map(shellWord).join(' ')}`);
-  const screen = (): Promise<string> => guest.printed('');
-  onTestFailed(async () => console.error((await screen()).replace(/^State: .*\n/gm, '')));
-  await guest.printed(`with ${engine}.`);
+    const path = join(place.folder, 'host');
+    const kubeconfig = JSON.parse(readFileSync(path, 'utf8'));
+    if (engine === 'podman')
+      Object.assign(kubeconfig.clusters[0].cluster, {
+        server: 'https://10.0.2.2:6443/clusters/system',
+        'tls-server-name': 'localhost',
+      });
+    writeFileSync(path, JSON.stringify(kubeconfig));
+    const guest = place.start(`exec ${guestCommand(engine, path).map(shellWord).join(' ')}`);
+    const screen = (): Promise<string> => guest.printed('');
+    onTestFailed(async () => console.error((await screen()).replace(/^State: .*\n/gm, '')));
+    await guest.printed(`with ${engine}.`);
 
-  await place.run('gunwale cluster create team --nodes 1 --kubeconfig ann --timeout 20m; gunwale cluster kubeconfig team >team');
-  const output = await place.run(`export KUBECONFIG=team
+    await place.run(
+      'gunwale cluster create team --nodes 1 --kubeconfig ann --timeout 20m; gunwale cluster kubeconfig team >team',
+    );
+    const output = await place.run(`export KUBECONFIG=team
     gunwale image load ${BUSYBOX_ARCHIVE} --cluster team
     for object in ${shellWord(CLAIM)} ${shellWord(POD)}; do echo "$object" | kubectl create -f -; done
     kubectl expose pod web --port 80
     kubectl wait --for=condition=Ready --timeout=10m pod/web
     kubectl exec web -- cat /sys/fs/cgroup/memory.max`);
-  expect(output).toMatch(new RegExp(`^${64 << 20}$`, 'm'));
-  const inTeam = (command: string) => place.run(`kubectl --kubeconfig team ${command}`).catch(String);
-  await expect.poll(() => inTeam('logs web')).toBe('started\n');
-  await expect.poll(() => inTeam('exec web -- wget -qO- http://web/page')).toBe('stored\n');
+    expect(output).toMatch(new RegExp(`^${64 << 20}$`, 'm'));
+    const inTeam = (command: string) => place.run(`kubectl --kubeconfig team ${command}`).catch(String);
+    await expect.poll(() => inTeam('logs web')).toBe('started\n');
+    await expect.poll(() => inTeam('exec web -- wget -qO- http://web/page')).toBe('stored\n');
 
-  const state = async () => (await screen()).match(/^State: [^\r\n]*/gm)?.at(-1);
-  const settings = /^Settings: ([^\r\n]*)/m.exec(await screen())![1];
-  await expect.poll(state).toBe(`State: 1 containers, 1 volumes, settings ${settings}`);
-  await place.run('gunwale cluster delete team');
-  await expect.poll(state).toBe(`State: 0 containers, 0 volumes, settings ${settings}`);
-});
+    const state = async () => (await screen()).match(/^State: [^\r\n]*/gm)?.at(-1);
+    const settings = /^Settings: ([^\r\n]*)/m.exec(await screen())![1];
+    await expect.poll(state).toBe(`State: 1 containers, 1 volumes, settings ${settings}`);
+    await place.run('gunwale cluster delete team');
+    await expect.poll(state).toBe(`State: 0 containers, 0 volumes, settings ${settings}`);
+  },
+);

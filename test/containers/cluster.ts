@@ -15,7 +15,11 @@ export interface ContainerCluster extends AsyncDisposable {
 }
 
 /** Two nodes with the kubelet of the release under test, and these image archives. */
-export async function startContainerCluster(folder: string, flags: readonly string[], images: readonly string[]): Promise<ContainerCluster> {
+export async function startContainerCluster(
+  folder: string,
+  flags: readonly string[],
+  images: readonly string[],
+): Promise<ContainerCluster> {
   mkdirSync(folder, { recursive: true });
   const data = `--data=${join(folder, 'data')}`;
   const nodes = ['--nodes=2', '--node-engine=podman', `--node-image=${imageWith(RELEASE)}`];
@@ -27,7 +31,8 @@ export async function startContainerCluster(folder: string, flags: readonly stri
   const kubeconfig = join(folder, 'data/kubeconfig');
   return {
     kubeconfig,
-    kubectl: (args, input) => run([kubectlProgram(), `--kubeconfig=${kubeconfig}`, `--cache-dir=${folder}/cache`, ...args], { input }),
+    kubectl: (args, input) =>
+      run([kubectlProgram(), `--kubeconfig=${kubeconfig}`, `--cache-dir=${folder}/cache`, ...args], { input }),
     async [Symbol.asyncDispose]() {
       await gunwale('cluster', 'update', 'default', '--nodes=0').finally(() => server.stop());
     },

@@ -7,7 +7,18 @@ import { run } from '../node/run.ts';
 import { bootstrapDebian, imageWith } from './node-image.ts';
 import { podman } from './podman.ts';
 
-const PACKAGES = ['docker.io', 'docker-cli', 'podman', 'nftables', 'iptables', 'iproute2', 'kmod', 'mount', 'socat', 'linux-image-cloud-amd64'];
+const PACKAGES = [
+  'docker.io',
+  'docker-cli',
+  'podman',
+  'nftables',
+  'iptables',
+  'iproute2',
+  'kmod',
+  'mount',
+  'socat',
+  'linux-image-cloud-amd64',
+];
 const IMAGE = imageWith('1.34');
 const FOLDER = cachePath('guest', IMAGE, ...PACKAGES, ...sources('../containers/guest-init.sh'));
 
@@ -23,7 +34,10 @@ export function buildGuest(): Promise<void> {
       '--customize-hook=chmod 755 "$1/init"',
     ]);
     await podman('save', `--output=${join(root, 'node-image.tar')}`, IMAGE);
-    renameSync(join(root, 'boot', readdirSync(join(root, 'boot')).find((name) => name.startsWith('vmlinuz'))!), join(folder, 'kernel'));
+    renameSync(
+      join(root, 'boot', readdirSync(join(root, 'boot')).find((name) => name.startsWith('vmlinuz'))!),
+      join(folder, 'kernel'),
+    );
     await run(['mkfs.ext4', '-q', '-d', root, join(folder, 'disk'), '8G']);
     rmSync(root, { recursive: true });
   });
@@ -31,10 +45,27 @@ export function buildGuest(): Promise<void> {
 
 /** The guest reaches this machine's loopback at 10.0.2.2, and leaves its disk unchanged. */
 export const guestCommand = (engine: string, kubeconfig: string): string[] => [
-  ...['qemu-system-x86_64', '-accel', 'tcg,thread=multi', '-cpu', 'max', '-smp', '2', '-m', '4G', '-nographic', '-no-reboot'],
+  ...[
+    'qemu-system-x86_64',
+    '-accel',
+    'tcg,thread=multi',
+    '-cpu',
+    'max',
+    '-smp',
+    '2',
+    '-m',
+    '4G',
+    '-nographic',
+    '-no-reboot',
+  ],
   ...['-kernel', join(FOLDER, 'kernel')],
   ...['-append', `console=ttyS0 quiet root=/dev/nvme0n1 rootwait rw init=/init ENGINE=${engine} NODE_IMAGE=${IMAGE}`],
-  ...['-drive', `file=${join(FOLDER, 'disk')},format=raw,if=none,id=disk,snapshot=on`, '-device', 'nvme,drive=disk,serial=1'],
+  ...[
+    '-drive',
+    `file=${join(FOLDER, 'disk')},format=raw,if=none,id=disk,snapshot=on`,
+    '-device',
+    'nvme,drive=disk,serial=1',
+  ],
   ...['-nic', 'user,model=virtio-net-pci,ipv6=off'],
   ...['-fw_cfg', `name=opt/gunwale,file=${clientFile}`, '-fw_cfg', `name=opt/kubeconfig,file=${kubeconfig}`],
 ];

@@ -7,15 +7,14 @@ import { startDeployment } from '../e2e/cli/hosted-previews.ts';
 import { Job } from '../e2e/cli/simulated-runner.ts';
 import { stepsOf } from '../e2e/cli/workflows.ts';
 import { CHECKOUT } from '../runner/execute.ts';
-import { codeBlocksOf, readPage } from '../support/markdown.ts';
 import { temporaryFolder } from '../support/temporary.ts';
-import { AS_DOCKER, cleanEngine, containers, PATH, volumes, Workplace } from './support.ts';
+import { AS_DOCKER, cleanEngine, containers, PATH, scriptsOf, volumes, Workplace } from './support.ts';
 
 const NAME = 'preview-7-42';
 const commandFor = (start: string): string =>
-  codeBlocksOf(readPage('docs/containers.md'))
-    .find(({ text }) => text.startsWith(start))!
-    .text.trim();
+  scriptsOf('docs/containers.md')
+    .find((text) => text.startsWith(start))!
+    .trim();
 
 beforeEach(cleanEngine);
 
@@ -58,7 +57,7 @@ test('a pull request becomes a clone with a private URL, and closing it removes 
     operator(`gunwale cluster kubeconfig ${NAME} >preview; kubectl --kubeconfig preview ${command}`);
   expect(await inPreview('get configmap seed -o name')).toBe('configmap/seed\n');
   // 2 GiB less the eviction threshold.
-  expect(await inPreview("get node gunwale-1 -o 'jsonpath={.status.allocatable.memory}'")).toBe(`${1948 * 1024}Ki`);
+  expect(await inPreview("get node gunwale-1 -o 'jsonpath={.status.allocatable.memory}'")).toBe('1948Mi');
 
   await onEvent('closed');
   await expect.poll(async () => [...(await containers()), ...(await volumes())]).toEqual([]);

@@ -1,14 +1,16 @@
 /** Container nodes of a local server through the operations on their clusters, and the ways in which a start fails. */
+
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
+import { sees, visit } from '../console/browser.ts';
 import { Job } from '../e2e/cli/simulated-runner.ts';
 import { ACTION } from '../e2e/cli/workflows.ts';
 import { CHECKOUT } from '../runner/execute.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { BUSYBOX_ARCHIVE, imageWith, serveSources } from './node-image.ts';
 import { podman } from './podman.ts';
-import { cleanEngine, containers, PATH, volumes, Workplace } from './support.ts';
+import { cleanEngine, containers, PATH, scriptsOf, volumes, Workplace } from './support.ts';
 
 const KEEPER = `apiVersion: v1
 kind: PersistentVolumeClaim
@@ -27,6 +29,25 @@ spec:
 const leftovers = async (): Promise<string[]> => [...(await containers()), ...(await volumes())];
 
 beforeEach(cleanEngine);
+
+test("the README's real node takes over from its simulated ones", async () => {
+  const [simulated, deploy, real, install] = scriptsOf('README.md').map((text) =>
+    text.replace('npm start --', 'gunwale start'),
+  );
+  const place = new Workplace();
+  const first = await place.serve(simulated!);
+  await place.run(deploy!);
+  await first.stop();
+  await place.serve(real!);
+  const output = await place.run(`gunwale image load ${BUSYBOX_ARCHIVE}\n${install}`);
+  const { page, expectErrors } = await visit(`https://${/\S+\.ingress\.localhost/.exec(output)}:6443`);
+  expectErrors(/favicon/);
+  await sees(page, 'Hello');
+  expect(await place.run('kubectl get nodes -o name')).toBe('node/gunwale-1\n');
+  expect(await place.run("kubectl get storageclass standard -o 'jsonpath={.provisioner}'")).toBe(
+    'gunwale.dev/local-path',
+  );
+});
 
 test('a server without the flag hosts a cluster through suspension, cloning, scaling and deletion', async () => {
   const place = new Workplace();

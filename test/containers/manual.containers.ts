@@ -1,16 +1,12 @@
-/** Follows the README and docs/containers.md with Podman. */
+/** Follows docs/containers.md with Podman. */
 import { readFileSync } from 'node:fs';
 import { beforeEach, expect, test } from 'vitest';
 import { sees, visit } from '../console/browser.ts';
-import { codeBlocksOf, readPage } from '../support/markdown.ts';
 import { BUSYBOX_ARCHIVE } from './node-image.ts';
-import { cleanEngine, containers, runPod, volumes, Workplace } from './support.ts';
+import { cleanEngine, containers, runPod, scriptsOf, volumes, Workplace } from './support.ts';
 
 const SETTINGS = ['kernel/panic', 'kernel/panic_on_oops', 'vm/overcommit_memory', 'net/netfilter/nf_conntrack_max'];
 const hostSettings = (): string[] => SETTINGS.map((name) => readFileSync(`/proc/sys/${name}`, 'utf8'));
-
-const scriptsOf = (page: string): string[] =>
-  codeBlocksOf(readPage(page)).flatMap(({ language, text }) => (language === 'sh' ? [text] : []));
 
 beforeEach(cleanEngine);
 
@@ -46,7 +42,7 @@ test('an image is built, loaded and served, with a webhook and a volume that out
   const visitAgain = async (): Promise<string> => (await page.goto(url))!.text();
   await expect.poll(() => place.run('kubectl exec deploy/web -- cat /data/visits').catch(String)).toBe('2');
   await place.run('kubectl wait --for=condition=Ready --timeout=3m pod -l app=web');
-  await expect.poll(() => place.run('kubectl exec other -- wget -T 2 -qO- http://web/ready').catch(String)).toBe('');
+  await expect.poll(() => place.run('kubectl exec other -- wget -qO- http://web/ready').catch(String)).toBe('');
   expect(await visitAgain()).toContain('Visit number 3');
 
   await place.run('helm uninstall web --wait');
@@ -55,25 +51,6 @@ test('an image is built, loaded and served, with a webhook and a volume that out
   await expect.poll(async () => [...(await containers()), ...(await volumes())]).toEqual([]);
   expect(await place.run('kubectl get nodes -o name')).toBe('');
   expect((await again.stop()).stderr).not.toMatch(/^(?!.*its image has kubelet)Warning/m);
-});
-
-test("the README's real node takes over from its simulated ones", async () => {
-  const [simulated, deploy, real, install] = scriptsOf('README.md').map((text) =>
-    text.replace('npm start --', 'gunwale start'),
-  );
-  const place = new Workplace();
-  const first = await place.serve(simulated!);
-  await place.run(deploy!);
-  await first.stop();
-  await place.serve(real!);
-  const output = await place.run(`gunwale image load ${BUSYBOX_ARCHIVE}\n${install}`);
-  const { page, expectErrors } = await visit(`https://${/\S+\.ingress\.localhost/.exec(output)}:6443`);
-  expectErrors(/favicon/);
-  await sees(page, 'Hello');
-  expect(await place.run('kubectl get nodes -o name')).toBe('node/gunwale-1\n');
-  expect(await place.run("kubectl get storageclass standard -o 'jsonpath={.provisioner}'")).toBe(
-    'gunwale.dev/local-path',
-  );
 });
 
 test('`run` leaves no container or volume, even after SIGKILL', async () => {

@@ -17,7 +17,7 @@ import { RELEASE } from '../reference/release.ts';
 import { hasImage, MMDEBSTRAP, podman, withPodman } from './podman.ts';
 
 /** Debian with Node.js, under the name that the manual's example builds on. */
-export const BASE = 'docker.io/library/node:24-trixie-slim';
+const BASE = 'docker.io/library/node:24-trixie-slim';
 const COREDNS = 'localhost/test-coredns:1';
 const TARBALL = 'kubernetes-node-linux-amd64.tar.gz';
 

@@ -1,8 +1,9 @@
 // Fills the cache while the network is reachable.
 // usage: prepare.ts [matching|guest]   builds the kubelet of the release under test, or also the virtual machine
-import { buildGuest } from './guest.ts';
+
 import { buildNodePrograms, fetchPrograms } from '../node/programs.ts';
 import { RELEASE } from '../reference/release.ts';
+import { buildGuest } from './guest.ts';
 import { buildNodeImage } from './node-image.ts';
 import { fetchPodman } from './podman.ts';
 

@@ -1,4 +1,5 @@
 /** Runs commands as a user whose only engine is the tests' Podman. */
+
 import { symlinkSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
@@ -8,6 +9,7 @@ import { launch, outputOf, type Running } from '../e2e/cli/run.ts';
 import { findHelm } from '../edge/acceptance/helm.ts';
 import { GUNWALE } from '../node/join.ts';
 import { CHECKOUT } from '../runner/execute.ts';
+import { codeBlocksOf, readPage } from '../support/markdown.ts';
 import { temporaryFolder } from '../support/temporary.ts';
 import { ENGINE_FOLDER, podman } from './podman.ts';
 
@@ -68,3 +70,6 @@ export const runPod = (name: string, node: string, script: string): string => `
   kubectl run ${name} --image=busybox:1.37 --overrides='{"spec":{"nodeName":"${node}"}}' -- sh -c ${shellWord(script)}
   kubectl wait --for=condition=Ready --timeout=3m pod/${name}
 `;
+
+export const scriptsOf = (page: string): string[] =>
+  codeBlocksOf(readPage(page)).flatMap(({ language, text }) => (language === 'sh' ? [text] : []));

@@ -1,12 +1,10 @@
 // Kubernetes' conformance tests on two real nodes. Run it through test/runner/network.sh, after prepare.ts.
 
-import { SERVICE_RANGE } from './network.ts';
-import { baseImages } from './images.ts';
-import { startContainerCluster } from '../containers/cluster.ts';
 import { mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Argument, Command } from 'commander';
+import { startContainerCluster } from '../containers/cluster.ts';
 import { integer } from '../edge/flags.ts';
 import { RELEASE } from '../reference/release.ts';
 import { finish, result } from '../runner/result.ts';
@@ -14,6 +12,8 @@ import { kubernetesSource } from '../upstream/programs.ts';
 import { EXCEPTIONS, type Exception } from './conformance-exceptions.ts';
 import { conformanceImages } from './conformance-images.ts';
 import { conformanceTests, runTests } from './ginkgo.ts';
+import { baseImages } from './images.ts';
+import { SERVICE_RANGE } from './network.ts';
 import { usePresentImages } from './pull-policy.ts';
 import { SERVERS } from './servers.ts';
 import { startTestbed, type TestbedOptions } from './testbed.ts';
@@ -58,7 +58,11 @@ const flags = ['--etcd-compaction-interval=2m'];
 const images = [await conformanceImages()];
 await using testbed =
   server === 'containers'
-    ? await startContainerCluster(out, [...flags, `--service-cluster-ip-range=${SERVICE_RANGE}`], [await baseImages(RELEASE), ...images])
+    ? await startContainerCluster(
+        out,
+        [...flags, `--service-cluster-ip-range=${SERVICE_RANGE}`],
+        [await baseImages(RELEASE), ...images],
+      )
     : await startTestbed({
         server,
         realControllers: server === 'reference' || (server === 'local' && !options.workloadControllers),

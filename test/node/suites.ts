@@ -70,7 +70,11 @@ export function nodeConformance(): Suite[] {
     prepare: [downloadSource, buildPrograms(PROGRAMS), node('test/node/prepare.ts', 'conformance')],
   };
   // The halves would share one Podman.
-  const inContainers = { ...common, cores: undefined, prepare: [...common.prepare!, node('test/containers/prepare.ts', 'matching')] };
+  const inContainers = {
+    ...common,
+    cores: undefined,
+    prepare: [...common.prepare!, node('test/containers/prepare.ts', 'matching')],
+  };
   return ['reference', 'local', 'edge', 'containers'].flatMap((server) => {
     const [name, suite] = [`node-${server}`, server === 'containers' ? inContainers : common];
     return [

@@ -4,37 +4,16 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { NewCredential } from '../../apiserver/tenants/credentials.ts';
 import { amountOf } from '../../apiserver/tenants/limits.ts';
 import type { HostRequest } from '../../apiserver/tenants/node-hosts.ts';
-import { ENGINES, type EngineName, nodeFlags } from '../../local/flags/nodes.ts';
+import { ENGINES, nodeFlags } from '../../local/flags/nodes.ts';
 import { kubeconfig } from '../../local/kubeconfig.ts';
 import { duration } from '../../local/options.ts';
 import { onStopSignal } from '../../local/signals.ts';
 import { UsageError } from '../../local/usage.ts';
-import { DEFAULT_RELEASE, RELEASES, type Release } from '../../machinery/api/releases.ts';
+import { DEFAULT_RELEASE, RELEASES } from '../../machinery/api/releases.ts';
 import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from '../management.ts';
 import { say } from '../output.ts';
 import type { TargetFlags } from '../target.ts';
-
-interface EngineFlags {
-  nodeEngine?: EngineName;
-}
-
-export interface HostFlags extends TargetFlags, EngineFlags {
-  maxNodes: number;
-  /** Bytes. */
-  memory: number;
-  nodeImage?: string;
-  stateDir?: string;
-}
-
-export interface LoadFlags extends TargetFlags, EngineFlags {
-  cluster?: string;
-}
-
-interface BuildFlags extends EngineFlags {
-  kubernetesVersion: Release;
-  tag?: string;
-  buildArg?: string[];
-}
+import type { BuildFlags, HostFlags, LoadFlags } from './flags.ts';
 
 const NO_BOUNDARY =
   'A node is a privileged container, which is no boundary between tenants: whoever can run a pod in a served cluster is root on the host, and can reach the other clusters there.';

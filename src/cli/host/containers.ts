@@ -25,7 +25,14 @@ export const CONTAINER_FLAGS: readonly string[] = [
   ...['--rm', '--interactive', '--sig-proxy=false'],
   // Standard output carries connections.
   '--log-driver=none',
-  ...['--privileged', '--cgroupns=private', '--pids-limit=-1', '--network=bridge', '--tmpfs=/run:exec', '--tmpfs=/tmp:exec'],
+  ...[
+    '--privileged',
+    '--cgroupns=private',
+    '--pids-limit=-1',
+    '--network=bridge',
+    '--tmpfs=/run:exec',
+    '--tmpfs=/tmp:exec',
+  ],
 ];
 
 export interface ContainerOptions {
