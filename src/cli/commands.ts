@@ -19,13 +19,7 @@ import { declareUpdate } from './cluster/update.ts';
 import { declareConsole } from './console.ts';
 import { declareCredential } from './credential/command.ts';
 import { declareDoctor } from './doctor/command.ts';
-import {
-  declareHostKubeconfig,
-  declareImageBuild,
-  declareImageLoad,
-  declareNodeBoot,
-  declareNodeHost,
-} from './host/commands.ts';
+import { declareHostKubeconfig, declareImageBuild, declareImageLoad, declareNodeHost } from './host/commands.ts';
 import { clusterName } from './management.ts';
 import { declareAddons } from './node/addons.ts';
 import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/commands.ts';
@@ -72,7 +66,6 @@ const managementCommands: Declare[] = [
     declareNodeRevoke,
     declareNodeHost,
     declareHostKubeconfig,
-    declareNodeBoot,
   ]),
   group('image', 'load images into container nodes, and build the image of those', [
     declareImageLoad,

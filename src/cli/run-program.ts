@@ -1,9 +1,8 @@
-import type { Command } from 'commander';
 import { escapeControls } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
 
 /** Runs the command line of this process, and reports its error. */
-export async function runProgram(program: Command): Promise<void> {
+export async function runProgram(program: { parseAsync(): Promise<unknown> }): Promise<void> {
   for (const stream of [process.stdout, process.stderr]) escapeControls(stream);
 
   try {

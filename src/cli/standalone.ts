@@ -1,20 +1,14 @@
-/** The entry point of the standalone client. */
+/** The entry point of the standalone client, which is also the program in a node's container. */
 
 import '../local/polyfills.ts';
-import { UsageError } from '../local/usage.ts';
-import { declareClientCommands, emptyProgram } from './commands.ts';
-import { PACKAGE_COMMANDS } from './package-commands.ts';
 import { runProgram } from './run-program.ts';
 
-const program = emptyProgram();
-declareClientCommands(program);
-for (const name of PACKAGE_COMMANDS)
-  program
-    .command(name, { hidden: true })
-    .helpOption(false)
-    .allowUnknownOption()
-    .allowExcessArguments()
-    .action(() => {
-      throw new UsageError(`This is the standalone client. "${name}" needs the full package: see docs/install.md.`);
-    });
-void runProgram(program);
+const [command, file] = process.argv.slice(2);
+
+// A node loads none of the commands, which would take memory for as long as it runs.
+void runProgram({
+  parseAsync: async () =>
+    command === 'container-node'
+      ? (await import('./container-node/boot.ts')).boot(file!)
+      : (await import('./standalone-program.ts')).standaloneProgram().parseAsync(),
+});

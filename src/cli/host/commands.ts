@@ -65,13 +65,6 @@ export function declareHostKubeconfig(parent: Command): void {
     });
 }
 
-/** What runs in a node's container. */
-export function declareNodeBoot(parent: Command): void {
-  parent
-    .command('boot <file>', { hidden: true })
-    .action(async (file: string) => (await import('../container-node/boot.ts')).boot(file));
-}
-
 export function declareImageLoad(parent: Command): void {
   managementCommand(
     parent,

@@ -59,10 +59,12 @@ async function containersOf(engine: Engine, nodes: readonly KubeObject[]): Promi
 export async function loadImages(sources: readonly string[], flags: LoadFlags): Promise<void> {
   const path = sources.find((source) => /^[./]|\.(tar|tgz|gz)$/.test(source) && !isArchive(source));
   if (path !== undefined) throw new UsageError(`There is no archive ${path}.`);
-  const engine = await findEngine(flags.nodeEngine).catch((error: unknown) => {
+  const finding = findEngine(flags.nodeEngine).catch((error: unknown) => {
     if (!sources.every(isArchive)) throw error;
     return undefined;
   });
+  // It is awaited below, where an error also revokes the credential.
+  finding.catch(() => undefined);
   const { client, issued } = await accessCluster(flags, 'kubernetes-admin', RESPONSE_MS, CREDENTIAL_SECONDS);
   try {
     const { items } = await client.json<{ items: KubeObject[] }>(
@@ -74,6 +76,7 @@ export async function loadImages(sources: readonly string[], flags: LoadFlags): 
       throw new UsageError(
         'The cluster has no container nodes. Give it some with --nodes, or name another with --cluster.',
       );
+    const engine = await finding;
     const containers = engine && (await containersOf(engine, items));
     const upload = async (source: AsyncIterable<Buffer>): Promise<string[]> => {
       const archive = await opened(source);

@@ -31,4 +31,4 @@ read -r size
 head -c "$size" >/run/gunwale/gunwale.cjs
 read -r configuration
 printf '%s' "$configuration" >/run/gunwale/node.json
-exec node --max-semi-space-size=2 /run/gunwale/gunwale.cjs node boot /run/gunwale/node.json 3<&0 4>&1 </dev/null >&2
+exec node --max-semi-space-size=2 /run/gunwale/gunwale.cjs container-node /run/gunwale/node.json 3<&0 4>&1 </dev/null >&2
