@@ -1,3 +1,4 @@
+/** The program in a node's container. It runs the agent and everything else of the node. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { Socket } from 'node:net';
