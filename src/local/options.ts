@@ -1,6 +1,7 @@
 import type { PluginChoice } from '../apiserver/config/admission/order.ts';
 import { pluginChoiceOf, pluginFlags } from './flags/admission.ts';
 import { givenValues, type ParsedFlags } from './flags/group.ts';
+import { checkNodeFlags } from './flags/nodes.ts';
 import { parseFlags } from './flags/parse.ts';
 import { processFlags } from './flags/process.ts';
 import { auditPolicyFlags } from './flags/readers/audit.ts';
@@ -32,6 +33,7 @@ export function parseOptions(args: string[]): Options {
   const { port, 'bind-address': bindAddress, data, inspect } = processFlags.values(parsed);
   const { replicas, processes, shards, shard } = givenValues(processFlags.flags, parsed);
   if (shards !== undefined && shard !== undefined) throw new UsageError('Give either --shard or --shards.');
+  checkNodeFlags(parsed);
   return {
     ...parsed,
     port,

@@ -75,9 +75,8 @@ test('a server without the flag hosts a cluster through suspension, cloning, sca
   await inCluster('team', 'kubectl delete node gunwale-1');
   await expect.poll(() => inCluster('team', 'kubectl get nodes --no-headers')).toMatch(/^gunwale-1 +Ready/);
 
-  await place.run(
-    'gunwale cluster update team --nodes 2; gunwale cluster update team --nodes 1; gunwale cluster delete copy',
-  );
+  await place.run(`gunwale cluster update team --nodes 2; gunwale snapshot save team two
+    gunwale cluster update team --nodes 1; gunwale snapshot restore team two --yes; gunwale cluster delete copy`);
   await expect.poll(containers).toEqual(['gunwale-team-1']);
   expect(await inCluster('team', 'kubectl get nodes -o name')).toBe('node/gunwale-1\n');
   await place.run('gunwale cluster update team --ttl 1s --no-wait');
@@ -167,6 +166,7 @@ test('a node that does not become Ready gives one message, and a later start doe
     1,
     [expect.stringMatching('node gunwale-1: kubelet keeps failing: no room for cgroups. See "Troubleshooting"')],
   ]);
+  expect(await leftovers()).toEqual([]);
   await place.serve('gunwale start --port=0');
-  await expect.poll(leftovers).toEqual([]);
+  expect(await place.run('gunwale cluster get default')).not.toContain('Nodes:');
 });

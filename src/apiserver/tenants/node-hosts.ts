@@ -10,6 +10,9 @@ export interface HostGrant {
   clusters: { name: string; owner: string }[];
 }
 
+/** `deployment` is the uid of `system`, which stays the same at another address. */
+export type HostInfo = HostGrant & { deployment: string };
+
 /** The name of the host that a local server runs itself. No other host can have it. */
 export const LOCAL_HOST = '(local)';
 
@@ -74,4 +77,13 @@ export interface NodeTokenRequest {
   uid: string;
   /** Starts at 1. */
   node: number;
+}
+
+/** For a change that removes a cluster's last node. */
+export function nodesWarning(
+  { metadata, spec }: { metadata: { name: string }; spec: { nodes?: number } },
+  { nodes }: { nodes?: number },
+): string | undefined {
+  if (!spec.nodes || nodes !== 0) return undefined;
+  return `this removes the nodes of cluster ${metadata.name}, and all data in their volumes.`;
 }

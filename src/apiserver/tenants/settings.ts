@@ -89,7 +89,7 @@ export interface StoredSettings extends Pick<ClusterSpec, 'limits' | 'egress'> {
   /** In `system`: the origin of the request that created it. */
   origin?: string;
   encryption?: EncryptionSettings;
-  /** The Cluster's `spec.nodes`. */
+  /** The Cluster's `spec.nodes`. Absent if it has never had any. */
   nodes?: number | undefined;
   /** Set by the first join token. */
   nodeAgents?: boolean;
@@ -115,9 +115,11 @@ export function protectionsOf(name: string, stored: StoredSettings | undefined):
   return keptProtections({ ...stored?.inherited, ...stored?.settings }, stored?.protections);
 }
 
-/** The settings that follow from `spec.nodes`. Simulated nodes can only be inherited ones. */
-export const nodeSettings = (stored: StoredSettings | undefined): Partial<Config> =>
-  stored?.nodes ? { containerNodes: stored.nodes, workloadControllers: true, simulatedNodes: 0 } : {};
+/** The settings that follow from `spec.nodes`. The controllers outlast the nodes, to clear away their pods. */
+export function nodeSettings(stored: StoredSettings | undefined): Partial<Config> {
+  if (stored?.nodes === undefined) return {};
+  return { workloadControllers: true, ...(stored.nodes > 0 && { containerNodes: stored.nodes, simulatedNodes: 0 }) };
+}
 
 /** Begins or ends an operation that stops the cluster. A suspended cluster stays suspended. */
 export function withState(stored: StoredSettings, state: StoredSettings['interrupted']): StoredSettings {

@@ -1,6 +1,8 @@
 /** What `cluster update` is about to do that its flags do not say. */
+
 import { keptProtections, protect } from '../../apiserver/config/protections.ts';
 import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
+import { nodesWarning } from '../../apiserver/tenants/node-hosts.ts';
 import { expiryWarning } from '../../apiserver/tenants/ttl.ts';
 import { droppedPaths, droppedSettingsWarning } from '../dropped-settings.ts';
 
@@ -22,12 +24,6 @@ function settingsWarning(
   const { flags, serviceClusterIPRange: _, ...stored } = spec.settings ?? {};
   const after = protect(settings, keptProtections(stored, status?.protections), settings);
   return droppedSettingsWarning(metadata.name, droppedPaths(stored, after), flags as Record<string, string>);
-}
-
-function nodesWarning({ metadata, spec }: ClusterObject, { nodes }: ClusterSpec): string | undefined {
-  return spec.nodes && nodes === 0
-    ? `this removes the nodes of cluster ${metadata.name}, and all data in their volumes.`
-    : undefined;
 }
 
 function limitsWarning({ metadata, spec }: ClusterObject, { limits = {} }: ClusterSpec): string | undefined {

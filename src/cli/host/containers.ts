@@ -47,6 +47,8 @@ export interface ContainerOptions {
   relays?: boolean;
   /** A node's volume goes with its container. */
   isTemporary?: boolean;
+  /** False if this host has never used an engine. */
+  mayHaveVolumes?(): boolean;
   /** Of each node. */
   memoryBytes?: number;
 }
@@ -67,6 +69,8 @@ function failureOf(engine: Engine, lines: readonly string[], code: unknown): Usa
 export class Containers implements NodeRuntime {
   readonly #options: ContainerOptions;
   #engine: Promise<Engine> | undefined;
+  /** The temporary nodes that have been Ready. */
+  readonly #used = new Set<string>();
 
   constructor(options: ContainerOptions) {
     this.#options = options;
@@ -91,7 +95,7 @@ export class Containers implements NodeRuntime {
   }
 
   async removeVolumes(kept: ReadonlySet<string>): Promise<void> {
-    if (this.#options.isTemporary) return;
+    if (this.#options.isTemporary || this.#options.mayHaveVolumes?.() === false) return;
     const engine = await this.engine();
     const prefix = this.#volumePrefix;
     const uidOf = (name: string): string => name.slice(prefix.length, name.lastIndexOf('-'));
@@ -107,6 +111,11 @@ export class Containers implements NodeRuntime {
     const image = await Promise.race([this.#options.images.ensure(engine, cluster.version, node.onProgress), aborted]);
     if (image === undefined || signal.aborted) return;
     const name = `gunwale-${cluster.name}-${number}-${this.#options.id}`;
+    const key = `${cluster.uid}/${number}`;
+    if (this.#used.delete(key))
+      node.onWarning(
+        'it starts again with empty volumes and without loaded images. Only a server with --data keeps them.',
+      );
     const machineId = randomBytes(16).toString('hex');
     const child = engine.spawn([
       ...this.#arguments(node),
@@ -116,6 +125,7 @@ export class Containers implements NodeRuntime {
       image,
     ]);
     const lines = tailOf(child.stderr, (line) => {
+      if (line === READY_LINE && this.#options.isTemporary) this.#used.add(key);
       if (line === READY_LINE) node.onReady();
       else if (line.startsWith(WARNING_PREFIX)) node.onWarning(line.slice(WARNING_PREFIX.length));
     });

@@ -4,7 +4,7 @@ import { mkdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { formatBytes } from '../../apiserver/tenants/limits.ts';
-import { type HostGrant, LOCAL_HOST } from '../../apiserver/tenants/node-hosts.ts';
+import { type HostInfo, LOCAL_HOST } from '../../apiserver/tenants/node-hosts.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
 import { onStopSignal } from '../../local/signals.ts';
 import { UsageError } from '../../local/usage.ts';
@@ -24,8 +24,8 @@ const NEW_CREDENTIAL = 'Create one with "gunwale node host-kubeconfig".';
 
 const revoked = (): UsageError => new UsageError(`The host's credential was revoked or has expired. ${NEW_CREDENTIAL}`);
 
-async function grantOf(system: Client): Promise<HostGrant> {
-  const grant = await system.json<HostGrant>('GET', HOST_PATH).catch((error: unknown) => {
+async function grantOf(system: Client): Promise<HostInfo> {
+  const grant = await system.json<HostInfo>('GET', HOST_PATH).catch((error: unknown) => {
     if (hasStatus(error, 401)) throw revoked();
     if (hasStatus(error, 404))
       throw new UsageError('The deployment is of a release without node hosts: deploy this one.');
@@ -36,9 +36,9 @@ async function grantOf(system: Client): Promise<HostGrant> {
 }
 
 /** Hosts must not share an id, because each removes the volumes that are not of its own clusters. */
-function stateFolder({ stateDir }: HostFlags, system: Client, { name }: HostGrant): string {
-  const server = createHash('sha256').update(system.target.server).digest('hex').slice(0, 8);
-  return join(stateDir ?? join(homedir(), '.local', 'state', 'gunwale'), `host-${name}-${server}`);
+function stateFolder({ stateDir }: HostFlags, { name, deployment }: HostInfo): string {
+  const digest = createHash('sha256').update(deployment).digest('hex').slice(0, 8);
+  return join(stateDir ?? join(homedir(), '.local', 'state', 'gunwale'), `host-${name}-${digest}`);
 }
 
 export async function runHost(flags: HostFlags): Promise<void> {
@@ -48,12 +48,12 @@ export async function runHost(flags: HostFlags): Promise<void> {
     throw new UsageError(`Each of ${maxNodes} nodes needs 512Mi or more: raise --memory, or lower --max-nodes.`);
   const system = systemClient(flags);
   const grant = await grantOf(system);
-  const folder = stateFolder(flags, system, grant);
+  const folder = stateFolder(flags, grant);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const lock = await lockFolder(folder);
   const stop = new AbortController();
   try {
-    const identity = new HostIdentity(folder);
+    const identity = new HostIdentity(folder, say);
     const { id } = identity;
     const runtime = new Containers({
       id,

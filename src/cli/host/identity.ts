@@ -1,6 +1,6 @@
 /** What a host remembers in its folder: the id that names its volumes, and the engine that has them. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
 import { readGiven, writePrivately } from '../../local/files.ts';
@@ -11,6 +11,7 @@ import { type Engine, findEngine } from './engine.ts';
 const schema = v.object({
   id: v.pipe(v.string(), v.regex(/^[0-9a-f]{12}$/)),
   folder: v.string(),
+  inode: v.string(),
   engine: v.optional(v.picklist(ENGINES)),
 });
 
@@ -25,19 +26,25 @@ function read(folder: string): Stored | undefined {
 }
 
 export class HostIdentity {
+  readonly #warn: (line: string) => void;
   #stored: Stored;
 
-  /** A folder that has moved keeps its volumes, and a copy gets its own. */
-  constructor(given: string) {
+  /** A folder that was renamed keeps its volumes. A copy gets its own, or each would remove those of the other. */
+  constructor(given: string, warn: (line: string) => void) {
+    this.#warn = warn;
     const folder = realpathSync(given);
+    const inode = String(statSync(folder, { bigint: true }).ino);
     const stored = read(folder);
-    const isCopy = stored !== undefined && stored.folder !== folder && read(stored.folder)?.id === stored.id;
-    this.#stored = {
-      ...stored,
-      id: stored === undefined || isCopy ? randomBytes(6).toString('hex') : stored.id,
-      folder,
-    };
-    if (this.#stored.folder !== stored?.folder) this.#write();
+    const isRenamed = (earlier: Stored): boolean => earlier.inode === inode && read(earlier.folder)?.id !== earlier.id;
+    const isSame = stored !== undefined && (stored.folder === folder || isRenamed(stored));
+    if (stored?.engine !== undefined && !isSame)
+      warn(`Warning: ${folder} is a copy of ${stored.folder}, so its nodes start with empty volumes.`);
+    this.#stored = { ...stored, id: isSame ? stored.id : randomBytes(6).toString('hex'), folder, inode };
+    if (stored?.folder !== folder || stored.inode !== inode) this.#write();
+  }
+
+  get hasEngine(): boolean {
+    return this.#stored.engine !== undefined;
   }
 
   get id(): string {
@@ -48,6 +55,10 @@ export class HostIdentity {
   async engine(chosen: Engine | EngineName | undefined): Promise<Engine> {
     const engine = typeof chosen === 'object' ? chosen : await findEngine(chosen ?? this.#stored.engine);
     if (engine.name !== this.#stored.engine) {
+      if (this.hasEngine)
+        this.#warn(
+          `Warning: the nodes' volumes stay in ${this.#stored.engine}, and those in ${engine.name} do not have their data.`,
+        );
       this.#stored = { ...this.#stored, engine: engine.name };
       this.#write();
     }

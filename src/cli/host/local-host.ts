@@ -1,6 +1,7 @@
 /** The node host inside `gunwale start`, `run` and `gunwale/testing`. */
 import { once } from 'node:events';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { nodeFlags } from '../../local/flags/nodes.ts';
 import { OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
@@ -24,6 +25,8 @@ const CAPACITY = 64;
 /** A node reports its own failure much sooner, so this bounds only the build of its image. */
 const WAIT_SECONDS = 3_600;
 
+const CLEANUP_MS = 15_000;
+
 export class LocalHost {
   readonly #options: Options;
   readonly #stop = new AbortController();
@@ -35,13 +38,14 @@ export class LocalHost {
   constructor(options: Options, say: (line: string) => void, found?: Engine) {
     this.#options = options;
     const { 'node-image': image, 'node-engine': chosen } = nodeFlags.values(options);
-    const identity = new HostIdentity(options.data);
+    const identity = new HostIdentity(options.data, say);
     const { signal } = this.#stop;
     const runtime = new Containers({
       id: identity.id,
       findEngine: () => identity.engine(found ?? chosen),
       images: new NodeImages(image, { onLine: (line) => say(oneLine(line)), signal }),
       target: () => this.#system().target,
+      mayHaveVolumes: () => identity.hasEngine,
       relays: true,
       isTemporary: options.isTemporary === true,
     });
@@ -82,10 +86,15 @@ export class LocalHost {
       await untilNodesReady(system, cluster, { timeout: WAIT_SECONDS, signal, isQuiet: true, needsHost: true });
     } catch (error) {
       // Otherwise every later start would try again. There is no data yet.
-      if (!before.spec.nodes) await system.json('PATCH', path, { spec: { nodes: 0 } }).catch(() => undefined);
+      if (!before.spec.nodes) await this.#withdrawNodes().catch(() => undefined);
       throw error;
     }
     this.#isStarting = false;
+  }
+
+  async #withdrawNodes(): Promise<void> {
+    await this.#system().json('PATCH', clusterPath('default'), { spec: { nodes: 0 } });
+    await Promise.race([this.#host.nextSync(), sleep(CLEANUP_MS, undefined, { ref: false })]);
   }
 
   async stop(): Promise<void> {

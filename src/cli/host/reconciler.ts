@@ -75,13 +75,14 @@ export class NodeHost {
   #news = new AbortController();
   /** The uids of the clusters whose volumes remain. */
   #volumes: string | undefined;
+  #volumeError: string | undefined;
   #onSync: (() => void)[] = [];
 
   constructor(options: HostOptions) {
     this.#options = options;
   }
 
-  /** Resolves when the server has had a report that began after this call. */
+  /** Resolves when a plan that was requested after this call is in effect. */
   nextSync(): Promise<void> {
     this.#news.abort();
     return new Promise((resolve) => this.#onSync.push(resolve));
@@ -134,8 +135,8 @@ export class NodeHost {
     await this.#stopNodes([...this.#nodes.keys()].filter((key) => !wanted.has(key)));
     for (const [key, { cluster, number }] of wanted)
       if (!this.#nodes.has(key) && !signal.aborted) this.#nodes.set(key, this.#startNode(cluster, number));
-    for (const resolve of this.#onSync.splice(0, waiting)) resolve();
     await this.#removeVolumes(clusters.map(({ uid }) => uid));
+    for (const resolve of this.#onSync.splice(0, waiting)) resolve();
     return revision;
   }
 
@@ -147,7 +148,11 @@ export class NodeHost {
       await this.#options.runtime.removeVolumes(new Set(kept));
       this.#volumes = wanted;
     } catch (error) {
-      this.#options.inform(`The volumes of former clusters could not be removed: ${(error as Error).message}`);
+      const { message } = error as Error;
+      // Nodes that wait for the same engine report that themselves.
+      if (message !== this.#volumeError && this.#nodes.size === 0)
+        this.#options.warn(`Warning: the volumes of former clusters could not be removed: ${message}`);
+      this.#volumeError = message;
     }
   }
 

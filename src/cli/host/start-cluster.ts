@@ -3,14 +3,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type LocalCluster, startCluster } from '../../local/cluster.ts';
 import { HOST_FILE, nodeFlags } from '../../local/flags/nodes.ts';
-import { UsageError } from '../../local/usage.ts';
 import type { LocalHost } from './local-host.ts';
 
 /** As `startCluster`. With `--nodes` it resolves when those are Ready. */
 export const startClusterWithNodes: typeof startCluster = async (options, say, stopping, onLogLines) => {
   const { nodes, 'node-engine': engine } = nodeFlags.values(options);
-  if (nodes && options.values['simulated-nodes'])
-    throw new UsageError('--nodes cannot be combined with --simulated-nodes, which would take the pods.');
   const load = (): Promise<typeof import('./local-host.ts')> => import('./local-host.ts');
   const isHost = existsSync(join(options.data, HOST_FILE));
   // Before anything is stored. A folder with volumes needs the engine that has them.

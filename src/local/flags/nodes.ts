@@ -19,6 +19,14 @@ export const nodeFlags = flagGroup({
   'node-engine': { type: oneOf(...ENGINES), help: 'the container engine; by default the first that works' },
 });
 
+/** Throws UsageError. */
+export function checkNodeFlags({ values }: ParsedFlags): void {
+  if (values.nodes && values['simulated-nodes'])
+    throw new UsageError('--nodes cannot be combined with --simulated-nodes, which would take the pods.');
+  if (values.nodes && values.offline)
+    throw new UsageError('--nodes cannot be combined with --offline, which calls no node.');
+}
+
 /** For the commands that host no nodes. Throws UsageError. */
 export function refuseNodeFlags({ given }: ParsedFlags): void {
   const name = Object.keys(nodeFlags.flags).find((flag) => flag in given);

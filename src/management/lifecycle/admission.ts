@@ -13,6 +13,7 @@ import {
   SOURCE_ANNOTATION,
   TENANCY_GROUP,
 } from '../../apiserver/tenants/cluster-resource.ts';
+import { nodesWarning } from '../../apiserver/tenants/node-hosts.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { expiryWarning } from '../../apiserver/tenants/ttl.ts';
 import { at, int, list } from '../../machinery/api/fields.ts';
@@ -120,8 +121,8 @@ async function validate(attributes: Attributes, deployment: Deployment): Promise
   if (errors.length > 0) throw invalid(CLUSTER_KIND, name, errors);
   if (!isSuperuser(ctx.user)) await requirePrivileges(ctx, deployment, cluster, old);
   if (old !== undefined && isChanged(cluster, old)) await requireUnfrozen(ctx, old, 'changing it');
-  const warning = old && expiryWarning(old, cluster.spec, deployment.now());
-  if (warning !== undefined) ctx.warnings.push(warning);
+  const warnings = old ? [expiryWarning(old, cluster.spec, deployment.now()), nodesWarning(old, cluster.spec)] : [];
+  ctx.warnings.push(...warnings.filter((warning) => warning !== undefined));
   if (old !== undefined && !haveSameOwner(cluster, old) && cluster.metadata.ownerReferences?.length)
     ctx.warnings.push('the cluster keeps its ownerReferences: whoever can delete those objects can delete it');
   if (cluster.spec.nodes && !old?.spec.nodes && old?.status?.settings?.simulatedNodes)

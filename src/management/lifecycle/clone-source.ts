@@ -50,7 +50,8 @@ export async function admitClone(
   if (outside !== undefined) throw reject(causes.forbidden('spec.jurisdiction', outside));
   spec.settings ??= {};
   if (!isObject(spec.settings)) return source;
-  if (source.spec.nodes && !spec.settings.simulatedNodes) spec.nodes ??= source.spec.nodes;
+  if (source.spec.nodes && !spec.settings.simulatedNodes && spec.settings.offline !== true)
+    spec.nodes ??= source.spec.nodes;
   const { serviceClusterIPRange: range, kubernetesVersion } = await tenant.config();
   spec.version ??= kubernetesVersion;
   spec.settings.serviceClusterIPRange ??= range;

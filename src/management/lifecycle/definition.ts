@@ -65,7 +65,7 @@ const spec = object('The desired state. Every field is optional.', {
   ),
   ttl: string('Deletes the cluster this long after its creation, for example 90m or 48h. Can be changed or removed.'),
   deletionProtection: field('boolean')(
-    'Refuses deletion, a TTL and a restore until it is switched off. Replacing the object without this field keeps it. ' +
+    'Refuses deletion, a TTL, a restore and the removal of all nodes until it is switched off. Replacing the object without this field keeps it. ' +
       'It does not stop someone with the verb "escalate" from deleting another user\'s cluster.',
   ),
   from: string(

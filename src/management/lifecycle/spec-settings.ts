@@ -26,7 +26,7 @@ const withRestrictions: Change = (stored, cluster) => ({
   owner: ownerOf(cluster),
   limits: cluster.spec.limits,
   egress: cluster.spec.egress,
-  nodes: cluster.spec.nodes || undefined,
+  nodes: cluster.spec.nodes || (stored.nodes === undefined ? undefined : 0),
   ...(cluster.spec.nodes && { nodeAgents: true }),
 });
 

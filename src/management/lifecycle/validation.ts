@@ -8,9 +8,11 @@ import {
   type ClusterObject,
   type ClusterSpec,
   isBuiltIn,
+  isDeletionProtected,
   isReady,
   isReplicaId,
   LOST_REPLICAS_ANNOTATION,
+  protectionRemedy,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { restrictionErrors } from '../../apiserver/tenants/limits.ts';
 import { MAX_SETTINGS_BYTES } from '../../apiserver/tenants/management.ts';
@@ -214,6 +216,10 @@ function changeErrors(spec: ClusterSpec, old: ClusterObject): StatusCause[] {
       .map((field) => causes.forbidden(`spec.${field}`, why));
   const obstacle = obstacleIn(old);
   const errors = refuseChange(['from', 'jurisdiction'], 'field is immutable');
+  if (old.spec.nodes && !spec.nodes && isDeletionProtected(old))
+    errors.push(
+      causes.forbidden('spec.nodes', `0 would erase the volumes of a protected cluster: ${protectionRemedy(old)}`),
+    );
   if (old.metadata.name === 'system')
     errors.push(...refuseChange(['replicas', 'locations', 'egress'], 'cannot be changed for "system"'));
   else if (obstacle !== undefined) errors.push(...refuseChange(['replicas', 'locations'], obstacle));

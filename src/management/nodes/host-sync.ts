@@ -10,7 +10,7 @@ import { HOST_WAIT_MS } from '../../protocol/node-host.ts';
 import { isExpired } from '../lifecycle/expiry.ts';
 import { clusterKey, eachRecord, isConflict } from '../lifecycle/objects.ts';
 import { patchStatus } from '../lifecycle/status.ts';
-import { placeNodes, serves } from './placement.ts';
+import { type Host, placeNodes, serves } from './placement.ts';
 
 const ATTEMPTS = 5;
 
@@ -23,7 +23,7 @@ function concerning(grant: HostGrant, record: StoredRecord): ClusterObject | und
 }
 
 /** Throws 409 if a cluster has changed meanwhile. That is what keeps two hosts from claiming the same one. */
-async function plan(deployment: Deployment, grant: HostGrant, sync: HostSync): Promise<HostPlan> {
+async function plan(deployment: Deployment, grant: Host, sync: HostSync): Promise<HostPlan> {
   const keyspace = deployment.system.keyspace();
   const { revision } = await keyspace.get([clusterKey('system')], { type: 'linearizable' });
   const wanting: ClusterObject[] = [];
@@ -44,7 +44,7 @@ async function plan(deployment: Deployment, grant: HostGrant, sync: HostSync): P
   return { revision, clusters };
 }
 
-export async function syncHost(deployment: Deployment, grant: HostGrant, sync: HostSync): Promise<HostPlan> {
+export async function syncHost(deployment: Deployment, grant: Host, sync: HostSync): Promise<HostPlan> {
   for (let attempt = 1; ; attempt++) {
     try {
       return await plan(deployment, grant, sync);

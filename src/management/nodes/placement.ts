@@ -7,6 +7,9 @@ import { type HostGrant, type HostSync, LOCAL_HOST, type NodeReport } from '../.
 import { annotatedOwner } from '../lifecycle/objects.ts';
 import { type NodesCondition, nodesCondition, OFFLINE_NODES } from './conditions.ts';
 
+/** `preferred`: the hosts to which it leaves the clusters that they serve. */
+export type Host = HostGrant & { preferred: readonly HostGrant[] };
+
 export interface Placement {
   cluster: ClusterObject;
   /** How many nodes to run. Undefined if the host does not get the cluster. */
@@ -26,6 +29,10 @@ export function serves({ name: host, owners, clusters }: HostGrant, cluster: Clu
 /** A local server has one host, whose id changes in a copy of its data folder. */
 export const isClaimedBy = ({ name }: HostGrant, id: string, { status }: ClusterObject): boolean =>
   status?.nodeHost?.name === name && (status.nodeHost.id === id || name === LOCAL_HOST);
+
+/** `start --nodes` means this machine, unless a host was given `default` by name. */
+const isLeftTo = (other: HostGrant, cluster: ClusterObject): boolean =>
+  serves(cluster.metadata.name === 'default' ? { ...other, owners: [] } : other, cluster);
 
 const isOffline = ({ status }: ClusterObject): boolean => status?.settings?.offline === true;
 
@@ -52,7 +59,7 @@ function reported(host: string, cluster: ClusterObject, nodes: number, report: N
 }
 
 /** Running nodes keep their room. The rest goes to the host's own clusters, and then to others, oldest first. */
-export function placeNodes(grant: HostGrant, sync: HostSync, clusters: readonly ClusterObject[]): Placement[] {
+export function placeNodes(grant: Host, sync: HostSync, clusters: readonly ClusterObject[]): Placement[] {
   const byAge = clusters.toSorted((a, b) => a.metadata.creationTimestamp!.localeCompare(b.metadata.creationTimestamp!));
   const reports = new Map(sync.reports.map((report) => [report.uid, report]));
   let free = sync.capacity;
@@ -81,6 +88,7 @@ export function placeNodes(grant: HostGrant, sync: HostSync, clusters: readonly 
   for (const cluster of sync.isStopping ? [] : byAge) {
     const { spec, status } = cluster;
     if (status?.nodeHost !== undefined || spec.suspended || !isApplied(cluster) || !serves(grant, cluster)) continue;
+    if (grant.preferred.some((other) => isLeftTo(other, cluster))) continue;
     if (isOffline(cluster)) placements.push({ cluster, nodes: undefined, condition: obstacleOf(grant, cluster) });
     else if (spec.nodes! <= free) {
       const nodes = take(spec.nodes!);

@@ -1,11 +1,19 @@
 /** The routes of `gunwale node host`. The credential alone decides which clusters a host may serve. */
+
 import * as v from 'valibot';
 import type { RequestContext } from '../../apiserver/context/context.ts';
 import { readJson, respondJson } from '../../apiserver/context/json-body.ts';
 import type { RequestPolicy } from '../../apiserver/policy/guard.ts';
+import { remainingMs } from '../../apiserver/policy/issued-credentials.ts';
 import type { AppDeps, PathHandler } from '../../apiserver/routes/deps.ts';
 import { CLUSTER_NAME, CLUSTER_RESOURCE, type ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
-import { type HostGrant, LOCAL_HOST, NODE_STATES, type NodeTokenRequest } from '../../apiserver/tenants/node-hosts.ts';
+import {
+  type HostGrant,
+  type HostInfo,
+  LOCAL_HOST,
+  NODE_STATES,
+  type NodeTokenRequest,
+} from '../../apiserver/tenants/node-hosts.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { CONTAINER_NODE_GROUP, containerNodeName, isContainerNode } from '../../machinery/meta/container-nodes.ts';
 import { badRequest, conflict, forbidden, forbiddenPath, noSuchResource } from '../../machinery/status/status.ts';
@@ -68,13 +76,19 @@ function hostOf(
   return { deployment, grant };
 }
 
-export const serveHost: PathHandler = async (...args) => respondJson(hostOf(...args).grant);
+export const serveHost: PathHandler = async (...args) => {
+  const { deployment, grant } = hostOf(...args);
+  const system = await readCluster(deployment.system.keyspace(), 'system');
+  return respondJson({ ...grant, deployment: system!.metadata.uid! } satisfies HostInfo);
+};
 
 export const serveHostSync: PathHandler = async (ctx, policy, deps) => {
   const { deployment, grant } = hostOf(ctx, policy, deps);
   const sync = await readJson(ctx.request, syncSchema);
   await policy.confirm();
-  return respondJson(await syncHost(deployment, grant, sync));
+  const valid = [...policy.bundle.credentials.values()].filter((one) => remainingMs(one, deployment.now()) > 0);
+  const preferred = grant === LOCAL_GRANT ? valid.flatMap(({ host }) => host ?? []) : [];
+  return respondJson(await syncHost(deployment, { ...grant, preferred }, sync));
 };
 
 export const serveHostChanges: PathHandler = async (ctx, policy, deps) => {

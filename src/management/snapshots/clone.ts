@@ -9,6 +9,7 @@ import { passedProtections } from '../../apiserver/config/protections.ts';
 import { hasEdgeNames } from '../../apiserver/resources/workload-triggers/ingresses.ts';
 import { KEEP_NODES_ANNOTATION } from '../../apiserver/tenants/cluster-resource.ts';
 import { formatBytes } from '../../apiserver/tenants/limits.ts';
+import { nodeSettings } from '../../apiserver/tenants/settings.ts';
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import { visitPage } from '../../keyspace/shared/single-page.ts';
 import { mapOf } from '../../machinery/api/fields.ts';
@@ -21,7 +22,7 @@ import { withInherited } from '../settings/inherit.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { addFinding, messagesOf, noFindings } from '../versions/check.ts';
 import { adaptedEntries, entryBlocker } from '../versions/copies.ts';
-import { forContainerNodes } from './container-nodes.ts';
+import { forContainerNodes, withoutSurplusNodes } from './container-nodes.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { type Job, runOperationJob } from './jobs.ts';
 import { ObjectReader } from './reader.ts';
@@ -52,7 +53,8 @@ const INHERITED: readonly (keyof Config)[] = [
 
 /** Authorization and admission webhooks stay without their credentials: dropping them would permit more. */
 export async function inheritedSettings(source: Tenant): Promise<Record<string, unknown>> {
-  const given = source.source.given(await source.settings());
+  const stored = await source.settings();
+  const given = { ...source.source.given(stored), ...nodeSettings(stored) };
   const { requestHeader: _proxy, tokenWebhook: _webhook, ...authentication } = given.authentication ?? {};
   // Opening a copy to everyone is a decision of its own.
   const ingress = given.ingress === 'public' ? 'private' : given.ingress;
@@ -150,7 +152,7 @@ async function* copyObjects(
   const copied = (records: StoredRecord[]): AsyncIterable<Entry> => {
     const entries = adaptedEntries(checked(records), change);
     if (config.containerNodes) return forContainerNodes(entries, config.containerNodes);
-    return census ? withoutRealNodes(entries, config.simulatedNodes, census) : entries;
+    return census ? withoutRealNodes(entries, config.simulatedNodes, census) : withoutSurplusNodes(entries);
   };
   for (; !reader.done; yield) {
     await reader.nextPage((records) => writeEntries(copied(records), config, commit, admit));

@@ -1,6 +1,6 @@
 /**
  * Moves a copy from its source's nodes to container nodes of its own. Its pods are scheduled again, and its provisioned
- * volumes start empty, so that it can neither mount nor delete a disk of the source.
+ * volumes start empty, so that it cannot delete a disk of the source. Static volumes keep their sources.
  */
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { isSimulatedVolume, PROVISIONED_BY } from '../../apiserver/resources/workload-triggers/volumes.ts';
@@ -10,6 +10,7 @@ import {
   affinityTo,
   containerNodeName,
   containerNodeNumber,
+  isContainerNode,
   LOCAL_PROVISIONER,
   localSource,
   nodeOfVolume,
@@ -72,4 +73,11 @@ export function forContainerNodes(
     ['StorageClass', storageClass],
   ]);
   return applyRules(entries, rules, (node) => text(node) !== '');
+}
+
+/** No host would start or remove the container nodes beyond a cluster's own number. */
+export function withoutSurplusNodes(entries: AsyncIterable<Entry>, nodes = 0): AsyncIterable<Entry> {
+  const node: Rule = (object) =>
+    isContainerNode(object) && (containerNodeNumber(nameOf(object)) ?? 0) > nodes ? undefined : object;
+  return applyRules(entries, new Map([['Node', node]]), () => false);
 }

@@ -26,7 +26,7 @@ import { givenUpAmong } from '../shards/availability.ts';
 import { dropGivenUpShards, without } from '../shards/shard-map.ts';
 import { changeInto } from '../versions/change.ts';
 import { adaptedEntries } from '../versions/copies.ts';
-import { forContainerNodes } from './container-nodes.ts';
+import { forContainerNodes, withoutSurplusNodes } from './container-nodes.ts';
 import { type Entry, entryOf } from './entries.ts';
 import { linesOf, snapshotProtections } from './format.ts';
 import { beginOperation, type Job, runOperationJob } from './jobs.ts';
@@ -157,7 +157,7 @@ async function* rollForward(managed: ManagedCluster, record: RestoreRecord): Job
       ? withoutRealNodes(staged, config.simulatedNodes, record.value.census)
       : record.value.isClone && config.containerNodes
         ? forContainerNodes(staged, config.containerNodes)
-        : staged;
+        : withoutSurplusNodes(staged, config.containerNodes);
     await writeEntries(entries, config, commit, admit).finally(memory.release);
     await record.update({ partsWritten: part + 1 }, [{ type: 'delete', key: partKey(part) }]);
     yield;

@@ -1,7 +1,8 @@
 /** The parts of a host and of a node that need no engine. */
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -14,6 +15,7 @@ import { Containers } from '../../../src/cli/host/containers.ts';
 import { findEngine } from '../../../src/cli/host/engine.ts';
 import { HostIdentity } from '../../../src/cli/host/identity.ts';
 import { NodeImages } from '../../../src/cli/host/node-image.ts';
+import { parseOptions } from '../../../src/local/options.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
 import { localSource } from '../../../src/machinery/meta/container-nodes.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
@@ -77,14 +79,27 @@ describe('the engine', () => {
   });
 });
 
-test('a data folder that moves keeps its volumes, and a copy gets its own', () => {
-  const [first, parent] = [temporaryFolder(), temporaryFolder()];
-  const { id } = new HostIdentity(first);
-  cpSync(first, join(parent, 'copy'), { recursive: true });
-  const copy = new HostIdentity(join(parent, 'copy')).id;
-  renameSync(join(parent, 'copy'), join(parent, 'moved'));
-  expect(copy).not.toBe(id);
-  expect([new HostIdentity(first).id, new HostIdentity(join(parent, 'moved')).id]).toEqual([id, copy]);
+test('a renamed data folder keeps its volumes, and a copy gets its own with a warning', async () => {
+  engines({ docker: '', podman: '' });
+  const parent = temporaryFolder();
+  const [first, copy, renamed] = [join(parent, 'first'), join(parent, 'copy'), join(parent, 'renamed')];
+  const warnings: string[] = [];
+  const open = (folder: string) => new HostIdentity(folder, (line) => warnings.push(line));
+  mkdirSync(first);
+  const original = open(first);
+  await original.engine(undefined);
+  cpSync(first, copy, { recursive: true });
+  renameSync(first, renamed);
+  expect([open(copy).id === original.id, open(renamed).id === original.id]).toEqual([false, true]);
+  await open(renamed).engine('podman');
+  expect(warnings).toEqual([
+    expect.stringContaining('copy is a copy of'),
+    expect.stringContaining('volumes stay in docker'),
+  ]);
+});
+
+test.for(['--simulated-nodes=1', '--offline'])('--nodes with %s is refused before anything starts', (flag) => {
+  expect(() => parseOptions(['--nodes=1', flag])).toThrow('--nodes cannot be combined with');
 });
 
 test('the relay delivers every byte before a close, beside a connection that does not read', async () => {

@@ -268,3 +268,36 @@ test("a clone's pods wait for its own nodes, and its volumes are folders", async
   const { spec } = await read('/api/v1/persistentvolumes/disk');
   expect([spec.csi, spec.local]).toEqual([undefined, { path: '/var/lib/gunwale-volumes/disk' }]);
 });
+
+test('a local server leaves a cluster to the host that was given it', async () => {
+  await site.create('staging', { nodes: 1 });
+  await site.update('default', { nodes: 1 });
+  await host('one', { owners: ['*'] });
+  expect(await (await host('', {}, 9, 'id', site.deployment.operatorToken)).sync()).toEqual({ default: 1 });
+});
+
+test('removing the last node warns, keeps the controllers, and is refused under deletion protection', async () => {
+  await site.create('team', { nodes: 2, deletionProtection: true });
+  await site.update('team', { nodes: 1 });
+  await expect(site.update('team', { nodes: 0, deletionProtection: false })).rejects.toThrow('would erase the volumes');
+  await site.update('team', { deletionProtection: false });
+  const { headers } = await site.call('PATCH', `${CLUSTERS}/team`, { spec: { nodes: 0 } });
+  expect(headers.get('warning')).toContain('all data in their volumes');
+  await site.settle();
+  expect((await site.get('team')).status.settings.workloadControllers).toBe(true);
+});
+
+test('an offline clone takes neither the number nor the Nodes of its source', async () => {
+  const settings = adminToken('admin');
+  await site.create('source', { nodes: 1, settings });
+  const machine = await host('one', { owners: ['*'] });
+  await machine.sync();
+  await machine.join('source');
+  await site.create('clone', { from: 'source', settings: { ...settings, offline: true } });
+  const count = async (cluster: string) => (await inCluster(cluster, '/api/v1/nodes')).body.items.length;
+  expect([await count('source'), await count('clone'), (await site.get('clone')).spec.nodes]).toEqual([
+    1,
+    0,
+    undefined,
+  ]);
+});
