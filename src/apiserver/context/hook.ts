@@ -92,11 +92,13 @@ async function requestTo(
       throw new SimulatedHookError(`${host} is a simulated address, at which no container runs`);
     return request;
   }
+  // A guarded read may ask for the request to be decided again, which would repeat a write that has committed.
+  const keyspace = ctx.policy.committed ? ctx.policy.bare.records : ctx.keyspace;
   try {
     return {
       ...request,
       ...viaOf(service, serviceRoutes),
-      dial: await resolveService(ctx.keyspace, service, serviceRoutes, aggregatorRouting, simulatedNodes),
+      dial: await resolveService(keyspace, service, serviceRoutes, aggregatorRouting, simulatedNodes),
     };
   } catch (error) {
     if (error instanceof SimulatedServiceError) throw new SimulatedHookError(error.message);
