@@ -2,16 +2,15 @@
 # Process 1 of the virtual machine: a node host on cgroup v2. The kernel's command line sets ENGINE.
 set -euo pipefail
 trap 'echo "The guest has ended."; echo o >/proc/sysrq-trigger; sleep 60' EXIT
-export PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root
 mount -t proc proc /proc
-mount -t sysfs sysfs /sys
+mount -t devtmpfs devtmpfs /dev
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 mount -t tmpfs tmpfs /run
 mount --mkdir -t devpts devpts /dev/pts
 mount --mkdir -t tmpfs tmpfs /dev/shm
 ln -s /proc/self/fd /dev/fd
 mount --make-rshared /
-modprobe -a virtio_pci virtio_net qemu_fw_cfg overlay
+modprobe -a virtio_pci virtio_net overlay
 ip link set lo up
 ip link set eth0 up
 ip address add 10.0.2.15/24 dev eth0

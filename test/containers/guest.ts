@@ -1,8 +1,8 @@
 /** A virtual machine with Debian's kernel, Docker and Podman, on cgroup v2. It is emulated, so it needs no KVM. */
-import { readdirSync, renameSync, rmSync } from 'node:fs';
+import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientFile } from '../../src/local/project.ts';
-import { cached, cachePath, sources } from '../node/programs.ts';
+import { cached, cachePath } from '../node/programs.ts';
 import { run } from '../node/run.ts';
 import { bootstrapDebian, imageWith } from './node-image.ts';
 import { podman } from './podman.ts';
@@ -19,8 +19,16 @@ const PACKAGES = [
   'socat',
   'linux-image-cloud-amd64',
 ];
+/** The real script comes with each boot, so that changing it needs no new disk. */
+const STUB = `#!/bin/bash
+export PATH=/usr/local/bin:/usr/sbin:/usr/bin HOME=/root
+mount -t sysfs sysfs /sys
+modprobe qemu_fw_cfg
+cp /sys/firmware/qemu_fw_cfg/by_name/opt/init/raw /root/init.sh
+exec bash /root/init.sh
+`;
 const IMAGE = imageWith('1.34');
-const FOLDER = cachePath('guest', IMAGE, ...PACKAGES, ...sources('../containers/guest-init.sh'));
+const FOLDER = cachePath('guest', IMAGE, ...PACKAGES, STUB);
 
 /** Needs the network, and the node image. */
 export function buildGuest(): Promise<void> {
@@ -30,9 +38,8 @@ export function buildGuest(): Promise<void> {
       `--include=${PACKAGES}`,
       // The kernel boots from NVMe without one.
       '--essential-hook=ln -s /bin/true "$1/usr/local/sbin/update-initramfs"',
-      `--customize-hook=upload ${join(import.meta.dirname, 'guest-init.sh')} /init`,
-      '--customize-hook=chmod 755 "$1/init"',
     ]);
+    writeFileSync(join(root, 'init'), STUB, { mode: 0o755 });
     await podman('save', `--output=${join(root, 'node-image.tar')}`, IMAGE);
     renameSync(
       join(root, 'boot', readdirSync(join(root, 'boot')).find((name) => name.startsWith('vmlinuz'))!),
@@ -66,6 +73,7 @@ export const guestCommand = (engine: string, kubeconfig: string): string[] => [
     '-device',
     'nvme,drive=disk,serial=1',
   ],
+  ...['-fw_cfg', `name=opt/init,file=${join(import.meta.dirname, 'guest-init.sh')}`],
   ...['-nic', 'user,model=virtio-net-pci,ipv6=off'],
   ...['-fw_cfg', `name=opt/gunwale,file=${clientFile}`, '-fw_cfg', `name=opt/kubeconfig,file=${kubeconfig}`],
 ];
