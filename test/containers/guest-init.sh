@@ -10,20 +10,24 @@ mount --mkdir -t devpts devpts /dev/pts
 mount --mkdir -t tmpfs tmpfs /dev/shm
 ln -s /proc/self/fd /dev/fd
 mount --make-rshared /
-modprobe -a virtio_pci virtio_net overlay
+modprobe -a virtio_pci virtio_net virtio_blk overlay
 ip link set lo up
 ip link set eth0 up
 ip address add 10.0.2.15/24 dev eth0
 ip route add default via 10.0.2.2
 echo 'nameserver 10.0.2.3' >/etc/resolv.conf
-cp /sys/firmware/qemu_fw_cfg/by_name/opt/gunwale/raw /usr/local/bin/gunwale.cjs
+# fw_cfg takes minutes for a file of this size. The disk pads it with zeros.
+tr -d '\0' </dev/vda >/usr/local/bin/gunwale.cjs
 cp /sys/firmware/qemu_fw_cfg/by_name/opt/kubeconfig/raw /root/kubeconfig
 
 # Docker's nodes get a server on loopback, and so use the relay. Podman's dial the server themselves.
 if [ "$ENGINE" = docker ]; then
   socat TCP-LISTEN:6443,bind=127.0.0.1,fork,reuseaddr TCP:10.0.2.2:6443 &
   dockerd >/var/log/dockerd.log 2>&1 &
-  until docker ps >/dev/null 2>&1; do sleep 1; done
+  until docker ps >/dev/null 2>&1; do
+    kill -0 $! || { tail /var/log/dockerd.log; exit 1; }
+    sleep 1
+  done
 fi
 "$ENGINE" load --input /node-image.tar
 echo "Settings: $(cat /proc/sys/kernel/panic /proc/sys/vm/overcommit_memory | xargs)"

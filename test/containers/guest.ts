@@ -75,5 +75,10 @@ export const guestCommand = (engine: string, kubeconfig: string): string[] => [
   ],
   ...['-fw_cfg', `name=opt/init,file=${join(import.meta.dirname, 'guest-init.sh')}`],
   ...['-nic', 'user,model=virtio-net-pci,ipv6=off'],
-  ...['-fw_cfg', `name=opt/gunwale,file=${clientFile}`, '-fw_cfg', `name=opt/kubeconfig,file=${kubeconfig}`],
+  ...[
+    '-drive',
+    `file=${clientFile},format=raw,if=virtio,readonly=on`,
+    '-fw_cfg',
+    `name=opt/kubeconfig,file=${kubeconfig}`,
+  ],
 ];

@@ -152,7 +152,8 @@ describe('clones', () => {
 
 test.each([
   [{ simulatedNodes: -1 }, 'invalid argument "-1" for --simulated-nodes: must be a whole number from 0 to 1000.'],
-  [{ nodes: 1 }, 'Unknown option "nodes"'],
+  [{ workers: 1 }, 'Unknown option "workers"'],
+  [{ nodes: 1 }, 'Nodes need a container engine'],
   [{ port: Number.NaN }, 'The option port must be a string, a finite number'],
   [['--port=1'], 'must be an object'],
 ])('%j is refused with its cause', async (options, cause) => {
