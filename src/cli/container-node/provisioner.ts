@@ -12,6 +12,7 @@ import {
   VOLUME_FOLDER,
 } from '../../machinery/meta/container-nodes.ts';
 import { type Client, ignoreStatus } from '../client.ts';
+import { withoutFraction } from '../output.ts';
 
 const VOLUMES = '/api/v1/persistentvolumes';
 const PROVISIONED_BY = 'pv.kubernetes.io/provisioned-by';
@@ -115,7 +116,7 @@ export class Provisioner {
   async #warn(claim: KubeObject, message: string): Promise<void> {
     const { uid, name, namespace } = claim.metadata;
     if (this.#warned.get(uid!) === message) return;
-    const now = new Date().toISOString().replace(/\.\d+Z$/, 'Z');
+    const now = withoutFraction(new Date().toISOString());
     await this.#client().json('POST', `/api/v1/namespaces/${namespace}/events`, {
       metadata: { generateName: `${name!.slice(0, 200)}-` },
       involvedObject: referenceTo(claim),

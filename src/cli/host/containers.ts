@@ -61,9 +61,8 @@ function failureOf(engine: Engine, lines: readonly string[], code: unknown): Usa
     return new UsageError(
       `${engine.name} refuses a privileged container, which a node needs: ${cause}. Use an engine that runs as root and allows --privileged, or use --simulated-nodes.`,
     );
-  if (own === undefined)
-    return new UsageError(`its container has ended: ${cause}. See "Troubleshooting" in docs/containers.md.`);
-  return new UsageError(`${cause}. See "Troubleshooting" in docs/containers.md.`);
+  const reason = own === undefined ? `its container has ended: ${cause}` : cause;
+  return new UsageError(`${reason}. See "Troubleshooting" in docs/containers.md.`);
 }
 
 export class Containers implements NodeRuntime {
