@@ -2,13 +2,14 @@
  * Keeps the CNI configuration in line with the node's pod ranges. A Node's ranges never change once set, so it is
  * watched only until it has them, and again when the kubelet registers. Without a kubelet, the requests end.
  */
+
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Client } from '../client.ts';
 import { say } from '../output.ts';
+import { watchEvents } from '../watch.ts';
 import { backoffMs } from './backoff.ts';
 import { CNI_CONFIG_FILE, removeCniConfig, writeCniConfig } from './cni-config.ts';
 
@@ -18,25 +19,11 @@ const WAIT_MS = 360_000;
 /** Yields the Node's ranges at each change, and nothing while there is no Node. */
 export type RangeWatch = (signal: AbortSignal) => AsyncIterable<string[]>;
 
-interface NodeEvent {
-  type: string;
-  object: { message?: string; spec?: { podCIDRs?: string[] } };
-}
-
 export async function* watchRanges(client: Client, node: string, signal: AbortSignal): AsyncIterable<string[]> {
   const query = { watch: 'true', fieldSelector: `metadata.name=${node}`, timeoutSeconds: `${WAIT_MS / 1000}` };
   const path = `/api/v1/nodes?${new URLSearchParams(query)}`;
-  const { body } = await client.withTimeout(WAIT_MS + 30_000).transfer('GET', path, { signal });
-  try {
-    for await (const line of createInterface({ input: body })) {
-      if (line.trim() === '') continue;
-      const { type, object } = JSON.parse(line) as NodeEvent;
-      if (type === 'ERROR') throw new Error(object.message);
-      if (type === 'ADDED' || type === 'MODIFIED') yield object.spec?.podCIDRs ?? [];
-    }
-  } finally {
-    body.destroy();
-  }
+  const events = watchEvents<{ spec?: { podCIDRs?: string[] } }>(client.withTimeout(WAIT_MS + 30_000), path, signal);
+  for await (const { type, object } of events) if (type !== 'DELETED') yield object.spec?.podCIDRs ?? [];
 }
 
 export class PodNetwork {

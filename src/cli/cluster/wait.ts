@@ -1,5 +1,5 @@
 /** Follows one Cluster with a watch until its controller is done. */
-import { createInterface } from 'node:readline';
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
@@ -9,6 +9,7 @@ import { UsageError } from '../../local/usage.ts';
 import { withTimeoutFlag } from '../busy.ts';
 import { BlockedError, type Client, hasStatus, RequestError } from '../client.ts';
 import { say } from '../output.ts';
+import { watchEvents } from '../watch.ts';
 
 export interface WaitFlags {
   wait: boolean;
@@ -127,17 +128,12 @@ async function* statesOf(system: Client, { metadata }: ClusterObject, signal: Ab
   const list = await system.json<{ metadata: { resourceVersion: string }; items: ClusterObject[] }>('GET', path);
   yield list.items[0];
   const watch = `${path}&watch=true&resourceVersion=${list.metadata.resourceVersion}`;
-  const { body } = await system.transfer('GET', watch, { signal });
   try {
-    for await (const line of createInterface({ input: body })) {
-      const { type, object } = JSON.parse(line) as { type: string; object: ClusterObject };
-      if (type === 'ERROR') return;
+    for await (const { type, object } of watchEvents<ClusterObject>(system, watch, signal))
       yield type === 'DELETED' ? undefined : object;
-    }
-  } catch {
-    // The connection broke or idled out. The caller lists again, which reports a lasting cause.
-  } finally {
-    body.destroy();
+  } catch (error) {
+    // Otherwise the connection broke or idled out. The caller lists again, which reports a lasting cause.
+    if (error instanceof RequestError) throw error;
   }
 }
 

@@ -1,17 +1,13 @@
 /** A cache of a collection, kept current by a watch. */
-import { createInterface } from 'node:readline';
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { backoffMs } from '../agent/backoff.ts';
 import type { Client } from '../client.ts';
 import { say } from '../output.ts';
+import { WatchError, watchEvents } from '../watch.ts';
 
 const WATCH_SECONDS = 1_800;
-
-interface WatchEvent {
-  type: string;
-  object: KubeObject;
-}
 
 export class Follower {
   /** By uid. Undefined until the first list has arrived. */
@@ -33,25 +29,21 @@ export class Follower {
         await this.#watch(client(), `${watch}&resourceVersion=${list.metadata.resourceVersion}`, onChange);
         failures = 0;
       } catch (error) {
-        if (failures++ === 0) say(`${path} cannot be watched: ${(error as Error).message}`);
+        if (!(error instanceof WatchError) && failures++ === 0)
+          say(`${path} cannot be watched: ${(error as Error).message}`);
       }
       await sleep(backoffMs(failures));
     }
   }
 
   async #watch(client: Client, path: string, onChange: () => void): Promise<void> {
-    const { body } = await client.withTimeout((WATCH_SECONDS + 30) * 1000).transfer('GET', path);
-    try {
-      for await (const line of createInterface({ input: body })) {
-        if (line.trim() === '') continue;
-        const { type, object } = JSON.parse(line) as WatchEvent;
-        if (type === 'ERROR') return;
-        if (type === 'DELETED') this.#objects!.delete(object.metadata.uid!);
-        else this.#objects!.set(object.metadata.uid!, object);
-        onChange();
-      }
-    } finally {
-      body.destroy();
+    for await (const { type, object } of watchEvents<KubeObject>(
+      client.withTimeout((WATCH_SECONDS + 30) * 1000),
+      path,
+    )) {
+      if (type === 'DELETED') this.#objects!.delete(object.metadata.uid!);
+      else this.#objects!.set(object.metadata.uid!, object);
+      onChange();
     }
   }
 }

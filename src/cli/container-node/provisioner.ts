@@ -1,4 +1,5 @@
 /** Gives claims of the default StorageClass a folder on this node, and removes it with the claim. */
+
 import { chmodSync, mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,13 +12,11 @@ import {
   nodeOfVolume,
   VOLUME_FOLDER,
 } from '../../machinery/meta/container-nodes.ts';
+import { PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER } from '../../machinery/meta/volumes.ts';
 import { type Client, ignoreStatus } from '../client.ts';
 import { withoutFraction } from '../output.ts';
 
 const VOLUMES = '/api/v1/persistentvolumes';
-const PROVISIONED_BY = 'pv.kubernetes.io/provisioned-by';
-const CLAIM_PROVISIONER = 'volume.kubernetes.io/storage-provisioner';
-const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
 
 const volumeNameOf = (claim: KubeObject): string => `pvc-${claim.metadata.uid}`;
 
@@ -62,7 +61,7 @@ export class Provisioner {
   #awaitsThisNode(claim: KubeObject): boolean {
     const { annotations = {}, deletionTimestamp } = claim.metadata;
     return (
-      annotations[CLAIM_PROVISIONER] === LOCAL_PROVISIONER &&
+      annotations[STORAGE_PROVISIONER] === LOCAL_PROVISIONER &&
       (annotations[SELECTED_NODE] ?? containerNodeName(1)) === this.#node &&
       !at(claim, 'spec', 'volumeName') &&
       deletionTimestamp === undefined

@@ -6,7 +6,6 @@ import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { nodeNameOf, phaseOf } from '../../apiserver/resources/controlled.ts';
 import { keyOf } from '../../apiserver/resources/keys.ts';
 import {
-  PROVISIONED_BY,
   SIMULATED_DRIVER,
   SIMULATED_PROVISIONER,
   volumeNameOf,
@@ -17,6 +16,7 @@ import type { Release } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { add, max, type ResourceList } from '../../machinery/api/resource-lists.ts';
 import { NODE_RESOURCES, SIMULATED_LABEL, simulatedName, simulatedZone } from '../../machinery/meta/simulation.ts';
+import { PROVISIONED_BY } from '../../machinery/meta/volumes.ts';
 import { encodeEntry } from '../../management/snapshots/entries.ts';
 import { addRequests, isPlaced, NODES, PODS } from './nodes.ts';
 import type { Notes } from './notes.ts';

@@ -1,9 +1,8 @@
 /** The values of a Cluster's condition `NodesReady`. */
-import type { ClusterCondition } from '../../apiserver/tenants/cluster-resource.ts';
+
 import { NODES_READY } from '../../apiserver/tenants/conditions.ts';
 import type { NodeState } from '../../apiserver/tenants/node-hosts.ts';
-
-export type NodesCondition = Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>;
+import type { Condition } from '../lifecycle/status.ts';
 
 export const OFFLINE_NODES =
   "an offline cluster gets no real nodes, because a copy's pods would act with its source's credentials: use simulated nodes, or --offline=false";
@@ -11,4 +10,4 @@ export const OFFLINE_NODES =
 export const nodesCondition = (
   reason: NodeState | 'NoHost' | 'NoNodes' | 'Offline' | 'Suspended',
   message = '',
-): NodesCondition => ({ type: NODES_READY, status: reason === 'Ready' ? 'True' : 'False', reason, message });
+): Condition => ({ type: NODES_READY, status: reason === 'Ready' ? 'True' : 'False', reason, message });

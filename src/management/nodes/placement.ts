@@ -2,10 +2,12 @@
  * Decides which nodes a host runs. All nodes of a cluster share one host, because their pods must reach each other. A
  * cluster stays with that host until it has no nodes, because its volumes are there.
  */
+
 import { type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
 import { type HostGrant, type HostSync, LOCAL_HOST, type NodeReport } from '../../apiserver/tenants/node-hosts.ts';
 import { annotatedOwner } from '../lifecycle/objects.ts';
-import { type NodesCondition, nodesCondition, OFFLINE_NODES } from './conditions.ts';
+import type { Condition } from '../lifecycle/status.ts';
+import { nodesCondition, OFFLINE_NODES } from './conditions.ts';
 
 /** `preferred`: the hosts to which it leaves the clusters that they serve. */
 export type Host = HostGrant & { preferred: readonly HostGrant[] };
@@ -14,7 +16,7 @@ export interface Placement {
   cluster: ClusterObject;
   /** How many nodes to run. Undefined if the host does not get the cluster. */
   nodes: number | undefined;
-  condition: NodesCondition | undefined;
+  condition: Condition | undefined;
 }
 
 export function serves({ name: host, owners, clusters }: HostGrant, cluster: ClusterObject): boolean {
@@ -43,14 +45,14 @@ const isApplied = (cluster: ClusterObject): boolean =>
   cluster.status?.nodes === cluster.spec.nodes;
 
 /** Why a host must run none of the nodes of a cluster that it has claimed. */
-function obstacleOf(grant: HostGrant, cluster: ClusterObject): NodesCondition | undefined {
+function obstacleOf(grant: HostGrant, cluster: ClusterObject): Condition | undefined {
   if (cluster.spec.suspended) return nodesCondition('Suspended');
   if (isOffline(cluster)) return nodesCondition('Offline', OFFLINE_NODES);
   if (serves(grant, cluster)) return undefined;
   return nodesCondition('NoHost', `host ${grant.name} has the cluster's volumes, but no longer serves it`);
 }
 
-function reported(host: string, cluster: ClusterObject, nodes: number, report: NodeReport | undefined): NodesCondition {
+function reported(host: string, cluster: ClusterObject, nodes: number, report: NodeReport | undefined): Condition {
   if (nodes < cluster.spec.nodes!)
     return nodesCondition('NoHost', `host ${host} has the cluster's volumes, and room for ${nodes} of its nodes`);
   return report?.nodes === nodes && report.version === cluster.status?.version

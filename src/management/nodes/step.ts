@@ -1,12 +1,14 @@
 /** The Cluster controller's part in `spec.nodes`. Hosts start the nodes, and report on them. */
+
 import { Tunnels } from '../../apiserver/nodes/tunnel.ts';
 import { conditionOf, NODES_READY } from '../../apiserver/tenants/conditions.ts';
 import { containerNodeName, isContainerNode } from '../../machinery/meta/container-nodes.ts';
 import { wakeLocalHost } from '../../protocol/node-host.ts';
 import { revokeCredentials } from '../credentials/store.ts';
+import type { Condition } from '../lifecycle/status.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { callTenant, readObject } from '../tenant-api.ts';
-import { type NodesCondition, nodesCondition } from './conditions.ts';
+import { nodesCondition } from './conditions.ts';
 
 const NO_HOST = 'no node host that serves this cluster has room for its nodes: see "gunwale node host"';
 
@@ -21,7 +23,7 @@ async function removeNode({ deployment, tenant }: ManagedCluster, name: string):
 }
 
 /** Nothing once a host has the cluster, or has said why it cannot take it. */
-function conditionsOf({ cluster }: ManagedCluster): NodesCondition[] {
+function conditionsOf({ cluster }: ManagedCluster): Condition[] {
   const { metadata, spec, status } = cluster;
   if (!spec.nodes) return [nodesCondition('NoNodes')];
   if (spec.suspended) return [nodesCondition('Suspended')];

@@ -2,8 +2,9 @@
  * Moves a copy from its source's nodes to container nodes of its own. Its pods are scheduled again, and its provisioned
  * volumes start empty, so that it cannot delete a disk of the source. Static volumes keep their sources.
  */
+
 import { nameOf } from '../../apiserver/resources/change.ts';
-import { isSimulatedVolume, PROVISIONED_BY } from '../../apiserver/resources/workload-triggers/volumes.ts';
+import { isSimulatedVolume } from '../../apiserver/resources/workload-triggers/volumes.ts';
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import {
@@ -16,6 +17,7 @@ import {
   nodeOfVolume,
 } from '../../machinery/meta/container-nodes.ts';
 import { SIMULATED_LABEL } from '../../machinery/meta/simulation.ts';
+import { PROVISIONED_BY } from '../../machinery/meta/volumes.ts';
 import type { Entry } from './entries.ts';
 import {
   applyRules,

@@ -7,15 +7,11 @@ import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts'
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { isDeleting, isTerminal, nodeNameOf, targetOf } from '../../apiserver/resources/controlled.ts';
 import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
-import {
-  PROVISIONED_BY,
-  SELECTED_NODE,
-  SIMULATED_DRIVER,
-  SIMULATED_PROVISIONER,
-} from '../../apiserver/resources/workload-triggers/volumes.ts';
+import { SIMULATED_DRIVER, SIMULATED_PROVISIONER } from '../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
 import { generatedIndex, isSimulated, SIMULATED_LABEL, simulatedIndex } from '../../machinery/meta/simulation.ts';
+import { PROVISIONED_BY, SELECTED_NODE } from '../../machinery/meta/volumes.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 
 /** Whether this names a node that the copy does not have. */

@@ -3,6 +3,7 @@
 import { at, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, simulatedIndex } from '../../../machinery/meta/simulation.ts';
+import { STORAGE_PROVISIONER } from '../../../machinery/meta/volumes.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
@@ -10,7 +11,7 @@ import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../c
 import { ephemeralVolumesOf, isDeleting, isReady, isTerminal, nodeNameOf, phaseOf, taintsOf } from '../controlled.ts';
 import { containerStatusesOf } from '../pod-warnings.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
-import { annotation, isSimulatedVolume, SIMULATED_PROVISIONER, STORAGE_PROVISIONER, volumeNameOf } from './volumes.ts';
+import { annotation, isSimulatedVolume, SIMULATED_PROVISIONER, volumeNameOf } from './volumes.ts';
 
 export const ATTACHER_ACCOUNT = 'attachdetach-controller';
 /** Of a volume's name in a node's status. */

@@ -1,6 +1,8 @@
 /** Wakes the scheduler for a pod to place, and for whatever can make an unschedulable pod fit. */
+
 import { at, condition, objects, size, textOr } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
+import { SELECTED_NODE } from '../../../machinery/meta/volumes.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
@@ -8,7 +10,7 @@ import { became, edited, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf, phaseOf } from '../controlled.ts';
 import { reportsResize } from '../resize-reports.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
-import { claimKeyOf, SELECTED_NODE } from './volumes.ts';
+import { claimKeyOf } from './volumes.ts';
 
 export const SCHEDULER_NAME = 'default-scheduler';
 const REPROVISION_MS = 10_000;

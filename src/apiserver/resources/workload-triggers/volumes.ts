@@ -1,8 +1,10 @@
 /** Wakes the volume binder, the expander and the provisioner of simulated volumes. */
+
 import { at, quantity, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
 import { isSimulated } from '../../../machinery/meta/simulation.ts';
+import { PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER } from '../../../machinery/meta/volumes.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
@@ -13,9 +15,6 @@ import type { Triggers, WorkloadChange } from './types.ts';
 export const BINDER_ACCOUNT = 'persistent-volume-binder';
 export const SIMULATED_PROVISIONER = 'gunwale.dev/simulated';
 export const SIMULATED_DRIVER = 'simulated.gunwale.dev';
-export const SELECTED_NODE = 'volume.kubernetes.io/selected-node';
-export const STORAGE_PROVISIONER = 'volume.kubernetes.io/storage-provisioner';
-export const PROVISIONED_BY = 'pv.kubernetes.io/provisioned-by';
 
 export const annotation = ({ metadata }: KubeObject, key: string): string | undefined => metadata.annotations?.[key];
 

@@ -3,11 +3,12 @@
 import { storageClassOf } from '../../../apiserver/admission/default-classes.ts';
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting, owningPod, phaseOf } from '../../../apiserver/resources/controlled.ts';
-import { claimKeyOf, SELECTED_NODE, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { claimKeyOf, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, objects, quantity, text, texts } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
+import { SELECTED_NODE } from '../../../machinery/meta/volumes.ts';
 import { spend } from '../../../util/work-meter.ts';
 import { filterSliced, findSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { matchesNodeSelector } from '../placement.ts';

@@ -2,15 +2,10 @@
 
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { claimUidOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
-import {
-  annotation,
-  claimKeyOf,
-  PROVISIONED_BY,
-  STORAGE_PROVISIONER,
-  volumeNameOf,
-} from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { annotation, claimKeyOf, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { PROVISIONED_BY, STORAGE_PROVISIONER } from '../../../machinery/meta/volumes.ts';
 
 const BIND_COMPLETED = 'pv.kubernetes.io/bind-completed';
 export const BOUND_BY_CONTROLLER = 'pv.kubernetes.io/bound-by-controller';

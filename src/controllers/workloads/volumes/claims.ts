@@ -1,4 +1,5 @@
 /** Binds a claim, or says why it waits. It is looked at again only after a write to it, a volume or a class. */
+
 import { defaultStorageClassOf, storageClassOf } from '../../../apiserver/admission/default-classes.ts';
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { claimUidOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
@@ -6,11 +7,11 @@ import {
   annotation,
   binderWork,
   claimKeyOf,
-  SELECTED_NODE,
   volumeNameOf,
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { SELECTED_NODE } from '../../../machinery/meta/volumes.ts';
 import { usersOf } from '../../claim-users.ts';
 import { conflictError } from '../../runtime/api-error.ts';
 import type { ControllerClient } from '../../runtime/client.ts';

@@ -12,16 +12,14 @@ import {
   annotation,
   awaitsProvisioner,
   isSpentSimulatedVolume,
-  PROVISIONED_BY,
   provisionWork,
-  SELECTED_NODE,
   SIMULATED_DRIVER,
   SIMULATED_PROVISIONER,
-  STORAGE_PROVISIONER,
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, SIMULATED_LABEL } from '../../../machinery/meta/simulation.ts';
+import { PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER } from '../../../machinery/meta/volumes.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { type EventText, inform } from '../../runtime/events.ts';

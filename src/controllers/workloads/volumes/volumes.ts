@@ -2,13 +2,9 @@
 
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { claimUidOf, isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';
-import {
-  annotation,
-  binderWork,
-  PROVISIONED_BY,
-  volumeNameOf,
-} from '../../../apiserver/resources/workload-triggers/volumes.ts';
+import { annotation, binderWork, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { PROVISIONED_BY } from '../../../machinery/meta/volumes.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, warn } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
