@@ -3,6 +3,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
+import { nodeImageName } from '../../src/cli/host/node-image.ts';
 import { sees, visit } from '../console/browser.ts';
 import { Job } from '../e2e/cli/simulated-runner.ts';
 import { ACTION } from '../e2e/cli/workflows.ts';
@@ -81,6 +82,22 @@ test('a server without the flag hosts a cluster through suspension, cloning, sca
   expect(await inCluster('team', 'kubectl get nodes -o name')).toBe('node/gunwale-1\n');
   await place.run('gunwale cluster update team --ttl 1s --no-wait');
   await expect.poll(leftovers).toEqual([]);
+});
+
+test('a change of version restarts the node with the image of that release, and keeps its data', async () => {
+  const next = nodeImageName('1.37');
+  await podman('tag', imageWith('1.34'), next);
+  onTestFinished(async () => void (await podman('untag', next, next)));
+  const place = new Workplace();
+  writeFileSync(join(place.folder, 'keeper.yaml'), KEEPER);
+  await place.serve('gunwale start --port=0 --nodes 1');
+  await place.run(`gunwale image load ${BUSYBOX_ARCHIVE}; kubectl apply -f keeper.yaml
+    kubectl wait --for=condition=Ready --timeout=3m pod/keeper; kubectl exec keeper -- touch /data/kept`);
+
+  await place.run('gunwale cluster update default --kubernetes-version 1.37');
+  await expect.poll(() => podman('ps', '--format={{.Image}}')).toContain(next);
+  await expect.poll(() => place.run('kubectl exec keeper -- ls /data').catch(String)).toBe('kept\n');
+  expect(await containers()).toEqual(['gunwale-default-1']);
 });
 
 test('`image load` names what is wrong with its input', async () => {
