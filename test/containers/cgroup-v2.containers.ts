@@ -55,14 +55,15 @@ test.for(['docker', 'podman'])(
     await place.run(
       'gunwale cluster create team --nodes 1 --kubeconfig ann --timeout 20m; gunwale cluster kubeconfig team >team',
     );
-    const output = await place.run(`export KUBECONFIG=team
-    gunwale image load ${BUSYBOX_ARCHIVE} --cluster team
+    // Under emulation, starting a program can stall the agent for longer than its tunnel waits.
+    const load = () => place.run(`gunwale image load ${BUSYBOX_ARCHIVE} --cluster team`).then(() => 'loaded', String);
+    await expect.poll(load, { interval: 10_000, timeout: 180_000 }).toBe('loaded');
+    await place.run(`export KUBECONFIG=team
     for object in ${shellWord(CLAIM)} ${shellWord(POD)}; do echo "$object" | kubectl create -f -; done
     kubectl expose pod web --port 80
-    kubectl wait --for=condition=Ready --timeout=10m pod/web
-    kubectl exec web -- cat /sys/fs/cgroup/memory.max`);
-    expect(output).toMatch(new RegExp(`^${64 << 20}$`, 'm'));
+    kubectl wait --for=condition=Ready --timeout=10m pod/web`);
     const inTeam = (command: string) => place.run(`kubectl --kubeconfig team ${command}`).catch(String);
+    await expect.poll(() => inTeam('exec web -- cat /sys/fs/cgroup/memory.max')).toBe(`${64 << 20}\n`);
     await expect.poll(() => inTeam('logs web')).toBe('started\n');
     await expect.poll(() => inTeam('exec web -- wget -qO- http://web/page')).toBe('stored\n');
 

@@ -29,7 +29,6 @@ if [ "$ENGINE" = docker ]; then
     sleep 1
   done
 fi
-"$ENGINE" load --input /node-image.tar
 echo "Settings: $(cat /proc/sys/kernel/panic /proc/sys/vm/overcommit_memory | xargs)"
 node /usr/local/bin/gunwale.cjs node host --kubeconfig /root/kubeconfig --max-nodes 1 --memory 2Gi \
   --node-engine "$ENGINE" --node-image "$NODE_IMAGE" &

@@ -2,7 +2,7 @@
 import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientFile } from '../../src/local/project.ts';
-import { cached, cachePath } from '../node/programs.ts';
+import { cached, cachePath, sources } from '../node/programs.ts';
 import { run } from '../node/run.ts';
 import { bootstrapDebian, imageWith } from './node-image.ts';
 import { podman } from './podman.ts';
@@ -28,7 +28,7 @@ cp /sys/firmware/qemu_fw_cfg/by_name/opt/init/raw /root/init.sh
 exec bash /root/init.sh
 `;
 const IMAGE = imageWith('1.34');
-const FOLDER = cachePath('guest', IMAGE, ...PACKAGES, STUB);
+const FOLDER = cachePath('guest', IMAGE, ...PACKAGES, STUB, ...sources('../containers/guest-images.sh'));
 
 /** Needs the network, and the node image. */
 export function buildGuest(): Promise<void> {
@@ -41,6 +41,8 @@ export function buildGuest(): Promise<void> {
     ]);
     writeFileSync(join(root, 'init'), STUB, { mode: 0o755 });
     await podman('save', `--output=${join(root, 'node-image.tar')}`, IMAGE);
+    const script = join(import.meta.dirname, 'guest-images.sh');
+    await run(['unshare', '--mount', '--net', '--pid', '--fork', 'bash', script, root]);
     renameSync(
       join(root, 'boot', readdirSync(join(root, 'boot')).find((name) => name.startsWith('vmlinuz'))!),
       join(folder, 'kernel'),
