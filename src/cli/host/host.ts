@@ -14,7 +14,7 @@ import { systemClient } from '../management.ts';
 import { say } from '../output.ts';
 import { Containers } from './containers.ts';
 import type { HostFlags } from './flags.ts';
-import { HostIdentity } from './identity.ts';
+import { HostIdentity, requireSameAddress } from './identity.ts';
 import { NodeImages } from './node-image.ts';
 import { NodeHost } from './reconciler.ts';
 
@@ -53,6 +53,7 @@ export async function runHost(flags: HostFlags): Promise<void> {
   const lock = await lockFolder(folder);
   const stop = new AbortController();
   try {
+    requireSameAddress(folder, system.target.server);
     const identity = new HostIdentity(folder, say);
     const { id } = identity;
     const runtime = new Containers({

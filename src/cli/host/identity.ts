@@ -69,3 +69,17 @@ export class HostIdentity {
     writePrivately(join(this.#stored.folder, HOST_FILE), `${JSON.stringify(this.#stored, null, 2)}\n`, { flush: true });
   }
 }
+
+/**
+ * A copy of a deployment has the original's uid, but not its later clusters, whose volumes the host would remove. Only
+ * the address tells them apart. Throws UsageError if the folder has served another one.
+ */
+export function requireSameAddress(folder: string, server: string): void {
+  const [path, { origin }] = [join(folder, 'address'), new URL(server)];
+  if (!existsSync(path)) writePrivately(path, `${origin}\n`, { flush: true });
+  const known = readGiven('state file', path).trim();
+  if (known !== origin)
+    throw new UsageError(
+      `This host has the volumes of the deployment at ${known}. If ${origin} is a copy of it, pass another --state-dir. If the deployment has moved, remove ${path}.`,
+    );
+}

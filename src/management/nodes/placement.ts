@@ -36,6 +36,12 @@ export const isClaimedBy = ({ name }: HostGrant, id: string, { status }: Cluster
 const isLeftTo = (other: HostGrant, cluster: ClusterObject): boolean =>
   serves(cluster.metadata.name === 'default' ? { ...other, owners: [] } : other, cluster);
 
+const awaiting = ({ name }: HostGrant): Condition =>
+  nodesCondition(
+    'NoHost',
+    `host ${name} serves this cluster, but is not running or has no room. To run the nodes on the server's machine instead, run "gunwale cluster revoke system --user gunwale:node-host:${name}" and restart the server`,
+  );
+
 const isOffline = ({ status }: ClusterObject): boolean => status?.settings?.offline === true;
 
 /** The controller has applied the spec, and will remove these nodes when the spec no longer has them. */
@@ -90,8 +96,9 @@ export function placeNodes(grant: Host, sync: HostSync, clusters: readonly Clust
   for (const cluster of sync.isStopping ? [] : byAge) {
     const { spec, status } = cluster;
     if (status?.nodeHost !== undefined || spec.suspended || !isApplied(cluster) || !serves(grant, cluster)) continue;
-    if (grant.preferred.some((other) => isLeftTo(other, cluster))) continue;
+    const other = grant.preferred.find((one) => isLeftTo(one, cluster));
     if (isOffline(cluster)) placements.push({ cluster, nodes: undefined, condition: obstacleOf(grant, cluster) });
+    else if (other !== undefined) placements.push({ cluster, nodes: undefined, condition: awaiting(other) });
     else if (spec.nodes! <= free) {
       const nodes = take(spec.nodes!);
       placements.push({ cluster, nodes, condition: reported(grant.name, cluster, nodes, undefined) });

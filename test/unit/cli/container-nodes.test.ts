@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -13,7 +13,7 @@ import { Provisioner } from '../../../src/cli/container-node/provisioner.ts';
 import { openRelay, serveRelay } from '../../../src/cli/container-node/relay.ts';
 import { Containers } from '../../../src/cli/host/containers.ts';
 import { findEngine } from '../../../src/cli/host/engine.ts';
-import { HostIdentity } from '../../../src/cli/host/identity.ts';
+import { HostIdentity, requireSameAddress } from '../../../src/cli/host/identity.ts';
 import { NodeImages } from '../../../src/cli/host/node-image.ts';
 import { parseOptions } from '../../../src/local/options.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
@@ -96,6 +96,16 @@ test('a renamed data folder keeps its volumes, and a copy gets its own with a wa
     expect.stringContaining('copy is a copy of'),
     expect.stringContaining('volumes stay in docker'),
   ]);
+});
+
+test('a host refuses its deployment at another address, until it is told that it has moved', () => {
+  const folder = temporaryFolder();
+  requireSameAddress(folder, 'https://one.example/clusters/system');
+  requireSameAddress(folder, 'https://one.example:443/');
+  const other = () => requireSameAddress(folder, 'https://one.example:7443/clusters/system');
+  expect(other).toThrow(`If the deployment has moved, remove ${join(folder, 'address')}.`);
+  rmSync(join(folder, 'address'));
+  expect(other).not.toThrow();
 });
 
 test.for(['--simulated-nodes=1', '--offline'])('--nodes with %s is refused before anything starts', (flag) => {

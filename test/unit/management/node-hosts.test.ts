@@ -274,6 +274,7 @@ test('a local server leaves a cluster to the host that was given it', async () =
   await site.update('default', { nodes: 1 });
   await host('one', { owners: ['*'] });
   expect(await (await host('', {}, 9, 'id', site.deployment.operatorToken)).sync()).toEqual({ default: 1 });
+  expect((await site.condition('staging', 'NodesReady'))?.message).toContain('--user gunwale:node-host:one');
 });
 
 test('removing the last node warns, keeps the controllers, and is refused under deletion protection', async () => {
