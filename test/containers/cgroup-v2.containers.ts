@@ -68,7 +68,7 @@ test.for(['docker', 'podman'])(
     await expect.poll(() => inTeam('exec web -- wget -qO- http://web/page')).toBe('stored\n');
 
     const state = async () => (await screen()).match(/^State: [^\r\n]*/gm)?.at(-1);
-    const settings = /^Settings: ([^\r\n]*)/m.exec(await screen())![1];
+    const settings = /Settings: ([^\r\n]*)/.exec(await screen())![1];
     await expect.poll(state).toBe(`State: 1 containers, 1 volumes, settings ${settings}`);
     await place.run('gunwale cluster delete team');
     await expect.poll(state).toBe(`State: 0 containers, 0 volumes, settings ${settings}`);
