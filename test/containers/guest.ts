@@ -54,19 +54,8 @@ export function buildGuest(): Promise<void> {
 
 /** The guest reaches this machine's loopback at 10.0.2.2, and leaves its disk unchanged. */
 export const guestCommand = (engine: string, kubeconfig: string): string[] => [
-  ...[
-    'qemu-system-x86_64',
-    '-accel',
-    'tcg,thread=multi',
-    '-cpu',
-    'max',
-    '-smp',
-    '2',
-    '-m',
-    '4G',
-    '-nographic',
-    '-no-reboot',
-  ],
+  // With two emulated processors, the kernel can panic while it patches its own code.
+  ...['qemu-system-x86_64', '-accel', 'tcg', '-cpu', 'max', '-smp', '1', '-m', '4G', '-nographic', '-no-reboot'],
   ...['-kernel', join(FOLDER, 'kernel')],
   ...['-append', `console=ttyS0 quiet root=/dev/nvme0n1 rootwait rw init=/init ENGINE=${engine} NODE_IMAGE=${IMAGE}`],
   ...[
