@@ -14,6 +14,8 @@ const MIN_STORED_ENTRIES = 256;
 const MAX_STORED_NAME = 16 << 10;
 /** A copy is replaced once catching up with it would read this share of the records. That takes as long as a save. */
 const OUTDATED_SHARE = 1 / 32;
+/** No view's id begins with it. */
+const STATE = 'state ';
 const STEPS_PER_STORED_ENTRY = 500;
 
 export interface CachedView<T> extends Snapshot<T> {
@@ -22,21 +24,31 @@ export interface CachedView<T> extends Snapshot<T> {
   unsaved: number;
 }
 
+/** What an item has derived from views. `bytes` estimates its heap, apart from the summaries that it points to. */
+export interface DerivedState {
+  readonly bytes: number;
+}
+
+interface CachedState {
+  version: string;
+  state: DerivedState;
+}
+
 export class ViewCache {
-  readonly #views: BudgetedCache<string, CachedView<unknown>>;
+  readonly #views: BudgetedCache<string, CachedView<unknown> | CachedState>;
   readonly #store: ViewStore | undefined;
   readonly #scope: string;
 
   /** Stored views are valid within one `scope`. */
   constructor(budget?: MemoryBudget, store?: ViewStore, scope = '') {
-    const sizeOf = (view: CachedView<unknown>, id: string): number =>
-      id.length + view.version.length + view.summaries.bytes;
+    const sizeOf = (one: CachedView<unknown> | CachedState, id: string): number =>
+      id.length + one.version.length + Math.ceil('state' in one ? one.state.bytes : one.summaries.bytes);
     this.#views = new BudgetedCache(MAX_BYTES, sizeOf, budget);
     [this.#store, this.#scope] = [store, scope];
   }
 
   async get(id: string, version: string, meter: StepMeter): Promise<CachedView<unknown> | undefined> {
-    const cached = this.#views.get(id);
+    const cached = this.#viewOf(id);
     if (cached?.version === version) return cached;
     const stored = await this.#store?.load(id, this.#scope + version, (entries) =>
       meter.spend(entries * STEPS_PER_STORED_ENTRY),
@@ -44,21 +56,36 @@ export class ViewCache {
     return stored && { ...stored, version, unsaved: 0 };
   }
 
+  /** Removes a state from the cache, so that only its taker can see it half updated. */
+  takeState(id: string, version: string): DerivedState | undefined {
+    const cached = this.#views.get(STATE + id) as CachedState | undefined;
+    this.#views.delete(STATE + id);
+    return cached?.version === version ? cached.state : undefined;
+  }
+
+  keepState(id: string, version: string, state: DerivedState): void {
+    this.#views.set(STATE + id, { version, state });
+  }
+
+  #viewOf(id: string): CachedView<unknown> | undefined {
+    return this.#views.get(id) as CachedView<unknown> | undefined;
+  }
+
   /** Keeps the view, unless there is a newer one. */
   async offer(id: string, view: CachedView<unknown>, meter: StepMeter): Promise<void> {
-    const [cached, { all, bytes }] = [this.#views.get(id), view.summaries];
+    const [cached, { records, bytes }] = [this.#viewOf(id), view.summaries];
     if (cached?.version === view.version && cached.revision > view.revision) return;
-    const isStorable = all.length >= MIN_STORED_ENTRIES && id.length + view.version.length < MAX_STORED_NAME;
-    const saves = isStorable && view.unsaved >= Math.max(MIN_STORED_ENTRIES, all.length * OUTDATED_SHARE);
+    const isStorable = records >= MIN_STORED_ENTRIES && id.length + view.version.length < MAX_STORED_NAME;
+    const saves = isStorable && view.unsaved >= Math.max(MIN_STORED_ENTRIES, records * OUTDATED_SHARE);
     this.#views.set(id, saves ? { ...view, unsaved: 0 } : view);
     if (this.#views.get(id) === undefined)
       logLimited(
         'controller cache',
-        `${all.length} objects (${bytes} bytes) do not fit in memory, so each run loads them again: ${id}`,
+        `${records} objects (${bytes} bytes) do not fit in memory, so each run loads them again: ${id}`,
         'warn',
       );
     if (!saves) return;
-    await meter.spend(all.length * STEPS_PER_STORED_ENTRY);
+    await meter.spend(records * STEPS_PER_STORED_ENTRY);
     await this.#store
       ?.save(id, this.#scope + view.version, view)
       .catch((error) => logPlatformError('storing a view', error));

@@ -4,7 +4,7 @@ import { type Query, visitPage } from '../../keyspace/shared/single-page.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { isBefore, positionOf, successor } from '../../protocol/key-order.ts';
+import { isBefore } from '../../protocol/key-order.ts';
 import type { Requirement, Revision, StoredRecord } from '../../protocol/keyspace.ts';
 import { holds } from '../../protocol/selector-match.ts';
 import { ownValue } from '../../util/own.ts';
@@ -12,7 +12,7 @@ import { type ControllerClient, type Filter, queryOf } from './client.ts';
 import { stepsOfBytes } from './step-meter.ts';
 import { pageByPage } from './task.ts';
 import type { CachedView } from './view-cache.ts';
-import { type Changes, type Entry, entryOf, Summaries } from './view-snapshot.ts';
+import { type Changes, type Difference, type Entry, entryOf, Summaries } from './view-snapshot.ts';
 
 /** A replica cannot yield within a page, so it gets no more of a selector than so many keys and values. */
 const MAX_SELECTOR_SIZE = 128;
@@ -39,7 +39,38 @@ type Summarize<T> = (record: StoredRecord) => T | undefined;
  * A read of the current state, by storage key and in its order. The result never changes, and is the same Map as long as no
  * record does. It may pause, so it must not be called from a visitor of `ControllerClient.each` or in parallel branches.
  */
-export function readView<T>(cluster: ControllerClient, view: View<T>): Promise<ReadonlyMap<string, T>> {
+export async function readView<T>(cluster: ControllerClient, view: View<T>): Promise<ReadonlyMap<string, T>> {
+  return walked(cluster, await readSummaries(cluster, view));
+}
+
+/** Meters the caller's pass over all summaries. */
+async function walked<T>(cluster: ControllerClient, summaries: Summaries<T>): Promise<Summaries<T>> {
+  await cluster.meter.spend(Math.ceil(summaries.wholeBytes / CACHED_BYTES_PER_STEP));
+  return summaries;
+}
+
+/** Follows a view from run to run, for state that is updated instead of computed again; see `keptState`. */
+export class ViewCursor<T> {
+  /** As of the last {@link advance}. Only lookups in it are metered. */
+  summaries: Summaries<T> = new Summaries();
+
+  /** Reads as {@link readView} does, and returns what differs from the last call. At first that is everything. */
+  async advance(cluster: ControllerClient, view: View<T>): Promise<Difference<T>[]> {
+    return this.moveTo(cluster, await readSummaries(cluster, view));
+  }
+
+  /** As {@link advance}, for the result of {@link readSummaries} or {@link readKeys}. */
+  async moveTo(cluster: ControllerClient, next: Summaries<T>): Promise<Difference<T>[]> {
+    const differences = next.differencesFrom(this.summaries);
+    this.summaries = next;
+    const bytes = differences.reduce((sum, { wholeBytes }) => sum + wholeBytes, 0);
+    await cluster.meter.spend(Math.ceil(bytes / CACHED_BYTES_PER_STEP));
+    return differences;
+  }
+}
+
+/** As {@link readView}, for a caller that only looks up keys. */
+export function readSummaries<T>(cluster: ControllerClient, view: View<T>): Promise<Summaries<T>> {
   const { name, version = '', resource, filter, summarize } = view;
   const { sent, kept } = splitSelector(filter);
   return read(
@@ -60,14 +91,10 @@ export async function readList<T>(cluster: ControllerClient, view: View<T>): Pro
   return [...(await readView(cluster, view)).values()];
 }
 
-/** As {@link readView}, without reading any value. */
-export function readKeys(
-  cluster: ControllerClient,
-  resource: Resource,
-  filter: Filter,
-): Promise<ReadonlyMap<string, true>> {
+/** As {@link readSummaries}, without reading any value. */
+export function readKeys(cluster: ControllerClient, resource: Resource, filter: Filter): Promise<Summaries<true>> {
   if (splitSelector(filter).kept.length > 0)
-    return readView<true>(cluster, { name: '', resource, filter, summarize: () => true });
+    return readSummaries<true>(cluster, { name: '', resource, filter, summarize: () => true });
   return read(cluster, '', '', { ...queryOf(resource, filter), keysOnly: true }, () => true);
 }
 
@@ -89,7 +116,7 @@ async function read<T>(
   version: string,
   query: Query,
   summarize: Summarize<T>,
-): Promise<ReadonlyMap<string, T>> {
+): Promise<Summaries<T>> {
   const cache = cluster.connection.run.views;
   const id = JSON.stringify([name, query]);
   const empty: CachedView<T> = { version, revision: 0, summaries: new Summaries(), unsaved: 0 };
@@ -97,7 +124,6 @@ async function read<T>(
   const next =
     (base && (await refresh(cluster, query, base, summarize))) ?? (await refresh(cluster, query, empty, summarize))!;
   await cache.offer(id, next, cluster.meter);
-  await cluster.meter.spend(Math.ceil(next.summaries.wholeBytes / CACHED_BYTES_PER_STEP));
   return next.summaries;
 }
 
@@ -112,7 +138,7 @@ async function refresh<T>(
   summarize: Summarize<T>,
 ): Promise<CachedView<T> | undefined> {
   const { summaries, version } = base;
-  const since = { revision: base.revision, records: summaries.all.length };
+  const since = { revision: base.revision, records: summaries.records };
   const changes: Changes<T> = new Map();
   let [revision, isLost]: [Revision | undefined, boolean] = [undefined, false];
   let latest: Entry<T> | undefined;
@@ -120,7 +146,7 @@ async function refresh<T>(
     isLost ||= record.modRevision <= base.revision;
     if (isLost) return;
     if (!query.keysOnly) await cluster.meter.spend(stepsOfBytes(record.value.length + version.length));
-    const before = summaries.all[positionOf(summaries.all, successor(record.key)) - 1];
+    const before = summaries.entryUpTo(record.key);
     const like = before && !(latest && isBefore(before.key, latest.key)) ? before : latest;
     latest = entryOf(record, summarize(record), like);
     changes.set(record.key, latest);
@@ -129,7 +155,7 @@ async function refresh<T>(
     visitPage(cluster.connection.keyspace, { ...query, after, since }, async (records, page, last) => {
       revision ??= page.revision;
       const removed =
-        page.removed?.filter((key) => summaries.entryAt(key)) ?? keysMissing(summaries.all, records, after, last);
+        page.removed?.filter((key) => summaries.entryAt(key)) ?? keysMissing(summaries.between(after, last), records);
       for (const key of removed) changes.set(key, undefined);
       for (const record of records)
         if (summaries.entryAt(record.key)?.revision !== record.modRevision) await take(record);
@@ -141,17 +167,8 @@ async function refresh<T>(
   return { version, revision: revision!, summaries: summaries.with(changes), unsaved: base.unsaved + changes.size };
 }
 
-/** The keys that an ordinary page shows to be gone. It covers those after `after`, up to `last` if more follow. */
-function keysMissing(
-  entries: readonly Entry<unknown>[],
-  page: readonly StoredRecord[],
-  after: string,
-  last: string | undefined,
-): string[] {
+/** The keys that an ordinary page shows to be gone, of the entries in its range. */
+function keysMissing(covered: readonly Entry<unknown>[], page: readonly StoredRecord[]): string[] {
   const present = new Set(page.map(({ key }) => key));
-  const covered = entries.slice(
-    positionOf(entries, successor(after)),
-    last === undefined ? undefined : positionOf(entries, last),
-  );
   return covered.map(({ key }) => key).filter((key) => !present.has(key));
 }
