@@ -1,4 +1,4 @@
-const PARALLEL = 8;
+const PARALLEL = 32;
 /** As in client-go, further events are dropped. */
 const MAX_QUEUED = 1_000;
 

@@ -40,6 +40,8 @@ const RUN_STEPS = 500;
 const STEPS_PER_CLUSTER = 10;
 /** The alarm that takes up work left by a turn that never ended. */
 const BACKSTOP = 30_000;
+/** Steps that make no progress for this long are waiting for a commit, and the next pass starts beside them. */
+const QUIET_MS = 5;
 /** Items that one write records as started. All of them are suspect after a crash. */
 const RECORDED_ITEMS = 64;
 /** How far the outbox is searched for other work while the budget holds some back. */
@@ -73,6 +75,7 @@ export class ControlLoopsObject {
     mayStart: () => !this.#exhausted,
     ended: (isLate) => (isLate ? this.#ctx.waitUntil(this.#run(false)) : this.#wake?.()),
   });
+  readonly #usesTimers: boolean;
   #running = false;
   #poked = false;
   #purged = false;
@@ -91,6 +94,7 @@ export class ControlLoopsObject {
   ) {
     this.#ctx = ctx;
     this.#connection = connection;
+    this.#usesTimers = usesTimers;
     this.#runs = new RunFactory(connection, ctx.storage, this.#events, () => !this.#purged);
     const { deployment, sizeReports } = connection;
     this.#state = openState(ctx.storage, connection);
@@ -326,7 +330,10 @@ export class ControlLoopsObject {
    */
   async #load(supervisor: Supervisor): Promise<Entry[] | undefined> {
     const latest = supervisor.allowsUnconfirmedReads ? this.#connection.latestRevision() : undefined;
-    return (latest ? await this.#loadFrom(supervisor, latest) : undefined) ?? this.#loadFrom(supervisor, undefined);
+    const due = latest ? await this.#loadFrom(supervisor, latest) : undefined;
+    // Steps that are at work make more, which must not wait for a quorum round.
+    if (due === undefined && latest && this.#usesTimers && this.#pool.isBusy) return [];
+    return due ?? this.#loadFrom(supervisor, undefined);
   }
 
   async #loadFrom(supervisor: Supervisor, notOlderThan: Revision | undefined): Promise<Entry[] | undefined> {
@@ -390,11 +397,27 @@ export class ControlLoopsObject {
     if (due === undefined) return false;
     const upcoming = (index: number) => (): string[] => due.slice(index, index + RECORDED_ITEMS).map(keyOfRow);
     this.#pool.start(due.map((entry, index) => this.#jobOf(supervisor, entry, upcoming(index + 1))));
-    await this.#waitFor(() => this.#pool.isDone, this.#now() + STALL_MS);
+    await this.#awaitSteps(due.length === 0 && this.#usesTimers);
     this.#pool.close();
     // Otherwise the next pass does so beside its own work, which saves a round trip.
     if (this.#exhausted) await this.#acknowledge(supervisor);
     return true;
+  }
+
+  /**
+   * Waits for the steps of a pass while they keep the CPU busy, so that the work which they make is taken in one batch. When
+   * they all wait, as for another region, work that has been announced does not wait for them. A pass that is
+   * empty waits in the same way for the steps of earlier ones.
+   */
+  async #awaitSteps(isEmpty: boolean): Promise<void> {
+    const [pool, deadline, revision] = [this.#pool, this.#now() + STALL_MS, this.#connection.latestRevision()];
+    const isDone = (): boolean => pool.isDone && (!isEmpty || !pool.isBusy);
+    for (let activity = -1; !isDone() && this.#now() < deadline; ) {
+      const hasNews = this.#poked || this.#connection.latestRevision() !== revision;
+      if (pool.activity === activity && hasNews && !pool.hasPending) return;
+      activity = pool.activity;
+      await this.#waitFor(isDone, this.#usesTimers ? Math.min(deadline, this.#now() + QUIET_MS) : deadline);
+    }
   }
 
   #acknowledge(supervisor: Supervisor): Promise<void> {

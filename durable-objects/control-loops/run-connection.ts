@@ -1,12 +1,13 @@
 import type { Config } from '../../src/apiserver/config/index.ts';
 import { type ConnectionQueue, withQueue } from '../../src/apiserver/outbound/connection-queue.ts';
+import type { ServerRequest } from '../../src/apiserver/request/direct.ts';
 import { IsolateLimitError } from '../../src/apiserver/tenants/isolate-errors.ts';
 import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import { RunReads } from '../../src/controllers/runtime/reads.ts';
 import type { PodOwner, Run, RunConnection } from '../../src/controllers/runtime/run.ts';
 import { type Slice, StepMeter, stepsOfBytes } from '../../src/controllers/runtime/step-meter.ts';
 import { wrap } from '../../src/keyspace/shared/view.ts';
-import { proposeFenced, setFence } from '../../src/protocol/fence.ts';
+import { CAUSES_HEADER, proposeFenced, setFence } from '../../src/protocol/fence.ts';
 import type { Batch, Keyspace, ProposeResult, Revision } from '../../src/protocol/keyspace.ts';
 import {
   ABORTED_CALL_COST,
@@ -37,7 +38,7 @@ export interface RunOptions {
   /** All calls to peers from one Durable Object share its connections, also those of the API calls that it serves. */
   peers: ConnectionQueue;
   slice: Slice;
-  shared: Pick<Run, 'views' | 'eventFilter' | 'record' | 'placementHeldUntil'>;
+  shared: Pick<Run, 'store' | 'views' | 'eventFilter' | 'record' | 'placementHeldUntil'>;
   notes: (onRead: (bytes: number) => void) => Run['notes'];
   /** A read, an API call or a computation has ended. */
   onProgress?: () => void;
@@ -64,8 +65,8 @@ export class MeteredConnection implements RunConnection {
     this.run = { ...options.shared, notes, failed: false, reads, meter };
     this.keyspace = reads.over(
       wrap(base.keyspace, {
-        get: (keys, consistency) => this.#read(base.keyspace.get(keys, consistency)),
-        list: (request) => this.#read(base.keyspace.list(request)),
+        get: (keys, consistency) => this.#read(this.run.store.get(keys, consistency)),
+        list: (request) => this.#read(this.run.store.list(request)),
         propose: (batch, policyRevision) => this.#propose(batch, policyRevision),
       }),
     );
@@ -112,11 +113,11 @@ export class MeteredConnection implements RunConnection {
     return proposeFenced({ epoch }, this.#base.keyspace, batch, policyRevision);
   }
 
-  async #send(request: Request): Promise<Response> {
+  async #send(request: ServerRequest): Promise<Response> {
     const { account, epoch, peers, onProgress, onAborted } = this.#options;
     const { method, headers } = request;
     const isWrite = method !== 'GET';
-    if (method === 'DELETE') this.run.reads.requireConfirmed();
+    if (method === 'DELETE' && !headers.has(CAUSES_HEADER)) this.run.reads.requireConfirmed();
     if (isWrite && !account.allowsWrite(method === 'POST')) return Response.json(THROTTLED, { status: 429 });
     const bytes = Number(headers.get('content-length'));
     account.charge(isWrite ? costOfWrite(bytes) : READ_COST, method === 'POST');

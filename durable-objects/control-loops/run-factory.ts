@@ -4,6 +4,7 @@ import type { LoopConnection } from '../../src/controllers/runtime/connection.ts
 import { EventFilter } from '../../src/controllers/runtime/event-filter.ts';
 import { Notes } from '../../src/controllers/runtime/notes.ts';
 import { Slice } from '../../src/controllers/runtime/step-meter.ts';
+import { Store } from '../../src/controllers/runtime/store.ts';
 import { ViewCache } from '../../src/controllers/runtime/view-cache.ts';
 import { ViewStore } from '../../src/controllers/runtime/view-store.ts';
 import { FIRST_EPOCH } from '../../src/protocol/epoch.ts';
@@ -28,6 +29,7 @@ export class RunFactory {
   readonly #slice = new Slice();
   readonly #eventFilter = new EventFilter();
   readonly #viewStore: ViewStore;
+  #store!: Store;
   #views!: ViewCache;
   #epoch = FIRST_EPOCH.revision;
 
@@ -47,6 +49,7 @@ export class RunFactory {
     // Other code may summarize differently.
     const scope = `${this.#connection.codeVersion ?? isolateId} ${epoch} `;
     [this.#epoch, this.#views] = [epoch, new ViewCache(undefined, this.#viewStore, scope)];
+    this.#store = new Store(() => this.#connection.keyspace);
   }
 
   /** For the runtime's own reads and writes. */
@@ -56,6 +59,7 @@ export class RunFactory {
 
   connect({ budget, overhead }: Supervisor, options: Partial<RunOptions>, awaitsEvents = false): MeteredConnection {
     const shared: RunOptions['shared'] = {
+      store: this.#store,
       views: this.#views,
       placementHeldUntil: (payer) => (budget.limit === Infinity ? 0 : budget.hold(placementOf(payer))),
       eventFilter: this.#eventFilter,

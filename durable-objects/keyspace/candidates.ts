@@ -1,18 +1,13 @@
 /** The stored live records that a list has to examine: all of a range, or those that the indexes name. */
 
 import { isBefore, successor } from '../../src/protocol/key-order.ts';
-import type { RecordMeta, Selector } from '../../src/protocol/keyspace.ts';
-import { matchesMeta } from '../../src/protocol/selector-match.ts';
+import type { Selector } from '../../src/protocol/keyspace.ts';
 import { type Lookup, lookupsOf } from './index-terms.ts';
 import { BATCH_ROWS, type KeyBatch, type Range, type RecordRef, type Storage } from './storage.ts';
 
 export interface Filter {
   selector: Selector | undefined;
   term: string | undefined;
-}
-
-export function passes(meta: RecordMeta, { selector, term }: Filter): boolean {
-  return (term === undefined || meta.terms.includes(term)) && (selector === undefined || matchesMeta(meta, selector));
 }
 
 /** The candidates from the start of a range up to `end`. */

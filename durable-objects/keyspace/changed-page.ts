@@ -3,7 +3,7 @@
 import { byKey, isBefore } from '../../src/protocol/key-order.ts';
 import type { Revision, Since } from '../../src/protocol/keyspace.ts';
 import { bareRecord, metaOf } from '../../src/protocol/records.ts';
-import { passes } from './candidates.ts';
+import { passes } from '../../src/protocol/selector-match.ts';
 import { type ListQuery, PAGE_BYTES } from './list.ts';
 import type { StateMachine } from './state.ts';
 import { rangeOf } from './storage.ts';
@@ -48,7 +48,7 @@ export function changedPage(state: StateMachine, query: Query, since: Since): Ch
   const page: ChangedPage = { records: [], removed: [], more: false, bytes: 0 };
   let rejectedBytes = 0;
   for (const key of keys) {
-    const live = state.get(key);
+    const live = since.valuesOf?.some((prefix) => key.startsWith(prefix)) === false ? undefined : state.get(key);
     if (live === undefined || !passes(metaOf(live.record), query)) {
       rejectedBytes += live?.record.length ?? 0;
       if (rejectedBytes > MAX_REJECTED_BYTES) return undefined;

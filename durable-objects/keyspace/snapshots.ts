@@ -3,8 +3,9 @@
 import { byKey, isBefore, positionOf, successor } from '../../src/protocol/key-order.ts';
 import type { RecordMeta, Revision } from '../../src/protocol/keyspace.ts';
 import { decodeMeta, metaOf } from '../../src/protocol/records.ts';
+import { passes } from '../../src/protocol/selector-match.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
-import { candidatesOf, type Filter, passes } from './candidates.ts';
+import { candidatesOf, type Filter } from './candidates.ts';
 import { type Difference, type Overlay, PastOverlays, unwrittenOverlay } from './overlays.ts';
 import { between } from './recent.ts';
 import { BATCH_ROWS, EVERYTHING, type KeyChange, type Range, type RecordRef, type Storage } from './storage.ts';

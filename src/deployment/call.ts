@@ -1,4 +1,5 @@
 /** The ways into a cluster's API server. */
+import type { ServerRequest } from '../apiserver/request/direct.ts';
 import type { ReplayableRequest } from '../apiserver/request/replayable.ts';
 
 /** A request from the network, which the router has classified. */
@@ -14,7 +15,7 @@ export interface ClientCall {
 /** A call of the server itself. `management` also reaches a cluster that is being created or restored. */
 export interface ServerCall {
   access: 'controller' | 'management';
-  request: Request;
+  request: ServerRequest;
 }
 
 export type Call = ClientCall | ServerCall;

@@ -2,6 +2,7 @@ import { resyncIfStale } from '../apiserver/bootstrap/marker.ts';
 import type { Config } from '../apiserver/config/index.ts';
 import { currentPolicy, forgetPolicy, passivePolicy, policyFor } from '../apiserver/policy/bundle.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
+import { DirectRequest, type ServerRequest } from '../apiserver/request/direct.ts';
 import type { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import { createServer, type Instruments, instrumentsOf, type Server } from '../apiserver/server.ts';
 import { isSameRef } from '../apiserver/tenants/directory.ts';
@@ -60,6 +61,12 @@ export type Entry = 'fetch' | 'loopback';
 export const hasCredentials = (request: ClientRequest): boolean => request.headers.get('authorization') !== null;
 
 const isServing = (server: Server | undefined): boolean => server !== undefined && server.stored?.state === undefined;
+
+async function repeatable(request: ServerRequest): Promise<() => ClientRequest> {
+  if (request instanceof DirectRequest || request.body === null) return () => request;
+  const body = await request.arrayBuffer();
+  return () => new Request(request, { body });
+}
 
 /** All that an isolate holds of one tenant. */
 export class TenantRuntime {
@@ -349,11 +356,11 @@ export class TenantRuntime {
   }
 
   /** Serves a call of the server itself on the server that `select` gives, and again after each change of the settings. */
-  async call(request: Request, select: () => Promise<Server | undefined>): Promise<Response> {
+  async call(request: ServerRequest, select: () => Promise<Server | undefined>): Promise<Response> {
     const startedAt = Date.now();
-    const body = request.body && (await request.arrayBuffer());
+    const repeat = await repeatable(request);
     for (let server = await select(); server !== undefined; ) {
-      const response = await server.loopback(body === null ? request : new Request(request, { body }));
+      const response = await server.loopback(repeat());
       const newer: Server | undefined = response.status === 429 ? await select() : server;
       if (newer === server) return response;
       if (newer !== undefined && !request.headers.has(EPOCH_HEADER)) await this.#requireSameEpoch(request, startedAt);

@@ -3,7 +3,7 @@
  * over (a new generation). API calls carry the fence in headers, and storage calls as conditions.
  */
 import { EPOCH_HEADER, type Epoch, EpochEndedError, inEpoch } from './epoch.ts';
-import type { Batch, Keyspace, ProposeResult, Revision } from './keyspace.ts';
+import type { Batch, Condition, Keyspace, ProposeResult, Revision } from './keyspace.ts';
 import { GENERATION_HEADER, type Generation, inGeneration, ReplacedError, readGeneration } from './loops-generation.ts';
 
 /** When the work began. An absent member is not checked. */
@@ -12,7 +12,7 @@ export interface Fence {
   generation?: number | undefined;
 }
 
-export function setFence(headers: Headers, { epoch, generation }: Fence): void {
+export function setFence(headers: Pick<Headers, 'set'>, { epoch, generation }: Fence): void {
   if (epoch !== undefined) headers.set(EPOCH_HEADER, String(epoch));
   if (generation !== undefined) headers.set(GENERATION_HEADER, String(generation));
 }
@@ -20,6 +20,15 @@ export function setFence(headers: Headers, { epoch, generation }: Fence): void {
 export function fenceOf(headers: Pick<Headers, 'get'>): Fence {
   const [epoch, generation] = [headers.get(EPOCH_HEADER), headers.get(GENERATION_HEADER)];
   return { epoch: epoch ? Number(epoch) : undefined, generation: generation ? Number(generation) : undefined };
+}
+
+/** A JSON list of keys with their revisions. The call writes only while those records are unchanged. */
+export const CAUSES_HEADER = 'gunwale-causes';
+
+export function causesOf(headers: Pick<Headers, 'get'>): Condition[] {
+  const text = headers.get(CAUSES_HEADER);
+  const causes = text === null ? [] : (JSON.parse(text) as [string, Revision][]);
+  return causes.map(([key, revision]) => ({ type: 'revision', key, revision }));
 }
 
 /** Throws {@link ReplacedError} or {@link EpochEndedError} if the policy is past the fence. */

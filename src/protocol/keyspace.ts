@@ -164,6 +164,11 @@ export interface Since {
   revision: Revision;
   /** How many records it has, by which the replica judges whether the changes are cheaper than the list. */
   records: number;
+  /**
+   * Key prefixes. Other changed keys count as not matching, and the page is empty if it cannot have the changes. Older
+   * replicas ignore it.
+   */
+  valuesOf?: readonly string[] | undefined;
 }
 
 export interface ListRequest {

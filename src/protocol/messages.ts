@@ -135,9 +135,10 @@ export function decodeGetResponse(payload: Uint8Array): GetResult {
   return { records: reader.list(readOptional), revision, policyRevision };
 }
 
-const [RESUMABLE, WITH_TAGS, SINCE] = [1, 2, 4];
+const [RESUMABLE, WITH_TAGS, SINCE, VALUES_OF] = [1, 2, 4, 8];
 
 export function encodeList(request: ListRequest): Uint8Array {
+  const valuesOf = request.since?.valuesOf;
   const writer = new Writer(256);
   writeConsistency(writer, request.consistency);
   writer
@@ -149,8 +150,10 @@ export function encodeList(request: ListRequest): Uint8Array {
   writer
     .f64(request.known ?? 0)
     .varint(Math.ceil(request.maxBytes ?? 0))
-    .u8(RESUMABLE | (request.withTags ? WITH_TAGS : 0) | (request.since ? SINCE : 0));
+    .u8(RESUMABLE | (request.withTags ? WITH_TAGS : 0) | (request.since ? SINCE : 0) | (valuesOf ? VALUES_OF : 0));
   if (request.since) writer.f64(request.since.revision).varint(request.since.records);
+  // An older replica reads their number as the pin, which only an `exact` list uses.
+  if (valuesOf) writer.strings(valuesOf);
   if (request.pin !== undefined) writer.varint(request.pin);
   return writer.finish();
 }
@@ -186,7 +189,9 @@ export function decodeList(bytes: Uint8Array): ListQuery {
     maxBytes: reader.done ? undefined : reader.varint() || undefined,
   };
   const flags = reader.done ? 0 : reader.u8();
-  const since = (flags & SINCE) === 0 ? undefined : { revision: reader.f64(), records: reader.varint() };
+  const since: Since | undefined =
+    (flags & SINCE) === 0 ? undefined : { revision: reader.f64(), records: reader.varint() };
+  if (since && flags & VALUES_OF) since.valuesOf = reader.strings();
   const pin = reader.done ? undefined : reader.varint();
   return { ...query, pin, since, resumable: (flags & RESUMABLE) !== 0, withTags: (flags & WITH_TAGS) !== 0 };
 }

@@ -15,6 +15,14 @@ export function matchesMeta(meta: RecordMeta, selector: Selector): boolean {
   );
 }
 
+/** Whether a record passes a list's filter. */
+export function passes(
+  meta: RecordMeta,
+  { selector, term }: { selector?: Selector | undefined; term?: string | undefined },
+): boolean {
+  return (term === undefined || meta.terms.includes(term)) && (selector === undefined || matchesMeta(meta, selector));
+}
+
 /** One requirement against the value of its key, as label selectors of Kubernetes decide it. */
 export function holds(requirement: Requirement, value: string | undefined): boolean {
   switch (requirement.op) {

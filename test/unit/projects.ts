@@ -12,9 +12,9 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'apiserver/tenants/encryption': 'migration root-key',
   cli: 'agent/cluster deploy/plan deploy/target mistakes program server-certificates sign-in',
   controllers:
-    'denials/ certificate-identities certificate-signer certificates computation generations independence large-collections migrations obstacles server-objects set-aside storage tokens write-limit',
+    'denials/ certificate-identities certificate-signer certificates computation direct-calls generations independence large-collections migrations obstacles server-objects set-aside storage tokens write-limit',
   'controllers/workloads':
-    'apps-trouble attachments autoscaler backlog cron-jobs deployments disruption endpoints failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-lifecycle node-trouble ordinary-cluster releases scheduler scheduler-trouble simulated-nodes simulated-peers stateful-sets volumes',
+    'apps-trouble attachments autoscaler backlog cron-jobs deployments disruption endpoints failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-lifecycle node-trouble ordinary-cluster releases replica-state scheduler scheduler-trouble simulated-nodes simulated-peers stateful-sets volumes',
   deployment: 'eviction isolate-gate routing',
   'durable-objects/keyspace': 'damage label-index list-costs state storage watch-dispatch',
   'durable-objects/raft': 'simulation',

@@ -27,6 +27,8 @@ const MEMORY_WAIT_MS = 5_000;
 /** A longer scan responds with its position, well before the Worker's attempt times out. */
 const STEPS_PER_RESPONSE = 8;
 
+const EMPTY_PAGE = { records: [], more: false, remaining: undefined };
+
 export interface ReadSource {
   /** Undefined once the replica has stopped. */
   state(): StateMachine | undefined;
@@ -71,6 +73,7 @@ export class ReadServer {
     if (since !== undefined && consistency.type !== 'exact' && query.limit === 0) {
       const changes = this.#changes(() => changedPage(this.#state(), query, since));
       if (changes !== undefined) return changes;
+      if (since.valuesOf) return encodeListResponse(this.#source.leader(), revision, state.scalars.policy, EMPTY_PAGE);
     }
     const pin = consistency.type === 'exact' ? (query.pin ?? implicitPin(query, revision)) : undefined;
     const reader = new PageReader(state, { ...query, revision, pin, since });

@@ -2,7 +2,7 @@ import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
 import { INGRESS_LINKS_PATH } from '../../machinery/meta/ingress.ts';
 import { forbiddenPath } from '../../machinery/status/status.ts';
-import { fenceOf } from '../../protocol/fence.ts';
+import { causesOf, fenceOf } from '../../protocol/fence.ts';
 import { isHostPath } from '../../protocol/node-host.ts';
 import { isAgentPath } from '../../protocol/tunnel.ts';
 import { sleep as realSleep } from '../../util/delay.ts';
@@ -50,7 +50,7 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
       keep,
     };
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));
-    if (loopback) c.get('policy').pinFence(fenceOf(c.req.raw.headers));
+    if (loopback) c.get('policy').pinFence(fenceOf(c.req.raw.headers), causesOf(c.req.raw.headers));
     if (settingsRevision !== undefined) c.get('policy').pinSettings(settingsRevision);
     await next();
   };

@@ -2,10 +2,11 @@ import { SharedRound } from '../../keyspace/layers/shared-round.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
-import { StatusError, tooManyRequests, unauthorized } from '../../machinery/status/status.ts';
+import { conflict, StatusError, tooManyRequests, unauthorized } from '../../machinery/status/status.ts';
 import { checkFence, type Fence } from '../../protocol/fence.ts';
 import {
   type Batch,
+  type Condition,
   type Consistency,
   isPolicyKey,
   isUnconfirmed,
@@ -113,6 +114,7 @@ export class RequestPolicy {
   readonly #followed = new Set<string>();
   #settingsRevision: Revision | undefined;
   #fence: Fence = {};
+  #causes: readonly Condition[] = [];
   readonly #options: GuardOptions;
   /** The bundle under which all checks last passed. */
   #checkedUnder: PolicyBundle;
@@ -181,8 +183,12 @@ export class RequestPolicy {
     this.#requireSettings(this.#bundle);
   }
 
-  /** For a call of the controllers. Without an epoch, the first write ties the request to the epoch of that write. */
-  pinFence(fence: Fence): void {
+  /**
+   * For a call of the controllers. Without an epoch, the first write ties the request to the epoch of that write. That write
+   * gets 409 unless the `causes` hold.
+   */
+  pinFence(fence: Fence, causes: readonly Condition[] = []): void {
+    this.#causes = causes;
     this.#fence = fence;
     this.#requireSettings(this.#bundle);
   }
@@ -379,13 +385,19 @@ export class RequestPolicy {
 
   async #propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      const added = [...(this.#credential?.conditions ?? []), ...this.nearbyReads.conditionsFor(batch)];
+      const added = [
+        ...this.#causes,
+        ...(this.#credential?.conditions ?? []),
+        ...this.nearbyReads.conditionsFor(batch),
+      ];
       const guarded = added.length > 0 ? { ...batch, conditions: [...batch.conditions, ...added] } : batch;
       const result = await this.#send(guarded, policyRevision);
       this.#noteRevision(result.policyRevision);
       if ('failed' in result) this.nearbyReads.checked(result.failed.type !== 'unchanged');
       if (result.ok) this.#noteCommit();
       else if ('failed' in result && result.policyRevision === this.#bundle.revision) this.#confirmed = true;
+      if ('failed' in result && this.#causes.includes(result.failed))
+        throw conflict({ group: '', name: 'record' }, result.failed.key, 'it has changed since the controller read it');
       if ('failed' in result && added.includes(result.failed)) await this.#verifyCredential();
       else if (!('policyMoved' in result) || policyRevision !== undefined) return result;
     }
@@ -397,6 +409,7 @@ export class RequestPolicy {
     this.nearbyReads.end();
     this.#confirmed = true;
     this.#credential = undefined;
+    this.#causes = [];
     if (this.#dependsOnPolicy) this.#fence.epoch ??= this.#bundle.epoch.revision;
     this.#settingsRevision = undefined;
   }

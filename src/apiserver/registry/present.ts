@@ -17,6 +17,7 @@ import type { EncodedResponse, StoredRecord } from '../../protocol/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import { bufferedResponse } from '../request/buffered-response.ts';
 import { acceptsGzip, GZIP_THRESHOLD, gzipInit } from '../request/compression.ts';
+import { DirectResponse } from '../request/direct.ts';
 import { encoder, encodeTree } from '../request/encode.ts';
 import { GzipSource } from '../request/gzip-source.ts';
 import { type Endpoint, endpoints, type Negotiated, negotiate, wantsPretty } from '../request/negotiate.ts';
@@ -171,6 +172,7 @@ export function respondEncoded(
   const { body } = encoded;
   const kind = ctx.info.verb === 'list' ? 'page' : 'request';
   ctx.answered(body, contentType);
+  if (ctx.request.directBody !== undefined) return new DirectResponse(body, status, contentType) as unknown as Response;
   const headers = { 'Content-Type': contentType };
   if (body.byteLength < GZIP_THRESHOLD || !mayCompress(ctx)) {
     return bufferedResponse(body, { status, headers }, ctx.request, kind);

@@ -6,6 +6,8 @@ export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal'
   /** Takes the whole of a streamed body, so that the request can be served again. */
   keepBody?(body: Uint8Array): void;
   readonly headers: ClientHeaders;
+  /** The whole body of a `DirectRequest`. */
+  readonly directBody?: Uint8Array | undefined;
   /** The body of its answer is read before it goes on, so that the runtime undoes what a backend has compressed. */
   readonly decodesAnswer?: true;
   /** Its upgrade to another protocol came inside a WebSocket. */

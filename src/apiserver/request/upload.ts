@@ -17,9 +17,9 @@ const tooLarge = (limit: number) => requestEntityTooLarge(`Request entity too la
 export async function receiveBody(request: ClientRequest, limit = MAX_BODY_BYTES): Promise<Uint8Array> {
   const declared = Number(request.headers.get('content-length') ?? Number.NaN);
   if (declared > limit) throw tooLarge(limit);
-  if (!(declared >= 0 && declared <= LARGE_BYTES))
+  if (request.directBody === undefined && !(declared >= 0 && declared <= LARGE_BYTES))
     return new Upload(request, declared > 0 ? declared : limit).read(limit);
-  const body = new Uint8Array(await request.arrayBuffer());
+  const body = request.directBody ?? new Uint8Array(await request.arrayBuffer());
   if (body.length > limit) throw tooLarge(limit);
   await reserveForBody(request, body);
   return body;

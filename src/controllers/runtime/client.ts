@@ -10,6 +10,7 @@ import { decodeStored } from '../../machinery/codec/stored.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
 import { enqueue } from '../../protocol/controller-work.ts';
 import type { Selector, WorkItem } from '../../protocol/keyspace.ts';
+import { failedAs } from './api-error.ts';
 import { ApiClient, type Caller, pathOf, unlessMissing } from './connection.ts';
 import type { Notes } from './notes.ts';
 import type { Outcome } from './outcome.ts';
@@ -37,6 +38,13 @@ export const queryOf = (resource: Resource, { namespace = '', ...rest }: Filter)
 
 export const pathTo = (resource: Resource, { metadata }: KubeObject, subresource = ''): string =>
   pathOf(resource, metadata.namespace ?? '', metadata.name, subresource);
+
+export type Cause = readonly [resource: Resource, object: KubeObject];
+
+const revisionOf = ([resource, { metadata }]: Cause): [string, number] => [
+  keyOf(resource, metadata.namespace ?? '', metadata.name!),
+  Number(metadata.resourceVersion),
+];
 
 /** Handles one item of a queue. No outcome means `done`. */
 export type Handler = (cluster: ControllerClient, item: string) => Promise<Outcome | undefined> | Promise<void>;
@@ -172,14 +180,20 @@ export class ControllerClient {
   async updateStatus(resource: Resource, object: KubeObject, status: JsonObject): Promise<void> {
     const next = { ...object, status: parseTree(stringifyJson(status)) };
     if (deepEqual(arrange(next).status, arrange(object).status)) return;
-    await unlessMissing(this.api.update(pathTo(resource, object, 'status'), next));
+    await unlessMissing(this.api.write('PUT', pathTo(resource, object, 'status'), next));
   }
 
-  /** Spares a newer object of the same name. */
-  async delete(resource: Resource, object: KubeObject, options: JsonObject = {}): Promise<void> {
-    await unlessMissing(
-      this.api.delete(pathTo(resource, object), { preconditions: { uid: object.metadata.uid }, ...options }),
-    );
+  /**
+   * Spares a newer object of the same name. An optimistic run needs no confirmed reads if it names the `causes` of its
+   * decision: the deletion commits only while they are as it read them. If one is not, the run starts again on such reads.
+   */
+  async delete(resource: Resource, object: KubeObject, options: JsonObject = {}, causes?: Cause[]): Promise<void> {
+    const revisions = this.connection.run.reads.isOptimistic ? causes?.map(revisionOf) : undefined;
+    const body = { preconditions: { uid: object.metadata.uid }, ...options };
+    await unlessMissing(this.api.delete(pathTo(resource, object), body, revisions)).catch((error: unknown) => {
+      if (failedAs(error, 'conflict')) this.requireConfirmedReads();
+      throw error;
+    });
   }
 
   /** Adds a finalizer to a live object, or removes it from a deleted one that is no longer in use. */

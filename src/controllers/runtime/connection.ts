@@ -3,6 +3,7 @@ import type { Config } from '../../apiserver/config/index.ts';
 import type { LoopMetrics } from '../../apiserver/metrics/loop-metrics.ts';
 import type { Outbound } from '../../apiserver/outbound/index.ts';
 import { DELETE_CURSOR } from '../../apiserver/registry/delete-cursor.ts';
+import { DirectRequest, DirectResponse, type ServerRequest } from '../../apiserver/request/direct.ts';
 import type { LoopHealth } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import type { LatestRevision } from '../../keyspace/shared/view.ts';
@@ -12,6 +13,7 @@ import { PATCH_VERSIONS, releaseOf } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { parseTree, stringifyJson } from '../../machinery/codec/json.ts';
 import { MAX_BODY_BYTES } from '../../machinery/codec/limits.ts';
+import { CAUSES_HEADER } from '../../protocol/fence.ts';
 import type { Keyspace, Outbox, Revision } from '../../protocol/keyspace.ts';
 import { errorOfResponse, failedAs } from './api-error.ts';
 import { type StepMeter, stepsOfBytes } from './step-meter.ts';
@@ -50,7 +52,7 @@ export interface LoopConnection {
   /** Moves some of another shard's work to `outbox`. */
   collectWork(shard: string): Promise<void>;
   /** Serves a request in this process as the user `system:apiserver` in `system:masters`, not over the network. */
-  api: (request: Request) => Promise<Response>;
+  api: (request: ServerRequest) => Promise<Response>;
   /** The rows of custom resources in force, besides the built-in ones. */
   customResources: () => Promise<Resource[]>;
   /** The group versions that other API servers serve. */
@@ -101,6 +103,8 @@ export function pathOf(
   return `${root}${scope}/${resource.resource}${object}${subresource === '' ? '' : `/${subresource}`}`;
 }
 
+const encoder = new TextEncoder();
+
 type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepMeter } };
 
 /** A client of the API in this process; throws an `ApiError` for every response but 2xx. */
@@ -117,15 +121,10 @@ export class ApiClient {
   }
 
   async #send(method: string, path: string, body?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
-    const bytes = body && new TextEncoder().encode(stringifyJson(body));
+    const bytes = body && encoder.encode(stringifyJson(body));
     const type = bytes && { 'Content-Type': 'application/json', 'Content-Length': String(bytes.length) };
     const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
-    const request = new Request(`https://loopback${path}`, {
-      method,
-      headers,
-      ...(bytes && { body: bytes }),
-    });
-    const response = await this.#connection.api(request);
+    const response = await this.#connection.api(new DirectRequest(method, `https://loopback${path}`, headers, bytes));
     if (response.ok) return response;
     throw await errorOfResponse(method, response);
   }
@@ -137,12 +136,8 @@ export class ApiClient {
   };
 
   /** A small patch or a deletion costs as much as the object in its response. */
-  readonly #discard = async ({ body }: Response): Promise<void> => {
-    let bytes = 0;
-    for await (const chunk of body ?? []) {
-      bytes += chunk.length;
-      if (bytes > MAX_BODY_BYTES) break;
-    }
+  readonly #discard = async (response: Response): Promise<void> => {
+    const bytes = response instanceof DirectResponse ? response.whole.length : await drain(response);
     await this.#connection.run?.meter.spend(stepsOfBytes(bytes));
   };
 
@@ -160,6 +155,10 @@ export class ApiClient {
   update(path: string, object: JsonObject): Promise<KubeObject> {
     return this.#send('PUT', path, object).then(this.#parse);
   }
+  /** As {@link create} or {@link update}, for a caller that does not need the result. */
+  write(method: 'POST' | 'PUT', path: string, object: JsonObject): Promise<void> {
+    return this.#send(method, path, object).then(this.#discard);
+  }
   mergePatch(path: string, patch: JsonObject): Promise<void> {
     return this.#send('PATCH', path, patch, { 'Content-Type': 'application/merge-patch+json' }).then(this.#discard);
   }
@@ -170,8 +169,10 @@ export class ApiClient {
   apply(path: string, object: JsonObject): Promise<void> {
     return this.#send('PATCH', path, object, { 'Content-Type': 'application/apply-patch+yaml' }).then(this.#discard);
   }
-  delete(path: string, options: JsonObject): Promise<void> {
-    return this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }).then(this.#discard);
+  /** `causes`: see {@link CAUSES_HEADER}. */
+  delete(path: string, options: JsonObject, causes?: [key: string, revision: Revision][]): Promise<void> {
+    const headers = causes && { [CAUSES_HEADER]: JSON.stringify(causes) };
+    return this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }, headers).then(this.#discard);
   }
 
   /** Deletes the page that follows a key, of a collection or of a definition's objects. Returns the next such key. */
@@ -181,6 +182,16 @@ export class ApiClient {
     const next = headers.get(DELETE_CURSOR);
     return next === null ? undefined : decodeURIComponent(next);
   }
+}
+
+/** Returns the bytes that were read. */
+async function drain({ body }: Response): Promise<number> {
+  let bytes = 0;
+  for await (const chunk of body ?? []) {
+    bytes += chunk.length;
+    if (bytes > MAX_BODY_BYTES) break;
+  }
+  return bytes;
 }
 
 const DELETE_OPTIONS = { kind: 'DeleteOptions', apiVersion: 'v1' };

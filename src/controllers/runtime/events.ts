@@ -66,7 +66,7 @@ async function record(
   const lastTimestamp = formatTime(cluster.connection.now());
   const eventTime = cluster.connection.now().toISOString().replace('Z', '000Z');
   const create = (): Promise<unknown> =>
-    cluster.api.create(pathOf(events, namespace), {
+    cluster.api.write('POST', pathOf(events, namespace), {
       apiVersion: 'v1',
       kind: 'Event',
       metadata: { name: own, ...(annotations && { annotations }) },

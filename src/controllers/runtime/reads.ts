@@ -31,7 +31,7 @@ export class RunReads {
     return handler();
   }
 
-  /** Call it before a decision that cannot be taken back. A DELETE does so by itself. */
+  /** Call it before a decision that cannot be taken back. A DELETE does so by itself, unless it names its causes. */
   requireConfirmed(): void {
     if (!this.#isOptimistic) return;
     this.#wasStopped = true;

@@ -3,6 +3,7 @@ import type { EventFilter } from './event-filter.ts';
 import type { Notes } from './notes.ts';
 import type { RunReads } from './reads.ts';
 import type { StepMeter } from './step-meter.ts';
+import type { Store } from './store.ts';
 import type { ViewCache } from './view-cache.ts';
 
 /** The owner of a pod, or the pod itself. */
@@ -18,6 +19,7 @@ export interface Run {
   meter: StepMeter;
   notes: Notes;
   reads: RunReads;
+  store: Store;
   views: ViewCache;
   eventFilter: EventFilter;
   /** 0 if the workload can pay for placing a pod, or else when to ask again. */

@@ -1,7 +1,7 @@
 /** Runs the steps of different items side by side, so that neither a slow item nor a busy controller holds up others. */
 
-/** Steps that make progress. Beyond these, each controller may always have one. */
-const MAX_BUSY = 8;
+/** Steps that make progress, and whose writes share commits. Beyond these, each controller may always have one. */
+const MAX_BUSY = 32;
 /** A step that has waited this long for one call, as for a webhook, gives up its place. */
 export const STALL_MS = 500;
 /** While storage is slow, a step must also have waited this many of its reads: more steps would make it slower still. */
@@ -39,6 +39,7 @@ export class StepPool {
   #pending = new Map<string, { job: Job; rank: number }[]>();
   #batch = 0;
   #readMs = 0;
+  #activity = 0;
 
   /** `ended` learns whether the step was one of an earlier batch. */
   constructor(hooks: Hooks) {
@@ -53,6 +54,21 @@ export class StepPool {
   get isDone(): boolean {
     const isRunning = [...this.#steps.keys()].some(({ batch }) => batch === this.#batch);
     return !isRunning && (this.#pending.size === 0 || !this.#hooks.mayStart());
+  }
+
+  /** Whether jobs of the latest batch have yet to start. */
+  get hasPending(): boolean {
+    return this.#pending.size > 0;
+  }
+
+  /** Whether a step of any batch is running and has not stalled. */
+  get isBusy(): boolean {
+    return [...this.#steps.keys()].some((step) => !this.#isStalled(step));
+  }
+
+  /** Rises whenever a step starts or makes progress. */
+  get activity(): number {
+    return this.#activity;
   }
 
   get ended(): Promise<unknown> {
@@ -91,7 +107,9 @@ export class StepPool {
   #fill(): void {
     for (let job = this.#take(); job !== undefined; job = this.#take()) {
       const step: Step = { job, batch: this.#batch, activeAt: this.#hooks.now() };
+      this.#activity++;
       const running = job.run(() => {
+        this.#activity++;
         step.activeAt = this.#hooks.now();
       });
       this.#steps.set(

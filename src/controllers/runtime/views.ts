@@ -33,7 +33,7 @@ export interface View<T> {
   summarize: (object: KubeObject) => T | undefined;
 }
 
-type Summarize<T> = (record: StoredRecord) => T | undefined;
+type Summarize<T> = (record: StoredRecord, decode: typeof decodeStored) => T | undefined;
 
 /**
  * A read of the current state, by storage key and in its order. The result never changes, and is the same Map as long as no
@@ -44,7 +44,7 @@ export async function readView<T>(cluster: ControllerClient, view: View<T>): Pro
 }
 
 /** Meters the caller's pass over all summaries. */
-async function walked<T>(cluster: ControllerClient, summaries: Summaries<T>): Promise<Summaries<T>> {
+export async function walked<T>(cluster: ControllerClient, summaries: Summaries<T>): Promise<Summaries<T>> {
   await cluster.meter.spend(Math.ceil(summaries.wholeBytes / CACHED_BYTES_PER_STEP));
   return summaries;
 }
@@ -78,8 +78,8 @@ export function readSummaries<T>(cluster: ControllerClient, view: View<T>): Prom
     name,
     kept.length > 0 ? version + JSON.stringify(kept) : version,
     queryOf(resource, sent),
-    (record) => {
-      const object = decodeStored(record);
+    (record, decode) => {
+      const object = decode(record);
       const { labels = {} } = object.metadata;
       return kept.every((one) => holds(one, ownValue(labels, one.key))) ? summarize(object) : undefined;
     },
@@ -142,27 +142,35 @@ async function refresh<T>(
   const changes: Changes<T> = new Map();
   let [revision, isLost]: [Revision | undefined, boolean] = [undefined, false];
   let latest: Entry<T> | undefined;
-  const take = async (record: StoredRecord): Promise<void> => {
+  const take = async (record: StoredRecord, decode: typeof decodeStored): Promise<void> => {
     isLost ||= record.modRevision <= base.revision;
     if (isLost) return;
     if (!query.keysOnly) await cluster.meter.spend(stepsOfBytes(record.value.length + version.length));
     const before = summaries.entryUpTo(record.key);
     const like = before && !(latest && isBefore(before.key, latest.key)) ? before : latest;
-    latest = entryOf(record, summarize(record), like);
+    latest = entryOf(record, summarize(record, decode), like);
     changes.set(record.key, latest);
   };
-  await pageByPage(cluster.pause, (after) =>
-    visitPage(cluster.connection.keyspace, { ...query, after, since }, async (records, page, last) => {
-      revision ??= page.revision;
-      const removed =
-        page.removed?.filter((key) => summaries.entryAt(key)) ?? keysMissing(summaries.between(after, last), records);
-      for (const key of removed) changes.set(key, undefined);
-      for (const record of records)
-        if (summaries.entryAt(record.key)?.revision !== record.modRevision) await take(record);
-      // The replica need not search its history again for each further page.
-      if (page.removed === undefined) since.records = 0;
-    }),
-  );
+  const visit = async (records: readonly StoredRecord[], removed: string[], decode = decodeStored): Promise<void> => {
+    for (const key of removed) if (summaries.entryAt(key)) changes.set(key, undefined);
+    for (const record of records)
+      if (summaries.entryAt(record.key)?.revision !== record.modRevision) await take(record, decode);
+  };
+  const { keyspace, run } = cluster.connection;
+  const recent = run.store.covers(query, base)
+    ? await run.store.changesOf(query, base, (await keyspace.get([], { type: 'linearizable' })).revision)
+    : undefined;
+  revision = recent?.revision;
+  if (recent !== undefined) await visit(recent.records, recent.removed!, (record) => run.store.decoded(record));
+  else
+    await pageByPage(cluster.pause, (after) =>
+      visitPage(keyspace, { ...query, after, since }, async (records, page, last) => {
+        revision ??= page.revision;
+        await visit(records, page.removed ?? keysMissing(summaries.between(after, last), records));
+        // The replica need not search its history again for each further page.
+        if (page.removed === undefined) since.records = 0;
+      }),
+    );
   if (isLost) return undefined;
   return { version, revision: revision!, summaries: summaries.with(changes), unsaved: base.unsaved + changes.size };
 }

@@ -1,4 +1,5 @@
 /** Which objects a workload controls: it adopts orphans that its selector matches, and releases what no longer does. */
+
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { groupKindOf, inNamespace } from '../../apiserver/resources/change.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
@@ -12,11 +13,16 @@ import { stringifyJson } from '../../machinery/codec/json.ts';
 import { controllerWork } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { ApiError, conflictError } from '../runtime/api-error.ts';
-import { type ControllerClient, core, pathTo } from '../runtime/client.ts';
+import { type ControllerClient, core, type Filter, pathTo } from '../runtime/client.ts';
 import { unlessMissing } from '../runtime/connection.ts';
-import { readKeys, readView } from '../runtime/views.ts';
+import { keptState } from '../runtime/kept-state.ts';
+import type { Difference } from '../runtime/view-snapshot.ts';
+import { readKeys, readView, type View, ViewCursor, walked } from '../runtime/views.ts';
 
 export const apps = (resource: string): Resource => builtinRow('apps/v1', resource);
+
+/** Estimated heap of a key in a Map. */
+const ENTRY_BYTES = 200;
 
 const ADOPTERS = [
   core('replicationcontrollers'),
@@ -92,57 +98,129 @@ function setOwner<T>(
   );
 }
 
-/**
- * Adopts and releases, and returns the objects that the owner controls afterwards. If a write fails, it makes the
- * others and then throws, because the result would be incomplete.
- */
+/** What `summarize` and `accepts` may depend on. */
+export const claimVersion = ({ spec }: KubeObject): string => stringifyJson({ ...mapOf(spec), replicas: 0 });
+
+/** One owner's claim during one run. */
+class Claimant<T> {
+  readonly #selector: JsonObject;
+  readonly owner: KubeObject;
+  readonly rules: Claim<T>;
+
+  constructor(owner: KubeObject, rules: Claim<T>) {
+    [this.owner, this.rules, this.#selector] = [owner, rules, selectorOf(owner)];
+  }
+
+  /** Finds the objects that match the selector, whoever controls them. */
+  get filter(): Filter {
+    const selector = { labels: requirementsOf(this.#selector) ?? [], fields: [] };
+    return { namespace: this.owner.metadata.namespace ?? '', selector };
+  }
+
+  get dependents(): View<Dependent<T>> {
+    const { namespace = '', uid } = this.owner.metadata;
+    return this.#view('dependents', { namespace, term: `owner:${uid}` }, (object) => {
+      if (controllerOf(object)?.uid !== uid) return { isOrphan: this.#isOrphan(object) };
+      return this.#matches(object) ? { summary: this.rules.summarize(object) } : { stray: referenceTo(object) };
+    });
+  }
+
+  get orphans(): View<KubeObject> {
+    const summarize = (object: KubeObject): KubeObject | undefined =>
+      this.#isOrphan(object) ? referenceTo(object) : undefined;
+    return this.#view(`orphans of ${this.owner.metadata.uid}`, this.filter, summarize);
+  }
+
+  #view<U>(name: string, filter: Filter, summarize: View<U>['summarize']): View<U> {
+    return { name, resource: this.rules.resource, version: claimVersion(this.owner), filter, summarize };
+  }
+
+  #matches(object: KubeObject): boolean {
+    return matchesLabelSelector(this.#selector, object.metadata.labels ?? {}) && (this.rules.accepts?.(object) ?? true);
+  }
+
+  #isOrphan(object: KubeObject): boolean {
+    return controllerOf(object) === undefined && !isDeleting(object) && this.#matches(object);
+  }
+}
+
+const summaryOf = <T>(dependent: Dependent<T> | undefined): T | undefined =>
+  dependent && 'summary' in dependent ? dependent.summary : undefined;
+
+/** The objects of one owner, followed from run to run. It is valid for one uid and one {@link claimVersion}. */
+export class Dependents<T> {
+  readonly #named = new ViewCursor<Dependent<T>>();
+  readonly #matching = new ViewCursor<true>();
+  /** By key, those that name the owner and are to be released or adopted. */
+  readonly #unsettled = new Map<string, Dependent<T>>();
+  /** The keys that match the selector and do not name the owner. */
+  readonly #outsiders = new Set<string>();
+
+  get bytes(): number {
+    return ENTRY_BYTES * (4 + this.#unsettled.size + this.#outsiders.size);
+  }
+
+  /** As of the last {@link update}. */
+  async controlled(cluster: ControllerClient): Promise<T[]> {
+    const { summaries } = this.#named;
+    return [...(await walked(cluster, summaries)).values()].flatMap((one) => ('summary' in one ? [one.summary] : []));
+  }
+
+  /** Returns how the controlled objects have changed. */
+  async update(cluster: ControllerClient, owner: KubeObject, rules: Claim<T>): Promise<Difference<T>[]> {
+    const claimant = new Claimant(owner, rules);
+    const named = await this.#named.advance(cluster, claimant.dependents);
+    const matching = isDeleting(owner)
+      ? []
+      : await this.#matching.moveTo(cluster, await readKeys(cluster, rules.resource, claimant.filter));
+    for (const { key } of [...named, ...matching]) {
+      const dependent = this.#named.summaries.get(key);
+      if (dependent && ('stray' in dependent || ('isOrphan' in dependent && dependent.isOrphan)))
+        this.#unsettled.set(key, dependent);
+      else this.#unsettled.delete(key);
+      if (dependent === undefined && this.#matching.summaries.has(key)) this.#outsiders.add(key);
+      else this.#outsiders.delete(key);
+    }
+    return named.map(({ key, before, after }) => ({ key, before: summaryOf(before), after: summaryOf(after) }));
+  }
+
+  /**
+   * Adopts and releases, and returns what it has adopted. If a write fails, it makes the others and then throws, because
+   * the result would be incomplete.
+   */
+  async settle(cluster: ControllerClient, owner: KubeObject, rules: Claim<T>): Promise<T[]> {
+    if (isDeleting(owner)) return [];
+    const errors: unknown[] = [];
+    const collect = (error: unknown): undefined => {
+      if (!(error instanceof ApiError) || error.kind === 'throttled') throw error;
+      errors.push(error);
+    };
+    let hasOrphans = this.#outsiders.size > 0;
+    for (const dependent of this.#unsettled.values())
+      if ('stray' in dependent) await setOwner(cluster, owner, rules, dependent.stray, false).catch(collect);
+      else hasOrphans = true;
+    const adopted: T[] = [];
+    for (const [key, orphan] of hasOrphans ? await readView(cluster, new Claimant(owner, rules).orphans) : []) {
+      // Orphaned between the two reads, and so already counted.
+      if (summaryOf(this.#named.summaries.get(key)) !== undefined) throw conflictError(`${key} has changed`);
+      await requireLive(cluster, owner);
+      const object = await setOwner(cluster, owner, rules, orphan, true).catch(collect);
+      if (object !== undefined) adopted.push(structuredClone(rules.summarize(object)));
+    }
+    if (errors.length > 0) throw errors[0];
+    return adopted;
+  }
+}
+
+/** For a controller that passes over all its objects: those that the owner controls after {@link Dependents.settle}. */
 export async function claim<T>(cluster: ControllerClient, owner: KubeObject, rules: Claim<T>): Promise<T[]> {
-  const { resource, summarize, accepts = () => true } = rules;
-  const { namespace = '', uid } = owner.metadata;
-  const selector = selectorOf(owner);
-  const matches = (object: KubeObject): boolean =>
-    matchesLabelSelector(selector, object.metadata.labels ?? {}) && accepts(object);
-  const isOrphan = (object: KubeObject): boolean =>
-    controllerOf(object) === undefined && !isDeleting(object) && matches(object);
-  const view = { resource, version: stringifyJson({ ...mapOf(owner.spec), replicas: 0 }) };
-  const dependents = await readView<Dependent<T>>(cluster, {
-    ...view,
-    name: 'dependents',
-    filter: { namespace, term: `owner:${uid}` },
-    summarize(object) {
-      if (controllerOf(object)?.uid !== uid) return { isOrphan: isOrphan(object) };
-      return matches(object) ? { summary: summarize(object) } : { stray: referenceTo(object) };
-    },
+  const dependents = await keptState(cluster, {
+    id: `${rules.resource.resource} of ${owner.metadata.uid}`,
+    version: claimVersion(owner),
+    create: () => new Dependents<T>(),
+    update: async (state) => void (await state.update(cluster, owner, rules)),
   });
-  const owned: T[] = [];
-  const errors: unknown[] = [];
-  const collect = (error: unknown): undefined => {
-    if (!(error instanceof ApiError) || error.kind === 'throttled') throw error;
-    errors.push(error);
-  };
-  let hasOrphans = false;
-  for (const dependent of dependents.values()) {
-    if ('summary' in dependent) owned.push(dependent.summary);
-    else if ('isOrphan' in dependent) hasOrphans ||= dependent.isOrphan;
-    else if (!isDeleting(owner)) await setOwner(cluster, owner, rules, dependent.stray, false).catch(collect);
-  }
-  if (isDeleting(owner)) return owned;
-  const filter = { namespace, selector: { labels: requirementsOf(selector) ?? [], fields: [] } };
-  hasOrphans ||= [...(await readKeys(cluster, resource, filter)).keys()].some((key) => !dependents.has(key));
-  const summarizeOrphan = (object: KubeObject): KubeObject | undefined =>
-    isOrphan(object) ? referenceTo(object) : undefined;
-  const orphans = hasOrphans
-    ? await readView(cluster, { ...view, name: `orphans of ${uid}`, filter, summarize: summarizeOrphan })
-    : [];
-  for (const [key, orphan] of orphans) {
-    // Orphaned between the two reads, and so already counted.
-    if ('summary' in (dependents.get(key) ?? {})) throw conflictError(`${key} has changed`);
-    await requireLive(cluster, owner);
-    const adopted = await setOwner(cluster, owner, rules, orphan, true).catch(collect);
-    if (adopted !== undefined) owned.push(structuredClone(summarize(adopted)));
-  }
-  if (errors.length > 0) throw errors[0];
-  return owned;
+  return [...(await dependents.controlled(cluster)), ...(await dependents.settle(cluster, owner, rules))];
 }
 
 /** The orphan may be one that the owner's deletion has just released. Adopting it would get it deleted. */

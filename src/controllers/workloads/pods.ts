@@ -4,14 +4,13 @@ import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../apis
 import { at, condition, int, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
-import { ownValue } from '../../util/own.ts';
 import { isRejection } from '../runtime/api-error.ts';
 import { type ControllerClient, core } from '../runtime/client.ts';
 import { pathOf } from '../runtime/connection.ts';
 import { type EventText, inform } from '../runtime/events.ts';
 import { attemptAll, type Rejected } from '../runtime/write.ts';
 import { controllerReference } from './adoption.ts';
-import { slowStart, specGuard } from './writes.ts';
+import { resourceOf, type SlowStart, slowStart, specGuard } from './writes.ts';
 
 export const pods = core('pods');
 /** Pods created or deleted in one run. Their writes wake the controller for the rest. */
@@ -22,8 +21,7 @@ const BURST_BYTES = 8 << 20;
 const MAX_PODS = 10_000;
 /** Like client-go's event filter: a large scale-up does not double its writes. */
 export const EVENTS_PER_RUN = 10;
-const DELETION_COST = 'controller.kubernetes.io/pod-deletion-cost';
-const PHASE_ORDER: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 };
+export const DELETION_COST = 'controller.kubernetes.io/pod-deletion-cost';
 
 /** How many pods one run creates: fewer than {@link BURST} from a large template. */
 export const burstOf = ({ spec }: KubeObject): number =>
@@ -52,7 +50,7 @@ const readyCondition = (pod: KubeObject): JsonObject | undefined => condition(at
 export const isActive = (pod: KubeObject): boolean => !isTerminal(pod) && !isDeleting(pod);
 export const isTerminating = (pod: KubeObject): boolean => !isTerminal(pod) && isDeleting(pod);
 
-const readySince = (pod: KubeObject): number => Date.parse(text(readyCondition(pod)?.lastTransitionTime));
+export const readySince = (pod: KubeObject): number => Date.parse(text(readyCondition(pod)?.lastTransitionTime));
 
 /** When a pod counts as available: Infinity while it is not ready. */
 export function availableAt(pod: KubeObject, minReadySeconds: number): number {
@@ -65,40 +63,6 @@ export const untilAvailable = (all: readonly KubeObject[], minReadySeconds: numb
   all
     .map((pod) => availableAt(pod, minReadySeconds) - now)
     .reduce((least, ms) => (ms > 0 ? Math.min(least, ms) : least), Infinity);
-
-function compareKeys(a: readonly number[], b: readonly number[]): number {
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return a[i]! - b[i]!;
-  return 0;
-}
-
-/**
- * Sorts the pods that a scale-down removes first to the front: unscheduled, unready, cheap, crowded, young. A node is as
- * crowded as it has `related` pods.
- */
-export function inDeletionOrder(
-  all: readonly KubeObject[],
-  now: number,
-  related: readonly KubeObject[],
-  usesCost: boolean,
-): KubeObject[] {
-  const perNode = Map.groupBy(related, nodeNameOf);
-  // Ages of the same order of magnitude count as equal.
-  const magnitude = (since: number): number => Math.floor(Math.log2(Math.max(1, now - since || 0) * 1e6));
-  const keyOf = (pod: KubeObject): number[] => [
-    Number(nodeNameOf(pod) !== ''),
-    ownValue(PHASE_ORDER, phaseOf(pod)) ?? 0,
-    Number(isReady(pod)),
-    (usesCost && Number(pod.metadata.annotations?.[DELETION_COST])) || 0,
-    -(perNode.get(nodeNameOf(pod))?.length ?? 0),
-    isReady(pod) ? magnitude(readySince(pod)) : 0,
-    -int(objects(at(pod, 'status', 'containerStatuses'))[0]?.restartCount),
-    magnitude(Date.parse(pod.metadata.creationTimestamp ?? '')),
-  ];
-  return all
-    .map((pod) => ({ pod, key: keyOf(pod) }))
-    .sort((a, b) => compareKeys(a.key, b.key))
-    .map(({ pod }) => pod);
-}
 
 /** A pod from the owner's template, controlled by it. It shares the template's spec. */
 export function podFromTemplate(owner: KubeObject, template = mapOf(at(owner, 'spec', 'template'))): KubeObject {
@@ -155,7 +119,7 @@ export async function createPods(
   owner: KubeObject,
   component: string,
   wanted: readonly KubeObject[],
-  tolerated = 0,
+  start?: SlowStart,
 ): Promise<Failure | undefined> {
   const guard = specGuard(cluster, owner);
   const create = async (pod: KubeObject, i: number): Promise<void> => {
@@ -164,7 +128,7 @@ export async function createPods(
     if (i < EVENTS_PER_RUN)
       await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
   };
-  const rejected = await slowStart(wanted.slice(0, BURST), create, tolerated);
+  const rejected = await slowStart(wanted.slice(0, BURST), create, start);
   if (rejected.some(({ error }) => error.kind === 'terminating')) return undefined;
   return failureOf(rejected, component, 'FailedCreate', 'Error creating');
 }
@@ -183,7 +147,10 @@ export async function deletePods(
   const guard = specGuard(cluster, owner);
   const remove = async (pod: KubeObject, i: number): Promise<void> => {
     await guard();
-    await cluster.delete(pods, pod);
+    await cluster.delete(pods, pod, {}, [
+      [resourceOf(owner), owner],
+      [pods, pod],
+    ]);
     const message = `Deleted pod: ${pod.metadata.name}`;
     if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
   };

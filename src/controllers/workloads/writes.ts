@@ -1,7 +1,9 @@
 /** Many writes of one run: side by side, and only while their cause holds. */
+
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import type { Resource } from '../../machinery/api/resource.ts';
 import { conflictError } from '../runtime/api-error.ts';
 import type { ControllerClient } from '../runtime/client.ts';
 import { STALL_MS } from '../runtime/step-pool.ts';
@@ -13,27 +15,35 @@ export async function together<T extends readonly unknown[]>(...parts: T): Promi
   return Promise.all(parts);
 }
 
-/**
- * Writes in batches that double, so that a template that is always rejected costs one request. Stops after the batch
- * that brings the rejections above `tolerated`.
- */
+export interface SlowStart {
+  /** It stops after the batch that brings the rejections above this. */
+  tolerated?: number | undefined;
+  /** Whether such a write is known to pass admission. */
+  isProven?: boolean;
+}
+
+/** Writes in batches that double until one item is accepted, so that a template that is always rejected costs one request. */
 export async function slowStart<T>(
   items: readonly T[],
   write: (item: T, index: number) => Promise<unknown>,
-  tolerated = 0,
+  { tolerated = 0, isProven = false }: SlowStart = {},
 ): Promise<Rejected<T>[]> {
   const rejected: Rejected<T>[] = [];
-  for (let done = 0, size = 1; done < items.length; done += size, size = Math.min(2 * size, PARALLEL_WRITES)) {
-    rejected.push(...(await attemptAll(items.slice(done, done + size), (item, i) => write(item, done + i))));
-    if (rejected.length > tolerated) break;
+  for (let done = 0; done < items.length && rejected.length <= tolerated; ) {
+    const from = done;
+    done += isProven || done > rejected.length ? PARALLEL_WRITES : Math.min(from + 1, PARALLEL_WRITES);
+    rejected.push(...(await attemptAll(items.slice(from, done), (item, i) => write(item, from + i))));
   }
   return rejected;
 }
 
+export const resourceOf = ({ apiVersion, kind }: KubeObject): Resource =>
+  builtinRow(apiVersion!, `${kind!.toLowerCase()}s`);
+
 /** Throws a conflict unless the stored workload still has this spec. A change has queued the next run. */
 export async function confirmSpec(cluster: ControllerClient, owner: KubeObject): Promise<void> {
   const { namespace = '', name = '', uid, generation } = owner.metadata;
-  const current = await cluster.get(builtinRow(owner.apiVersion!, `${owner.kind!.toLowerCase()}s`), namespace, name);
+  const current = await cluster.get(resourceOf(owner), namespace, name);
   const isSame = current !== undefined && current.metadata.uid === uid && current.metadata.generation === generation;
   if (!isSame || isDeleting(current) !== isDeleting(owner)) throw conflictError(`${owner.kind} ${name} has changed`);
 }

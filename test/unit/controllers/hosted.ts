@@ -161,7 +161,7 @@ export class HostedLoops {
     };
     const real = this.#connection;
     const api = live(async (request: Request) => {
-      const action = `${request.method} ${new URL(request.url).pathname} ${await request.clone().text()}`;
+      const action = `${request.method} ${new URL(request.url).pathname} ${await request.text()}`;
       if (dead) return never();
       if (this.hangsAt(action)) return this.crash();
       if (this.exceedsLimitAt(action)) throw isolateError('test', new Error('Worker exceeded CPU time limit.'));

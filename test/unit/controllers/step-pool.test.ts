@@ -14,5 +14,5 @@ function stepsAfterPasses(readMs: number): number {
 }
 
 test('waiting steps make room for more, unless storage is slow too', () => {
-  expect([stepsAfterPasses(100), stepsAfterPasses(500)]).toEqual([32, 8]);
+  expect([stepsAfterPasses(100), stepsAfterPasses(500)]).toEqual([48, 32]);
 });

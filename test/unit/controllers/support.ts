@@ -63,7 +63,7 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
     reportMetrics: async () => {},
     now,
     outbound,
-    api: async (request) => app.fetch(request),
+    api: async (request) => app.fetch(request as Request),
     aggregated: async () => [
       ...(await currentPolicy(config.tenant.uid as TenantUid, viewOf(memory))).aggregated.values(),
     ],
@@ -128,7 +128,7 @@ export class Cluster {
 
   async #serve(request: Request): Promise<Response> {
     const { method, url } = request;
-    const call = { method, path: new URL(url).pathname, body: await request.clone().text() };
+    const call = { method, path: new URL(url).pathname, body: await request.text() };
     this.calls.push(call);
     const verdict = this.intercept?.(call);
     if (typeof verdict === 'string') return Response.json({ reason: 'Forbidden', message: verdict }, { status: 403 });

@@ -3,6 +3,7 @@ import { keyOf } from '../../../src/apiserver/resources/keys.ts';
 import { ControllerClient, core, type Filter } from '../../../src/controllers/runtime/client.ts';
 import type { RunConnection } from '../../../src/controllers/runtime/run.ts';
 import { StepMeter } from '../../../src/controllers/runtime/step-meter.ts';
+import { Store } from '../../../src/controllers/runtime/store.ts';
 import { ViewCache } from '../../../src/controllers/runtime/view-cache.ts';
 import { Summaries } from '../../../src/controllers/runtime/view-snapshot.ts';
 import { ViewStore } from '../../../src/controllers/runtime/view-store.ts';
@@ -63,7 +64,7 @@ class Rig {
       {
         now: () => new Date(),
         keyspace: { list },
-        run: { views: this.#views, meter: new StepMeter(() => undefined) },
+        run: { store: new Store(() => this.keyspace), views: this.#views, meter: new StepMeter(() => undefined) },
       } as unknown as RunConnection,
       pause,
     );

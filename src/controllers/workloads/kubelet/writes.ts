@@ -38,7 +38,8 @@ export async function writeStatus(
       // A finalizer's owner waits for the final status. Otherwise a rejected status must not keep the pod.
       if (!isDeleting(pod) || pod.metadata.finalizers?.length) throw error;
     }
-    if (isDeleting(pod) && !isShutDown(pod)) await cluster.delete(pods, pod, { gracePeriodSeconds: 0 });
+    // A deletion cannot be taken back, so no newer state of the pod could speak against this.
+    if (isDeleting(pod) && !isShutDown(pod)) await cluster.delete(pods, pod, { gracePeriodSeconds: 0 }, []);
   });
 }
 

@@ -99,7 +99,7 @@ async function carryOut(
   const known = new Set(troubles.rejected);
   const tolerated = Math.min(MAX_NEW_REJECTIONS, plan.create.filter((node) => !known.has(node)).length);
   const results = await together(
-    createPods(cluster, set, COMPONENT, wanted, tolerated),
+    createPods(cluster, set, COMPONENT, wanted, { tolerated }),
     deletePods(cluster, set, COMPONENT, plan.remove),
   );
   const failures = results.filter((failure) => failure !== undefined);

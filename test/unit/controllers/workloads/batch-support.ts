@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, vi } from 'vitest';
 import { CONTROLLER_HEADER } from '../../../../src/apiserver/authn/loopback.ts';
+import type { ServerRequest } from '../../../../src/apiserver/request/direct.ts';
 import { formatTime } from '../../../../src/machinery/api/time.ts';
 import { resyncOperation } from '../../../../src/protocol/controller-work.ts';
 import { PODS } from '../objects.ts';
@@ -38,7 +39,7 @@ export function exit(cluster: Cluster, name: string, exitCode = 0, more: object 
 }
 
 /** Lets the controllers' writes that pass the test take effect, and answers them with 504. Returns how to end that. */
-export function timeOut(cluster: Cluster, test: (request: Request) => boolean): () => void {
+export function timeOut(cluster: Cluster, test: (request: ServerRequest) => boolean): () => void {
   const { api } = cluster.connection;
   cluster.connection.api = async (request) => {
     const isLost = request.headers.has(CONTROLLER_HEADER) && test(request);

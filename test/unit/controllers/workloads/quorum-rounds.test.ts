@@ -13,16 +13,21 @@ beforeEach(async () => {
   await cluster.pass(2_000);
 });
 
-/** Makes unconfirmed reads of the ReplicaSet return it as it is now, as a deposed leader would. */
+/** Hides later changes of the ReplicaSet from unconfirmed reads, as a deposed leader would. */
 async function freezeSet(endsWithQuorum: boolean): Promise<void> {
   const { keyspace } = cluster;
   const key = '/registry/replicasets/default/web';
-  const get = keyspace.get.bind(keyspace);
+  const [get, list] = [keyspace.get.bind(keyspace), keyspace.list.bind(keyspace)];
   const { records } = await get([key], { type: 'linearizable' });
   vi.spyOn(keyspace, 'get').mockImplementation(async (keys, consistency) => {
     const result = await get(keys, consistency);
     if (endsWithQuorum && keys[0] === key && consistency.type === 'linearizable') vi.restoreAllMocks();
     return keys[0] === key && consistency.type === 'notOlderThan' ? { ...result, records } : result;
+  });
+  vi.spyOn(keyspace, 'list').mockImplementation(async (request) => {
+    const page = await list(request);
+    if (!request.since?.valuesOf) return page;
+    return { ...page, records: [...page.records.filter((one) => one.key !== key), records[0]!] };
   });
 }
 
@@ -45,7 +50,7 @@ test('a Deployment becomes available with three confirmed reads', async () => {
   };
   cluster.evict();
   await cluster.settle();
-  expect(reads.length).toBeGreaterThan(40);
+  expect(reads.length).toBeGreaterThan(20);
   // The garbage collector looks for two owners, and the loops come to rest.
   const confirmed = reads.filter((type) => type !== 'notOlderThan' && type !== 'leader');
   expect(confirmed).toEqual(['linearizable', 'linearizable', 'confirmed outbox']);
@@ -55,12 +60,43 @@ test('a Deployment becomes available with three confirmed reads', async () => {
 test('no pod is deleted on an unconfirmed read', async () => {
   await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(3) });
   await cluster.settle();
+  const before = await cluster.names(PODS);
   await cluster.api.mergePatch(SET, { spec: { replicas: 0 } });
   await freezeSet(true);
   await cluster.api.mergePatch(SET, { spec: { replicas: 3 } });
   await cluster.settle();
-  expect(cluster.calls.filter(({ method }) => method === 'DELETE')).toEqual([]);
-  expect((await cluster.find(SET)).status.observedGeneration).toBe(3);
+  expect(cluster.calls.filter(({ method }) => method === 'DELETE')).toHaveLength(3);
+  expect(await cluster.names(PODS)).toEqual(before);
+  expect(await cluster.events()).not.toContainEqual(expect.stringContaining('Delete'));
+});
+
+test('a pod that leaves its set during a scale-down is spared', async () => {
+  await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(1) });
+  await cluster.settle();
+  const [name] = await cluster.names(PODS);
+  const propose = cluster.keyspace.propose.bind(cluster.keyspace);
+  await cluster.api.mergePatch(SET, { spec: { replicas: 0 } });
+  const spy = vi.spyOn(cluster.keyspace, 'propose').mockImplementation(async (batch, policy) => {
+    if (batch.conditions.some(({ key }) => key.endsWith(name!))) {
+      spy.mockRestore();
+      await cluster.api.mergePatch(`${PODS}/${name}`, { metadata: { labels: { app: 'other' } } });
+    }
+    return propose(batch, policy);
+  });
+  await cluster.settle();
+  const { metadata } = await cluster.find(`${PODS}/${name}`);
+  expect([metadata.deletionTimestamp, metadata.ownerReferences]).toEqual([undefined, undefined]);
+});
+
+test('a scale-down takes no confirmed read of the set or its pods', async () => {
+  await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(3) });
+  await cluster.settle();
+  await cluster.api.mergePatch(SET, { spec: { replicas: 1 } });
+  using get = vi.spyOn(cluster.keyspace, 'get');
+  await cluster.settle();
+  const confirmed = get.mock.calls.flatMap(([keys, { type }]) => (type === 'linearizable' ? keys : []));
+  expect(confirmed.filter((key) => /pods|replicasets/.test(key))).toEqual([]);
+  expect(await cluster.names(PODS)).toHaveLength(1);
 });
 
 test('no pod is adopted on an unconfirmed read of its owner', async () => {
