@@ -8,7 +8,6 @@ import {
   isMirrorable,
   MIRRORING_ACCOUNT,
   podsWork,
-  SLICE_ACCOUNT,
   selectsPods,
 } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { parseLabelSubject } from '../../../apiserver/resources/workload-triggers/types.ts';
@@ -19,18 +18,24 @@ import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { type ControllerClient, core, type Handler, pathTo } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
-import type { Outcome } from '../../runtime/outcome.ts';
+import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { Pace } from '../../runtime/pace.ts';
+import { readSummaries } from '../../runtime/views.ts';
 import { attemptAll, tryWrite, writeAll } from '../../runtime/write.ts';
 import { bySubject } from '../subjects.ts';
 import { hasAutoTopology } from './hints.ts';
 import { planMirroredSlices } from './mirrored-slices.ts';
-import { endpointSlices, readCapacity, readMembers, readSelecting, readSlices, readZones } from './observe.ts';
+import { allMembers, endpointSlices, membersView, readSelecting, readSlices } from './observe.ts';
 import type { SlicePlan } from './packing.ts';
-import { planServiceSlices, sliceFailure } from './service-slices.ts';
+import { forgetSlices, replanSlices } from './replan.ts';
+import { sliceFailure } from './service-slices.ts';
 import { nextEndpoints } from './subsets.ts';
 
 const [services, endpoints, pods] = [core('services'), core('endpoints'), core('pods')];
 const SLICE_WRITES = { maxPending: 8 };
+/** Any change rewrites all of an Endpoints object, so one for more pods than this is paced. */
+const MAX_UNPACED_PODS = 100;
+const endpointsPace = new Pace<true>();
 
 /** A slice that was edited since it was read may no longer be this controller's. */
 function deleteSlice(cluster: ControllerClient, slice: KubeObject): Promise<void> {
@@ -60,39 +65,47 @@ async function applyPlan(
   return 'done';
 }
 
+function putEndpoints(cluster: ControllerClient, next: KubeObject, exists: boolean): Promise<boolean> {
+  const describe = (cause: string): EventText => ({
+    component: ENDPOINTS_ACCOUNT,
+    reason: exists ? 'FailedToUpdateEndpoint' : 'FailedToCreateEndpoint',
+    message: `Failed to ${exists ? 'update endpoint' : 'create endpoint for service'} ${inNamespace(next)}: ${cause}`,
+  });
+  return tryWrite(cluster, next, describe, () =>
+    exists
+      ? cluster.api.update(pathTo(endpoints, next), next)
+      : cluster.api.create(pathOf(endpoints, next.metadata.namespace!), next),
+  );
+}
+
 export async function syncEndpoints(cluster: ControllerClient, item: string): Promise<Outcome> {
+  const wait = endpointsPace.postpone(cluster, item, true);
+  if (wait > 0) return againIn(wait);
+  const wasPaced = endpointsPace.forget(cluster, item);
   const [namespace = '', name = ''] = item.split('/');
   // In this order, the Endpoints of a Service that is created in between are not taken for leftovers.
   const current = await cluster.get(endpoints, namespace, name);
   const service = await cluster.get(services, namespace, name);
   if (service === undefined && current !== undefined) await cluster.delete(endpoints, current);
   if (service === undefined || !selectsPods(service)) return 'done';
-  const next = await cluster.meter.run(nextEndpoints(service, await readMembers(cluster, service), current));
-  if (next === undefined) return 'done';
-  const describe = (cause: string): EventText => ({
-    component: ENDPOINTS_ACCOUNT,
-    reason: current ? 'FailedToUpdateEndpoint' : 'FailedToCreateEndpoint',
-    message: `Failed to ${current ? 'update endpoint' : 'create endpoint for service'} ${item}: ${cause}`,
-  });
-  await tryWrite(cluster, next, describe, () =>
-    current
-      ? cluster.api.update(pathTo(endpoints, next), next)
-      : cluster.api.create(pathOf(endpoints, namespace), next),
-  );
+  const stored = await readSummaries(cluster, membersView(service));
+  const isLarge = stored.size > MAX_UNPACED_PODS;
+  // A row that was postponed before a restart also stands for later changes, which a deposed leader may lack.
+  if (isLarge && !wasPaced) cluster.requireConfirmedReads();
+  const members = await allMembers(cluster, service, stored);
+  const next = await cluster.meter.run(nextEndpoints(service, members, current));
+  const isCurrent = next === undefined || (await putEndpoints(cluster, next, current !== undefined));
+  if (isCurrent && isLarge) endpointsPace.start(cluster, item);
   return 'done';
 }
 
 /** The garbage collector deletes the slices of a deleted Service. */
 async function syncServiceSlices(cluster: ControllerClient, item: string): Promise<Outcome> {
-  const [namespace = '', name = ''] = item.split('/');
-  const service = await cluster.get(services, namespace, name);
-  if (service === undefined || !selectsPods(service)) return 'done';
-  const members = await readMembers(cluster, service);
-  const zones = await readZones(cluster, members);
-  const capacity = hasAutoTopology(service) ? await readCapacity(cluster) : new Map();
-  const slices = await readSlices(cluster, namespace, name, SLICE_ACCOUNT);
-  const plan = await cluster.meter.run(planServiceSlices({ service, members, slices, zones, capacity }));
-  return applyPlan(cluster, service, 'endpoint-slice-controller', plan);
+  const service = await cluster.getItem(services, item);
+  if (service !== undefined && selectsPods(service))
+    return applyPlan(cluster, service, 'endpoint-slice-controller', await replanSlices(cluster, service));
+  forgetSlices(cluster, item);
+  return 'done';
 }
 
 export async function mirrorEndpoints(cluster: ControllerClient, item: string): Promise<Outcome> {
@@ -112,12 +125,21 @@ export async function mirrorEndpoints(cluster: ControllerClient, item: string): 
 
 const sliceWork = (subject: string): WorkItem => controllerWork('endpointslice', `service:${subject}`);
 
+/** A postponed item keeps its row in the outbox, and has yet to read the pods. */
+const isPostponed = (cluster: ControllerClient, subject: string): boolean =>
+  endpointsPace.postponed(cluster, subject) === true && endpointsPace.remaining(cluster, subject) > 0;
+
 async function wakeSelectors(cluster: ControllerClient, item: string): Promise<void> {
   const subjects = item.split('\n').map(parseLabelSubject);
   const selecting = (await readSelecting(cluster, subjects[0]!.namespace)).filter(({ matchLabels }) =>
     subjects.some(({ labels }) => matchesLabelSelector({ matchLabels }, labels)),
   );
-  await cluster.enqueue(selecting.flatMap(({ subject }) => [controllerWork('endpoints', subject), sliceWork(subject)]));
+  await cluster.enqueue(
+    selecting.flatMap(({ subject }) => [
+      ...(isPostponed(cluster, subject) ? [] : [controllerWork('endpoints', subject)]),
+      sliceWork(subject),
+    ]),
+  );
 }
 
 export const syncEndpointSlices: Handler = bySubject({

@@ -38,7 +38,10 @@ export const portOf = ({ name, port, protocol, appProtocol }: JsonObject): Port 
 export const portKey = ({ name, port, protocol, appProtocol = '' }: Port): string =>
   `${name} ${port} ${protocol} ${appProtocol}`;
 
-/** Members with the same ports. Replicas share one list, so few keys have to be built. */
+/**
+ * Members with the same ports, in an order that is the same for any subset of them. Replicas share one list, so few keys
+ * have to be built.
+ */
 export function* groupByPorts(members: readonly Member[]): Sliced<Member[][]> {
   const [byKey, byList] = [new Map<string, Member[]>(), new Map<Port[], Member[]>()];
   for (const member of members) {
@@ -51,7 +54,7 @@ export function* groupByPorts(members: readonly Member[]): Sliced<Member[][]> {
     }
     byList.get(ports)!.push(member);
   }
-  return [...byKey.values()];
+  return [...byKey.keys()].sort().map((key) => byKey.get(key)!);
 }
 
 /** A member as a view holds it. `targets` is JSON: the numbers of its ports that the Service names. */
@@ -134,7 +137,7 @@ export function inheritedLabels(service: KubeObject): Record<string, string> {
 export function triggerTime(
   service: KubeObject,
   members: readonly Member[],
-  shown: ReadonlyMap<string, boolean> | undefined,
+  shown: ReadonlyMap<string, boolean | undefined> | undefined,
 ): string | undefined {
   if (shown === undefined) return service.metadata.creationTimestamp ?? undefined;
   return members

@@ -31,7 +31,12 @@ export function* planMirroredSlices(endpoints: KubeObject, slices: readonly Kube
   const subsets = yield* repack(objects(endpoints.subsets), MAX_REPACKED_BYTES);
   if (subsets === undefined) {
     const message = `The subsets were not mirrored to EndpointSlices: grouped by port, their addresses take more than ${MAX_REPACKED_BYTES >> 20} MiB`;
-    return { put: [], remove: [], notices: [{ type: 'Warning', reason: 'TooManyAddressesToMirror', message }] };
+    return {
+      put: [],
+      remove: [],
+      kept: [],
+      notices: [{ type: 'Warning', reason: 'TooManyAddressesToMirror', message }],
+    };
   }
   const { [LAST_APPLIED]: _, ...annotations } = withTriggerTime(endpoints, undefined);
   const writes = yield* planSlices(slices, {

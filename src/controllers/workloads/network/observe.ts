@@ -14,17 +14,20 @@ import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { stringifyJson } from '../../../machinery/codec/json.ts';
 import { type ControllerClient, core, type Filter } from '../../runtime/client.ts';
-import { readList, readView } from '../../runtime/views.ts';
+import type { Summaries } from '../../runtime/view-snapshot.ts';
+import { readList, type View } from '../../runtime/views.ts';
 import type { ZoneCapacity } from './hints.ts';
-import { type Member, memberOf, namedTargets, withPorts } from './members.ts';
+import { type Member, memberOf, namedTargets, type StoredMember, withPorts } from './members.ts';
 import { sliceLabels } from './packing.ts';
 
 export const endpointSlices: Resource = builtinRow('discovery.k8s.io/v1', 'endpointslices');
 const [services, pods, nodes] = [core('services'), core('pods'), core('nodes')];
 /** Up to this many nodes are read by name. After hibernation, the view of all nodes is a full read. */
 const NODES_BY_NAME = 16;
+/** As `readView` meters a pass. */
+const MEMBER_BYTES_PER_STEP = 4;
 
-interface Place {
+export interface Place {
   name: string;
   zone: string;
   /** Millicores. Undefined for a node that does not count for its zone. */
@@ -49,16 +52,24 @@ export async function readSelecting(cluster: ControllerClient, namespace: string
   return readList(cluster, { name: 'selectors', resource: services, filter: { namespace }, summarize });
 }
 
-export async function readMembers(cluster: ControllerClient, service: KubeObject): Promise<Member[]> {
+export function membersView(service: KubeObject): View<StoredMember> {
   const named = namedTargets(service);
-  const view = await readView(cluster, {
+  return {
     name: `members of ${service.metadata.name}`,
     version: stringifyJson([...named]),
     resource: pods,
     filter: labelled(service.metadata.namespace!, selectorOf(service)),
     summarize: (pod) => (canBeEndpoint(pod) ? memberOf(service, named, pod) : undefined),
-  });
-  return cluster.meter.run(withPorts(service, view.values()));
+  };
+}
+
+export async function allMembers(
+  cluster: ControllerClient,
+  service: KubeObject,
+  stored: Summaries<StoredMember>,
+): Promise<Member[]> {
+  await cluster.meter.spend(Math.ceil(stored.wholeBytes / MEMBER_BYTES_PER_STEP));
+  return cluster.meter.run(withPorts(service, stored.values()));
 }
 
 /** An update without managed fields keeps the stored ones. */
@@ -67,25 +78,26 @@ function withoutManagedFields(slice: KubeObject): KubeObject {
   return { ...slice, metadata };
 }
 
-export async function readSlices(
+export function slicesView(namespace: string, service: string, account: string): View<KubeObject> {
+  const filter = labelled(namespace, sliceLabels(service, account));
+  return { name: 'slices', resource: endpointSlices, filter, summarize: withoutManagedFields };
+}
+
+export const readSlices = (
   cluster: ControllerClient,
   namespace: string,
   service: string,
   account: string,
-): Promise<KubeObject[]> {
-  const filter = labelled(namespace, sliceLabels(service, account));
-  const view = { name: 'slices', resource: endpointSlices, filter, summarize: withoutManagedFields };
-  return readList(cluster, view);
-}
+): Promise<KubeObject[]> => readList(cluster, slicesView(namespace, service, account));
 
 function placeOf(node: KubeObject): Place {
   const own = zoneCapacityOf(node);
   return { name: node.metadata.name!, zone: zoneOf(node), cpu: own && Number(unitsOf(own.cpu, -3)) };
 }
 
-async function readPlaces(cluster: ControllerClient): Promise<Place[]> {
-  return readList(cluster, { name: 'zones', resource: nodes, filter: {}, summarize: placeOf });
-}
+export const placesView: View<Place> = { name: 'zones', resource: nodes, filter: {}, summarize: placeOf };
+
+const readPlaces = (cluster: ControllerClient): Promise<Place[]> => readList(cluster, placesView);
 
 export async function readZones(cluster: ControllerClient, members: readonly Member[]): Promise<Map<string, string>> {
   const names = new Set<string>();

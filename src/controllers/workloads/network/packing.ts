@@ -29,12 +29,16 @@ export interface Wanted {
   annotations: (slice: KubeObject | undefined) => Record<string, string>;
   /** Whether other annotations are a reason to write. */
   enforcesAnnotations: boolean;
+  /** Slices that are known to be right. The groups leave out their endpoints. */
+  settled?: ReadonlySet<KubeObject> | undefined;
 }
 
 export interface SliceWrites {
   /** Those without a name are new. */
   put: KubeObject[];
   remove: KubeObject[];
+  /** Those that have endpoints and stay as they are. */
+  kept: KubeObject[];
 }
 
 export interface Notice {
@@ -54,7 +58,8 @@ export const sliceLabels = (service: string, account: string): Record<string, st
   [SLICE_MANAGED_BY]: sliceManager(account),
 });
 
-interface Draft extends Group {
+interface Draft extends Omit<Group, 'endpoints'> {
+  endpoints: readonly JsonObject[];
   slice: KubeObject | undefined;
   changed: boolean;
 }
@@ -73,7 +78,7 @@ const fullestFirst = (a: Draft, b: Draft): number => b.endpoints.length - a.endp
 /** Endpoints stay where they are. New ones go to slices that change anyway, then to one that has room for all. */
 function* pack(group: Group, slices: readonly KubeObject[], wanted: Wanted, metadataSteps: number): Sliced<Draft[]> {
   yield ADDRESS_STEPS * group.endpoints.length + PORT_STEPS * group.ports.length;
-  const { maxPerSlice, labels, annotations, enforcesAnnotations } = wanted;
+  const { maxPerSlice, labels, annotations, enforcesAnnotations, settled } = wanted;
   const unplaced = new Map<string, JsonObject>();
   for (const endpoint of group.endpoints) unplaced.set(identityOf(endpoint), endpoint);
   const take = (endpoint: JsonObject): JsonObject | undefined => {
@@ -84,6 +89,10 @@ function* pack(group: Group, slices: readonly KubeObject[], wanted: Wanted, meta
   };
   const drafts: Draft[] = [];
   for (const slice of slices) {
+    if (settled?.has(slice)) {
+      drafts.push({ ...group, slice, endpoints: slice.endpoints as JsonObject[], changed: false });
+      continue;
+    }
     yield metadataSteps + ADDRESS_STEPS * size(slice.endpoints);
     const endpoints = objects(slice.endpoints)
       .map(take)
@@ -97,7 +106,7 @@ function* pack(group: Group, slices: readonly KubeObject[], wanted: Wanted, meta
   if (group.endpoints.length === 0) return [drafts[0] ?? { ...group, slice: undefined, changed: true }];
   const rest = [...unplaced.values()];
   const fill = (draft: Draft): void => {
-    draft.endpoints.push(...rest.splice(0, Math.max(0, maxPerSlice - draft.endpoints.length)));
+    draft.endpoints = [...draft.endpoints, ...rest.splice(0, Math.max(0, maxPerSlice - draft.endpoints.length))];
     draft.changed = true;
   };
   for (const draft of drafts.sort(fullestFirst)) if (draft.changed) fill(draft);
@@ -119,7 +128,14 @@ function sliceOf({ slice, addressType, ports, endpoints }: Draft, { owner, label
     ownerReferences: [controllerReference(owner)],
   };
   const metadata = { ...base, labels, annotations: annotations(slice) };
-  return { apiVersion: 'discovery.k8s.io/v1', kind: 'EndpointSlice', metadata, addressType, endpoints, ports };
+  return {
+    apiVersion: 'discovery.k8s.io/v1',
+    kind: 'EndpointSlice',
+    metadata,
+    addressType,
+    endpoints: [...endpoints],
+    ports,
+  };
 }
 
 /** A slice that is no longer needed is reused for a new one. Those of an earlier owner of this name are removed. */
@@ -132,7 +148,7 @@ export function* planSlices(existing: readonly KubeObject[], wanted: Wanted): Sl
   const drafts: Draft[] = [];
   for (const group of groups)
     drafts.push(...(yield* pack(group, byGroup.get(groupKey(group)) ?? [], wanted, metadataSteps)));
-  const used = new Set(drafts.map(({ slice }) => slice));
+  const used = new Set([...(wanted.settled ?? []), ...drafts.map(({ slice }) => slice)]);
   const spare = Map.groupBy(owned.filter((slice) => !used.has(slice)).reverse(), ({ addressType }) => addressType);
   for (const draft of drafts) {
     draft.slice ??= spare.get(draft.addressType)?.pop();
@@ -143,5 +159,6 @@ export function* planSlices(existing: readonly KubeObject[], wanted: Wanted): Sl
   return {
     put: drafts.filter(({ changed, slice }) => changed && (slice || !isEnding)).map((draft) => sliceOf(draft, wanted)),
     remove: (isEnding ? owned : live).filter((slice) => !used.has(slice)),
+    kept: drafts.filter(({ changed, endpoints }) => !changed && endpoints.length > 0).map(({ slice }) => slice!),
   };
 }

@@ -18,7 +18,7 @@ import {
 } from './members.ts';
 import { type Group, type Notice, planSlices, type SlicePlan, sliceLabels } from './packing.ts';
 
-const MAX_PER_SLICE = 100;
+export const MAX_PER_SLICE = 100;
 
 export interface Observed {
   service: KubeObject;
@@ -28,6 +28,10 @@ export interface Observed {
   zones: ReadonlyMap<string, string>;
   /** Only for `topology-mode: Auto`. */
   capacity: ZoneCapacity;
+  /** Slices that are known to be right. `members` may lack the pods that only they list. */
+  settled?: ReadonlySet<KubeObject>;
+  /** Whether a settled slice of this address type lists the pod. */
+  isSettled?: (addressType: string, pod: string) => boolean;
 }
 
 type Endpoint = JsonObject & Hintable & { conditions: { ready: boolean } };
@@ -45,10 +49,11 @@ function endpointOf(service: KubeObject, member: Member, addressType: string, zo
 
 /** The groups of one address family, and what became of its automatic hints. */
 function* familyGroups(
-  { service, members, slices, zones, capacity }: Observed,
+  { service, members, slices, zones, capacity, settled, isSettled }: Observed,
   addressType: string,
 ): Sliced<[Group[], Notice[]]> {
-  const groups = (yield* groupByPorts(members))
+  const open = members.filter(({ targetRef }) => !isSettled?.(addressType, targetRef.name));
+  const groups = (yield* groupByPorts(open))
     .map((same) => ({
       addressType,
       ports: same[0]!.ports,
@@ -68,20 +73,36 @@ function* familyGroups(
     if (obstacle) notices.push({ type: 'Warning', reason: 'TopologyAwareHintsDisabled', message });
     else if (!wasHinted) notices.push({ type: 'Normal', reason: 'TopologyAwareHintsEnabled', message });
   } else hintNearby(service, ready);
-  return [groups.length > 0 ? groups : [{ addressType, ports: [], endpoints: [] }], notices];
+  const isEmpty =
+    groups.length === 0 && !slices.some((slice) => slice.addressType === addressType && settled?.has(slice));
+  return [isEmpty ? [{ addressType, ports: [], endpoints: [] }] : groups, notices];
+}
+
+/** The published readiness by pod uid. A pod on which the slices disagree has none. */
+function shownIn(slices: readonly KubeObject[]): Map<string, boolean | undefined> {
+  const shown = new Map<string, boolean | undefined>();
+  for (const { endpoints } of slices)
+    for (const { targetRef, conditions } of objects(endpoints)) {
+      const [uid, serving] = [text(mapOf(targetRef).uid), mapOf(conditions).serving === true];
+      shown.set(uid, shown.has(uid) && shown.get(uid) !== serving ? undefined : serving);
+    }
+  return shown;
+}
+
+function triggerTimeOf({ service, members, slices, settled }: Observed): string | undefined {
+  const families = familiesOf(service);
+  const addressed = members.filter(({ addresses }) => addresses.some((one) => families.includes(familyOf(one))));
+  const open = slices.filter((slice) => !settled?.has(slice));
+  return triggerTime(service, addressed, slices.length > 0 ? shownIn(open) : undefined);
 }
 
 export function* planServiceSlices(observed: Observed): Sliced<SlicePlan> {
-  const { service, slices, zones } = observed;
+  const { service, slices, zones, settled } = observed;
   const isListed = ({ nodeName = '' }: Member): boolean => zones.has(nodeName) || publishesUnready(service);
   const members = observed.members.filter(isListed);
   const families: [Group[], Notice[]][] = [];
   for (const family of familiesOf(service)) families.push(yield* familyGroups({ ...observed, members }, family));
-  const shown = new Map<string, boolean>();
-  for (const { endpoints } of slices)
-    for (const { targetRef, conditions } of objects(endpoints))
-      shown.set(text(mapOf(targetRef).uid), mapOf(conditions).serving === true);
-  const time = triggerTime(service, members, slices.length > 0 ? shown : undefined);
+  const time = triggerTimeOf({ ...observed, members });
   const writes = yield* planSlices(slices, {
     owner: service,
     groups: families.flatMap(([groups]) => groups),
@@ -89,6 +110,7 @@ export function* planServiceSlices(observed: Observed): Sliced<SlicePlan> {
     labels: { ...inheritedLabels(service), ...sliceLabels(service.metadata.name!, SLICE_ACCOUNT) },
     annotations: (slice) => withTriggerTime(slice, time),
     enforcesAnnotations: false,
+    settled,
   });
   const notices = writes.put.length > 0 ? families.flatMap(([, own]) => own) : [];
   const skipped = observed.members.find((member) => !isListed(member));
