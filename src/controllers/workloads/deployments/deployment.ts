@@ -6,7 +6,7 @@ import { isTerminal } from '../../../apiserver/resources/controlled.ts';
 import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, mapOf } from '../../../machinery/api/fields.ts';
-import type { KubeObject } from '../../../machinery/api/object.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import { backoff } from '../../../util/delay.ts';
 import { failedAs, isRejection } from '../../runtime/api-error.ts';
@@ -14,6 +14,7 @@ import { type ControllerClient, pathTo } from '../../runtime/client.ts';
 import { pathOf, unlessMissing } from '../../runtime/connection.ts';
 import { backOff, inform, warn } from '../../runtime/events.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
+import { Pace } from '../../runtime/pace.ts';
 import { readView } from '../../runtime/views.ts';
 import { attemptAll, reportError, tryWrite, writeAll } from '../../runtime/write.ts';
 import { apps, claim } from '../adoption.ts';
@@ -22,7 +23,7 @@ import { specGuard, together } from '../writes.ts';
 import { awaitsOldPods, type Plan, plan } from './plan.ts';
 import { classify, collisionsOf, REVISION, type SetSummary, summarize } from './revisions.ts';
 import { type Rollback, requestedRollback, rolledBack } from './rollback.ts';
-import { withProgress } from './status.ts';
+import { differsInTallyOnly, isComplete, type Tally, tallyOf, withProgress, withTally } from './status.ts';
 
 const deployments = apps('deployments');
 const replicaSets = apps('replicasets');
@@ -30,6 +31,10 @@ const component = 'deployment-controller';
 /** More collisions than this are no accident. */
 const PROMPT_COLLISIONS = 3;
 const MAX_COLLISION_DELAY_MS = 3_600_000;
+/** The counts of a larger Deployment are paced. */
+const MAX_UNPACED_REPLICAS = 100;
+/** By uid. */
+const statusPace = new Pace<{ stored: Tally; latest: Tally }>();
 
 async function hasLivePods(
   cluster: ControllerClient,
@@ -129,13 +134,42 @@ function deleteSets(cluster: ControllerClient, deployment: KubeObject, sets: rea
   });
 }
 
-/** The revision is written with the status, since any other write of an annotation would raise the generation. */
-async function report(cluster: ControllerClient, deployment: KubeObject, { status, revision }: Plan): Promise<void> {
-  const { annotations } = deployment.metadata;
-  if (revision === undefined || revision === annotations?.[REVISION])
-    return cluster.updateStatus(deployments, deployment, status);
-  const metadata = { ...deployment.metadata, annotations: { ...annotations, [REVISION]: revision } };
-  await cluster.api.update(pathTo(deployments, deployment, 'status'), { ...deployment, metadata, status });
+const isPaced = (deployment: KubeObject): boolean => int(at(deployment, 'spec', 'replicas')) > MAX_UNPACED_REPLICAS;
+
+/** Progress is a difference from the last status, so a postponed one has to count as written. */
+function withPostponedStatus(cluster: ControllerClient, deployment: KubeObject): KubeObject {
+  const [postponed, status] = [statusPace.postponed(cluster, deployment.metadata.uid!), mapOf(deployment.status)];
+  if (postponed === undefined || !deepEqual(postponed.stored, tallyOf(status))) return deployment;
+  return { ...deployment, status: withTally(status, postponed.latest) };
+}
+
+/** The milliseconds for which this status can wait. Clients wait for a Deployment to be complete, so that never lags. */
+function postponeStatus(cluster: ControllerClient, deployment: KubeObject, status: JsonObject): number {
+  const stored = mapOf(deployment.status);
+  if (!isPaced(deployment) || [stored, status].some((one) => isComplete(deployment, one))) return 0;
+  if (!differsInTallyOnly(stored, status)) return 0;
+  // The copy does not keep the text of the whole object alive.
+  const tallies = structuredClone({ stored: tallyOf(stored), latest: tallyOf(status) });
+  return statusPace.postpone(cluster, deployment.metadata.uid!, tallies);
+}
+
+/**
+ * The revision is written with the status, since any other write of an annotation would raise the generation. Returns the
+ * milliseconds until a postponed status is due.
+ */
+async function report(cluster: ControllerClient, deployment: KubeObject, { status, revision }: Plan): Promise<number> {
+  const { annotations, uid = '' } = deployment.metadata;
+  if (revision === undefined || revision === annotations?.[REVISION]) {
+    const wait = postponeStatus(cluster, deployment, status);
+    if (wait > 0) return wait;
+    await cluster.updateStatus(deployments, deployment, status);
+  } else {
+    const metadata = { ...deployment.metadata, annotations: { ...annotations, [REVISION]: revision } };
+    await cluster.api.update(pathTo(deployments, deployment, 'status'), { ...deployment, metadata, status });
+  }
+  if (isPaced(deployment)) statusPace.start(cluster, uid);
+  else statusPace.forget(cluster, uid);
+  return Infinity;
 }
 
 async function carryOut(cluster: ControllerClient, deployment: KubeObject, next: Plan): Promise<Outcome> {
@@ -150,13 +184,14 @@ async function carryOut(cluster: ControllerClient, deployment: KubeObject, next:
     await reportError(cluster, deployment, component, error);
   }
   const isRenumbered = !errors.some(({ item }) => item[0]!.to.hasTemplate);
+  let wait = Infinity;
   await together(
-    tryWrite(cluster, deployment, component, () =>
-      report(cluster, deployment, isRenumbered ? next : { ...next, revision: undefined }),
-    ),
+    tryWrite(cluster, deployment, component, async () => {
+      wait = await report(cluster, deployment, isRenumbered ? next : { ...next, revision: undefined });
+    }),
     tryWrite(cluster, deployment, component, () => deleteSets(cluster, deployment, next.deletes)),
   );
-  return againIn(Math.max(0, next.due - cluster.now));
+  return againIn(Math.min(wait, Math.max(0, next.due - cluster.now)));
 }
 
 async function rollBack(
@@ -182,7 +217,8 @@ async function sync(cluster: ControllerClient, deployment: KubeObject): Promise<
     awaitsOldPods(deployment, sets) && (await hasLivePods(cluster, deployment.metadata.namespace!, sets.old));
   const countsTerminating = isEnabled(cluster.connection.config, 'DeploymentReplicaSetTerminatingReplicas');
   const now = cluster.connection.now();
-  return carryOut(cluster, deployment, plan({ deployment, sets, hasOldPods, countsTerminating, now }));
+  const latest = withPostponedStatus(cluster, deployment);
+  return carryOut(cluster, deployment, plan({ deployment: latest, sets, hasOldPods, countsTerminating, now }));
 }
 
 async function wakeOwner(cluster: ControllerClient, namespace: string, name: string): Promise<void> {

@@ -32,6 +32,7 @@ import {
 import { deadlineOf, isComplete, statusBefore, withCounts, withProgress, withRollout } from './status.ts';
 
 export interface Observed {
+  /** With the status of the last plan, even if that is yet to be written. */
   deployment: KubeObject;
   sets: Sets;
   /** Matters only if {@link awaitsOldPods}. */

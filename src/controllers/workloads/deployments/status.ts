@@ -1,6 +1,6 @@
 /** The status of a Deployment, and its conditions. */
 import { at, condition, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
-import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { allOf, type SetSummary, type Sets } from './revisions.ts';
 import { limitsOf, sum, totalReplicas } from './scaling.ts';
@@ -135,4 +135,42 @@ export function withRollout(deployment: KubeObject, counted: JsonObject, sets: S
   const status = progress ? withProgress(deployment, tracked, progress, now) : tracked;
   const failure = [sets.current, ...sets.old].map((set) => condition(set?.status.conditions, FAILURE)).find(Boolean);
   return failure ? withCondition(status, failure, text(failure.lastTransitionTime)) : without(status, FAILURE);
+}
+
+const COUNTS = [
+  'replicas',
+  'updatedReplicas',
+  'readyReplicas',
+  'availableReplicas',
+  'unavailableReplicas',
+  'terminatingReplicas',
+];
+
+/** The part of a status that changes with each pod. */
+export type Tally = { counts: Record<string, number | undefined>; progressedAt: string };
+
+export const tallyOf = (status: JsonObject): Tally => ({
+  counts: Object.fromEntries(
+    COUNTS.map((field) => [field, status[field] === undefined ? undefined : int(status[field])]),
+  ),
+  progressedAt: text(progressOf(status)?.lastUpdateTime),
+});
+
+export function withTally(status: JsonObject, { counts, progressedAt }: Tally): JsonObject {
+  const conditions = objects(status.conditions).map((one) =>
+    one.type === PROGRESSING ? { ...one, lastUpdateTime: progressedAt } : one,
+  );
+  return { ...status, ...counts, conditions };
+}
+
+/** The order of the conditions does not count, since progress moves its condition to the end. */
+export function differsInTallyOnly(before: JsonObject, status: JsonObject): boolean {
+  const byType = ({ conditions, ...rest }: JsonObject): JsonObject => ({
+    ...rest,
+    conditions: objects(conditions).sort((a, b) => (text(a.type) < text(b.type) ? -1 : 1)),
+  });
+  const tally = tallyOf(status);
+  return (
+    !deepEqual(tallyOf(before), tally) && deepEqual(byType(withTally(before, tally)), byType(withTally(status, tally)))
+  );
 }
