@@ -13,7 +13,7 @@ import type { ControllerClient } from '../../runtime/client.ts';
 import { inform } from '../../runtime/events.ts';
 import { writeAll } from '../../runtime/write.ts';
 import { pods } from '../pods.ts';
-import { observe } from './observe.ts';
+import { observeAfresh } from './observe.ts';
 import type { Decision } from './plan.ts';
 import { neededVictims } from './preemption.ts';
 import type { Progress } from './progress.ts';
@@ -43,7 +43,7 @@ function confirmation(
   let next: Promise<Pod[]> | undefined;
   const readNeeded = async (): Promise<Pod[]> => {
     next = undefined;
-    const { snapshot, pending } = await observe(cluster, progress.holds(cluster.now));
+    const { snapshot, pending } = await observeAfresh(cluster, progress.holds(cluster.now));
     const preemptor = pending.find(({ uid }) => uid === pod.uid);
     return preemptor === undefined ? [] : cluster.meter.run(neededVictims(snapshot, preemptor, node));
   };

@@ -2,24 +2,27 @@
 import { at, objects, text, textOr, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { findSliced } from '../../runtime/step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
 import { selectsNode, tolerationFinder, untoleratedTaints } from '../placement.ts';
+import { increase } from './counts.ts';
+import { TRAITS } from './placed-pods.ts';
 import { podAffinityFilter } from './pod-affinity.ts';
-import {
-  type Check,
-  type Filter,
-  increase,
-  type Rejection,
-  resolvable,
-  type Snapshot,
-  unresolvable,
-} from './snapshot.ts';
+import { type Check, type Filter, type Rejection, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import { spreadFilter } from './spreading.ts';
 import { type Node, type PendingPod, REQUIRED, type Shape } from './summaries.ts';
 import { volumeFilter } from './volume-filters.ts';
 
 const CORDON = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' };
 const ANY_ADDRESS = '0.0.0.0';
+
+const NOT_NAMED = unresolvable("node(s) didn't satisfy plugin(s) [NodeAffinity]");
+const CORDONED = unresolvable('node(s) were unschedulable');
+const TAINTED = unresolvable('node(s) had untolerated taint(s)');
+const NOT_SELECTED = unresolvable("node(s) didn't match Pod's node affinity/selector");
+const PORT_TAKEN = resolvable("node(s) didn't have free ports for the requested pod ports");
+/** Stands for the result of `checkResources`, which is needed only if no node fits. */
+const NO_ROOM = resolvable();
+const LACKS_FEATURES = unresolvable("node(s) didn't match Pod's required features");
 
 /** The only nodes that the required affinity allows by name; undefined if it allows any. */
 export function namedNodes({ spec }: Shape): Set<string> | undefined {
@@ -32,13 +35,15 @@ export function namedNodes({ spec }: Shape): Set<string> | undefined {
   return new Set(perTerm.flatMap((lists) => lists[0]!.filter((name) => lists.every((list) => list.includes(name)))));
 }
 
-function checkNode({ features }: Snapshot, { spec }: Shape, node: Node): Rejection | undefined {
-  if (node.unschedulable && !tolerationFinder(objects(spec.tolerations), features)(CORDON))
-    return unresolvable('node(s) were unschedulable');
-  if (untoleratedTaints(spec, node.object, ['NoSchedule', 'NoExecute'], features).length > 0)
-    return unresolvable('node(s) had untolerated taint(s)');
-  if (!selectsNode(spec, node.object)) return unresolvable("node(s) didn't match Pod's node affinity/selector");
-  return undefined;
+/** Depends on nothing but the node itself. */
+function nodeCheck({ features }: Snapshot, shape: Shape): Check {
+  const [{ spec }, named] = [shape, namedNodes(shape)];
+  return (node) => {
+    if (named?.has(node.name) === false) return NOT_NAMED;
+    if (node.unschedulable && !tolerationFinder(objects(spec.tolerations), features)(CORDON)) return CORDONED;
+    if (untoleratedTaints(spec, node.object, ['NoSchedule', 'NoExecute'], features).length > 0) return TAINTED;
+    return selectsNode(spec, node.object) ? undefined : NOT_SELECTED;
+  };
 }
 
 const portOf = ({ hostPort, protocol }: JsonObject): string => `${hostPort} ${text(protocol)}`;
@@ -53,15 +58,19 @@ export function portCollision(hostPorts: readonly JsonObject[]): (other: JsonObj
   };
 }
 
-function portFilter({ hostPorts }: Shape): Filter {
+function* portCheck({ placed }: Snapshot, { hostPorts }: Shape): Sliced<Check | undefined> {
+  if (hostPorts.length === 0) return undefined;
   const collides = portCollision(hostPorts);
-  return function* ({ pods }) {
-    const holder = yield* findSliced(pods, ({ shape }) => shape.hostPorts.some(collides));
-    return holder ? resolvable("node(s) didn't have free ports for the requested pod ports") : undefined;
-  };
+  const holders = yield* placed.count(
+    `ports ${hostPorts.map((one) => `${portOf(one)} ${addressOf(one)}`)}`,
+    [[TRAITS.hostPort, hostPorts.map(({ hostPort }) => String(hostPort))]],
+    ({ shape }) => shape.hostPorts.some(collides),
+  );
+  return (node) => (holders.has(node) ? PORT_TAKEN : undefined);
 }
 
 function checkResources({ requests }: Shape, node: Node): Rejection | undefined {
+  spend(20 * requests.size);
   const rejection = resolvable();
   if (node.pods.size >= (node.allocatable.get('pods') ?? 0)) rejection.reasons.push('Too many pods');
   for (const [name, amount] of requests) {
@@ -73,63 +82,107 @@ function checkResources({ requests }: Shape, node: Node): Rejection | undefined 
   return rejection.reasons.length > 0 ? rejection : undefined;
 }
 
-const checkFeatures = ({ features }: Shape, node: Node): Rejection | undefined =>
-  features.every((name) => node.features.includes(name))
-    ? undefined
-    : unresolvable("node(s) didn't match Pod's required features");
-
-/** A pod's filters. Each is built only once a node gets that far. */
-interface Filters {
-  named: Set<string> | undefined;
-  ports?: Filter;
-  volumes?: Filter;
-  spread?: Check;
-  affinity?: Check;
+function featureCheck({ features }: Shape): Check | undefined {
+  if (features.length === 0) return undefined;
+  return (node) => {
+    spend(node.features.length);
+    return features.every((name) => node.features.includes(name)) ? undefined : LACKS_FEATURES;
+  };
 }
 
-function* applyFilters(snapshot: Snapshot, shape: Shape, own: Filters, node: Node): ReturnType<Filter> {
-  yield 100 + 20 * shape.requests.size + node.features.length;
-  if (own.named?.has(node.name) === false) return unresolvable("node(s) didn't satisfy plugin(s) [NodeAffinity]");
-  let rejection = checkNode(snapshot, shape, node);
-  if (rejection === undefined && shape.hostPorts.length > 0) {
-    own.ports ??= portFilter(shape);
-    rejection = yield* own.ports(node);
+/** The filters that follow resources. Each is built only once a node gets that far. */
+class LaterFilters {
+  /** Whether it has turned out that they pass every node. */
+  isEmpty = false;
+  readonly #snapshot: Snapshot;
+  readonly #shape: Shape;
+  #volumes: Filter | undefined;
+  #checks: Check[] | undefined;
+
+  constructor(snapshot: Snapshot, shape: Shape) {
+    [this.#snapshot, this.#shape] = [snapshot, shape];
   }
-  rejection ??= checkResources(shape, node);
-  if (rejection === undefined && shape.claims.length + shape.disks.length > 0) {
-    own.volumes ??= yield* volumeFilter(snapshot, shape);
-    rejection = yield* own.volumes(node);
+
+  *apply(node: Node): ReturnType<Filter> {
+    const [snapshot, shape] = [this.#snapshot, this.#shape];
+    yield 10;
+    if (shape.claims.length + shape.disks.length > 0) {
+      this.#volumes ??= yield* volumeFilter(snapshot, shape);
+      const rejection = yield* this.#volumes(node);
+      if (rejection !== undefined) return rejection;
+    }
+    if (this.#checks === undefined) {
+      const all = [
+        yield* spreadFilter(snapshot, shape),
+        yield* podAffinityFilter(snapshot, shape),
+        featureCheck(shape),
+      ];
+      this.#checks = all.filter((check) => check !== undefined);
+      this.isEmpty = this.#checks.length === 0 && this.#volumes === undefined;
+    }
+    for (const check of this.#checks) {
+      const rejection = check(node);
+      if (rejection !== undefined) return rejection;
+    }
+    return undefined;
   }
-  if (rejection !== undefined) return rejection;
-  own.spread ??= yield* spreadFilter(snapshot, shape);
-  own.affinity ??= yield* podAffinityFilter(snapshot, shape);
-  return own.spread(node) ?? own.affinity(node) ?? checkFeatures(shape, node);
 }
 
-function plainFilter(snapshot: Snapshot, { shape }: PendingPod): Filter {
-  spend(shape.bytes);
-  const own: Filters = { named: namedNodes(shape) };
-  return (node) => applyFilters(snapshot, shape, own, node);
+function* plainFilter(snapshot: Snapshot, { shape }: PendingPod, node: Node): ReturnType<Filter> {
+  yield 100 + shape.bytes;
+  return (
+    nodeCheck(snapshot, shape)(node) ??
+    (yield* portCheck(snapshot, shape))?.(node) ??
+    checkResources(shape, node) ??
+    (yield* new LaterFilters(snapshot, shape).apply(node))
+  );
 }
 
-/** A pod must fit both with and without the pods of at least its priority that are nominated for the node. */
-export function filterFor(snapshot: Snapshot, pod: PendingPod): Filter {
-  const plain = plainFilter(snapshot, pod);
-  function* beside(ahead: readonly PendingPod[], node: Node): ReturnType<Filter> {
+/** Applies the filters as if the pods of at least this one's priority that are nominated for the node were on it. */
+function* besideNominees(snapshot: Snapshot, pod: PendingPod, node: Node): ReturnType<Filter> {
+  yield 3 * node.nominees.size;
+  const ahead = [...node.nominees].filter((other) => other !== pod && other.shape.priority >= pod.shape.priority);
+  function* beside(): ReturnType<Filter> {
     for (const other of ahead) {
       yield 0;
       snapshot.add(other, node);
     }
-    return yield* plainFilter(snapshot, pod)(node);
+    return yield* plainFilter(snapshot, pod, node);
   }
-  function* bothWays(ahead: readonly PendingPod[], node: Node): ReturnType<Filter> {
-    return (yield* snapshot.trial(node, beside(ahead, node))) ?? (yield* plain(node));
+  return ahead.length === 0 ? undefined : yield* snapshot.trial(node, beside());
+}
+
+/** A pod must fit both with and without the node's nominees. */
+export function* rejectionOn(snapshot: Snapshot, pod: PendingPod, node: Node): ReturnType<Filter> {
+  return (yield* besideNominees(snapshot, pod, node)) ?? (yield* plainFilter(snapshot, pod, node));
+}
+
+/** As {@link rejectionOn} for every node, with the results that earlier pods have left. The reasons if none fits. */
+export function* fittingNodes(snapshot: Snapshot, pod: PendingPod): Sliced<Node[] | Rejections> {
+  const [{ table }, { shape }] = [snapshot, pod];
+  const { nodeSelector, tolerations, affinity } = shape.spec;
+  const required = at(affinity, 'nodeAffinity', REQUIRED);
+  const barred = yield* table.fixed(['barred', nodeSelector, required, tolerations], 60, nodeCheck(snapshot, shape));
+  const hasRoom = yield* table.current(['room', ...shape.requests], 10, (node) => !checkResources(shape, node));
+  const ports = yield* portCheck(snapshot, shape);
+  const later = new LaterFilters(snapshot, shape);
+  const [fitting, reasons]: [Node[], Rejection[]] = [[], []];
+  yield 3 * table.nodes.length;
+  for (let i = 0; i < table.nodes.length; i++) {
+    const node = table.nodes[i]!;
+    let rejection = node.nominees.size > 0 ? yield* besideNominees(snapshot, pod, node) : undefined;
+    rejection ??= barred[i] ?? ports?.(node) ?? (hasRoom[i] ? undefined : NO_ROOM);
+    if (rejection === undefined && !later.isEmpty) rejection = yield* later.apply(node);
+    if (rejection === undefined) fitting.push(node);
+    else reasons.push(rejection);
   }
-  return (node) => {
-    spend(3 * node.nominees.size);
-    const ahead = [...node.nominees].filter((other) => other !== pod && other.shape.priority >= pod.shape.priority);
-    return ahead.length === 0 ? plain(node) : bothWays(ahead, node);
-  };
+  if (fitting.length > 0) return fitting;
+  const rejections = new Rejections();
+  for (const [i, node] of table.nodes.entries()) {
+    yield 0;
+    rejections.add(node, reasons[i] === NO_ROOM ? checkResources(shape, node)! : reasons[i]!);
+  }
+  return rejections;
 }
 
 /** Why nodes were rejected. */

@@ -7,7 +7,7 @@ import type { Caller } from '../../runtime/connection.ts';
 import type { Controllers } from '../../runtime/controller.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { CostlyPods } from './costly-pods.ts';
-import { observe } from './observe.ts';
+import { observe, release } from './observe.ts';
 import { Payers } from './payers.ts';
 import { type Decision, plan } from './plan.ts';
 import { type Hold, Progress } from './progress.ts';
@@ -74,6 +74,7 @@ async function schedule(cluster: ControllerClient): Promise<Outcome> {
   const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
   const decisions = plan(snapshot, active, cluster.meter, (pod) => payers.clientFor(pod)?.meter, costly.shapes);
   if (await carryOut(cluster, decisions, holds, progress, payers)) await cluster.enqueue([schedulerWork()]);
+  await release(cluster, snapshot);
   await costly.save(cluster);
   await progress.save(cluster);
   if (progress.hasFailures) cluster.fail();

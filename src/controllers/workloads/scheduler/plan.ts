@@ -3,7 +3,7 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { size } from '../../../machinery/api/fields.ts';
 import { WorkExceeded } from '../../../util/work-meter.ts';
 import type { Sliced, StepMeter } from '../../runtime/step-meter.ts';
-import { filterFor, namedNodes, Rejections } from './filters.ts';
+import { fittingNodes, namedNodes, Rejections, rejectionOn } from './filters.ts';
 import { type Candidate, type NoPreemption, preempt } from './preemption.ts';
 import { bestNode } from './scores.ts';
 import type { Snapshot } from './snapshot.ts';
@@ -77,19 +77,13 @@ function* choose(snapshot: Snapshot, pod: PendingPod): Sliced<Choice> {
   yield pod.shape.bytes;
   const obstacle = obstacleOf(snapshot, pod);
   if (obstacle !== undefined) return { message: obstacle, keepsNomination: false };
-  const filter = filterFor(snapshot, pod);
   const nominated = snapshot.nodes.get(pod.nominated);
-  if (nominated !== undefined && (yield* filter(nominated)) === undefined) return { fitting: nominated };
-  const fitting: Node[] = [];
-  const rejections = new Rejections();
-  for (const node of snapshot.nodes.values()) {
-    const rejection = yield* filter(node);
-    if (rejection === undefined) fitting.push(node);
-    else rejections.add(node, rejection);
-  }
-  if (fitting.length > 0) return { fitting: yield* bestNode(snapshot, pod.shape, fitting) };
-  const { message } = rejections;
-  const found = yield* preempt(snapshot, pod, rejections);
+  if (nominated !== undefined && (yield* rejectionOn(snapshot, pod, nominated)) === undefined)
+    return { fitting: nominated };
+  const fitting = yield* fittingNodes(snapshot, pod);
+  if (!(fitting instanceof Rejections)) return { fitting: yield* bestNode(snapshot, pod.shape, fitting) };
+  const { message } = fitting;
+  const found = yield* preempt(snapshot, pod, fitting);
   const namesPlan = isEnabled(snapshot.features, 'SchedulerPreemptionMessages');
   if ('victims' in found) {
     const outcome = `found a potential placement for pod on node ${found.node.name}, preempting ${found.victims.length} victims`;

@@ -2,7 +2,10 @@
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import { spend } from '../../../util/work-meter.ts';
 import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
-import { type Check, increase, type PodCounts, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
+import { increase, type PodCounts } from './counts.ts';
+import { type Clue, cluesOf } from './label-index.ts';
+import { TRAITS } from './placed-pods.ts';
+import { type Check, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import type { AffinityTerm, Node, Shape } from './summaries.ts';
 
 function matches(snapshot: Snapshot, term: AffinityTerm, { namespace, labels }: Shape): boolean {
@@ -14,8 +17,11 @@ function matches(snapshot: Snapshot, term: AffinityTerm, { namespace, labels }: 
   );
 }
 
+const cluesOfTerm = ({ selector, namespaces, namespaceSelector }: AffinityTerm): Clue[] =>
+  namespaceSelector === undefined ? [[TRAITS.namespace, namespaces], ...cluesOf(selector)] : cluesOf(selector);
+
 const matchingAll = (snapshot: Snapshot, terms: readonly AffinityTerm[]): Sliced<PodCounts> =>
-  snapshot.count(terms.map(({ key }) => key).join(), ({ shape }) =>
+  snapshot.placed.count(terms.map(({ key }) => key).join(), terms.flatMap(cluesOfTerm), ({ shape }) =>
     terms.every((term) => matches(snapshot, term, shape)),
   );
 
@@ -47,7 +53,7 @@ function* ownDomains(snapshot: Snapshot, terms: readonly AffinityTerm[]): Sliced
 /** For the terms of placed pods that select this one. */
 function* placedDomains(snapshot: Snapshot, shape: Shape, test: (term: AffinityTerm) => boolean): Sliced<Domains> {
   const domains: Domains = new Map();
-  for (const { term, counts } of snapshot.placedTerms.values()) {
+  for (const { term, counts } of snapshot.placedTerms.candidatesFor(shape.labels)) {
     yield 0;
     if (test(term) && matches(snapshot, term, shape)) addPods(domains, term.topologyKey, counts, weightOf(term));
   }
@@ -56,7 +62,8 @@ function* placedDomains(snapshot: Snapshot, shape: Shape, test: (term: AffinityT
 
 const forbids = ({ anti, weight }: AffinityTerm): boolean => anti && weight === 0;
 
-export function* podAffinityFilter(snapshot: Snapshot, shape: Shape): Sliced<Check> {
+/** Undefined if every node passes. */
+export function* podAffinityFilter(snapshot: Snapshot, shape: Shape): Sliced<Check | undefined> {
   const required = yield* filterSliced(shape.terms, ({ anti, weight }) => !anti && weight === 0);
   const keys = [...new Set(required.map(({ topologyKey }) => topologyKey))];
   const attracting: PodCounts = keys.length > 0 ? yield* matchingAll(snapshot, required) : new Map();
@@ -69,6 +76,7 @@ export function* podAffinityFilter(snapshot: Snapshot, shape: Shape): Sliced<Che
   const isFirst = wanted.size === 0 && required.every((term) => matches(snapshot, term, shape));
   const avoided = yield* ownDomains(snapshot, shape.terms.filter(forbids));
   const avoiding = yield* placedDomains(snapshot, shape, forbids);
+  if (keys.length + avoided.size + avoiding.size === 0) return undefined;
   return (node) => {
     spend(10 * keys.length);
     const { labels } = node;

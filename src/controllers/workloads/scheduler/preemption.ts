@@ -4,12 +4,15 @@ import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { WorkExceeded } from '../../../util/work-meter.ts';
 import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
-import { filterFor, Rejections } from './filters.ts';
-import { increase, type Rejection, type Snapshot, unresolvable } from './snapshot.ts';
+import { increase } from './counts.ts';
+import { fittingNodes, Rejections, rejectionOn } from './filters.ts';
+import { type Rejection, type Snapshot, unresolvable } from './snapshot.ts';
 import type { Node, PendingPod, Pod } from './summaries.ts';
 
 /** The search ends with this many candidates, if one of them violates no budget. */
 const ENOUGH_CANDIDATES = 100;
+const NO_VICTIMS = unresolvable('No preemption victims found for incoming pod');
+const NOT_HELPFUL = unresolvable('Preemption is not helpful for scheduling');
 
 export interface Candidate {
   node: Node;
@@ -53,9 +56,10 @@ function* overBudget(pods: readonly Pod[], budgets: readonly KubeObject[]): Slic
 
 /** Leaves the snapshot as it was. */
 function* victimsOn(snapshot: Snapshot, pod: PendingPod, node: Node): Sliced<Candidate | Rejection> {
+  const isLower = ({ shape }: Pod): boolean => shape.priority < pod.shape.priority;
   yield 5 * node.pods.size;
-  const lower = [...node.pods].filter(({ shape }) => shape.priority < pod.shape.priority).sort(byImportance);
-  if (lower.length === 0) return unresolvable('No preemption victims found for incoming pod');
+  if (!node.pods.values().some(isLower)) return NO_VICTIMS;
+  const lower = snapshot.podsInOrder(node).filter(isLower).sort(byImportance);
   return yield* snapshot.trial(node, makeRoom(snapshot, pod, node, lower));
 }
 
@@ -70,13 +74,13 @@ function* makeRoom(
     yield 0;
     snapshot.remove(other, node);
   }
-  const rejection = yield* filterFor(snapshot, pod)(node);
+  const rejection = yield* rejectionOn(snapshot, pod, node);
   if (rejection !== undefined) return rejection;
   const over = yield* overBudget(lower, snapshot.budgets);
   const victims: Pod[] = [];
   for (const other of [...over, ...lower.filter((one) => !over.has(one))]) {
     snapshot.add(other, node);
-    if ((yield* filterFor(snapshot, pod)(node)) === undefined) continue;
+    if ((yield* rejectionOn(snapshot, pod, node)) === undefined) continue;
     snapshot.remove(other, node);
     victims.push(other);
   }
@@ -101,9 +105,7 @@ function cheaper(a: Candidate, b: Candidate): Candidate {
 /** The pods that a preemptor needs removed from a node. None if it fits anywhere, or if their removal would not help. */
 export function* neededVictims(snapshot: Snapshot, pod: PendingPod, nodeName: string): Sliced<Pod[]> {
   const node = snapshot.nodes.get(nodeName);
-  const filter = filterFor(snapshot, pod);
-  if (node === undefined) return [];
-  for (const one of snapshot.nodes.values()) if ((yield* filter(one)) === undefined) return [];
+  if (node === undefined || !((yield* fittingNodes(snapshot, pod)) instanceof Rejections)) return [];
   const found = yield* victimsOn(snapshot, pod, node);
   return 'victims' in found ? found.victims : [];
 }
@@ -122,12 +124,11 @@ export function* preempt(
     return { message: 'not eligible due to a terminating pod on the nominated node.', keepsNomination: true };
   const candidates: Candidate[] = [];
   const refusals = new Rejections();
+  const hasLower = snapshot.hasPodsBelow(pod.shape.priority);
   let keepsBudgets = false;
   try {
     for (const [node, isResolvable] of rejections.nodes) {
-      const found = isResolvable
-        ? yield* victimsOn(snapshot, pod, node)
-        : unresolvable('Preemption is not helpful for scheduling');
+      const found = !isResolvable ? NOT_HELPFUL : hasLower ? yield* victimsOn(snapshot, pod, node) : NO_VICTIMS;
       if ('reasons' in found) refusals.add(node, found);
       else {
         keepsBudgets ||= found.violations === 0;

@@ -1,8 +1,8 @@
 /** What the scheduler remembers between runs: the writes in progress, and the pods whose writes failed. */
 import { backoff } from '../../../util/delay.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
+import { increase } from './counts.ts';
 import type { Decision } from './plan.ts';
-import { increase } from './snapshot.ts';
 import type { PendingPod } from './summaries.ts';
 
 const NOTE = 'scheduler/backoff';

@@ -9,50 +9,74 @@ import { type Amounts, type Node, PREFERRED, type Shape } from './summaries.ts';
 
 const SCORED = ['cpu', 'memory'];
 
-/** The used fractions of the node's CPU and memory, as far as it has any. */
-const usage = (node: Node, ...amounts: Amounts[]): number[] =>
-  SCORED.filter((name) => node.allocatable.get(name)).map((name) =>
-    Math.min(1, amounts.reduce((sum, one) => sum + (one.get(name) ?? 0), 0) / node.allocatable.get(name)!),
-  );
+/** The used fraction of one of the node's resources, with `more`. Undefined if it has none. */
+function usage(node: Node, name: string, used: Amounts, more?: Amounts): number | undefined {
+  const allocatable = node.allocatable.get(name);
+  return allocatable ? Math.min(1, ((used.get(name) ?? 0) + (more?.get(name) ?? 0)) / allocatable) : undefined;
+}
 
 function leastAllocated(shape: Shape, node: Node): number {
-  const free = usage(node, node.scoredRequested, shape.scoredRequests).map((used) => Math.floor(100 - 100 * used));
-  return Math.floor(free.reduce((sum, one) => sum + one, 0) / (free.length || 1));
+  let [sum, count] = [0, 0];
+  for (const name of SCORED) {
+    const used = usage(node, name, node.scoredRequested, shape.scoredRequests);
+    if (used === undefined) continue;
+    sum += Math.floor(100 - 100 * used);
+    count++;
+  }
+  return Math.floor(sum / (count || 1));
+}
+
+function evenness(node: Node, more?: Amounts): number {
+  const cpu = usage(node, 'cpu', node.requested, more);
+  const memory = usage(node, 'memory', node.requested, more);
+  return cpu === undefined || memory === undefined ? 100 : Math.floor(100 - 50 * Math.abs(cpu - memory));
 }
 
 /** How much the pod evens out the use of CPU and memory. */
 function balance({ requests }: Shape, node: Node): number {
   if (!SCORED.some((name) => requests.get(name))) return 0;
-  const evenness = ([cpu = 0, memory = cpu]: number[]): number => Math.floor(100 - 50 * Math.abs(cpu - memory));
-  const gain = evenness(usage(node, node.requested, requests)) - evenness(usage(node, node.requested));
-  return 50 + Math.floor((50 + gain) / 2);
+  return 50 + Math.floor((50 + evenness(node, requests) - evenness(node)) / 2);
 }
 
-function percentOfMost(values: readonly number[]): number[] {
-  const most = Math.max(1, ...values);
-  return values.map((value) => Math.floor((100 * value) / most));
-}
+/** The greatest value of a column among these nodes, and at least 1. */
+const mostOf = (column: readonly number[], nodes: readonly Node[]): number =>
+  nodes.reduce((most, { index }) => Math.max(most, column[index]!), 1);
 
-/** Of nodes with equal scores, the one with the fewest pods. */
+/** Of nodes with equal scores, the first with the fewest pods. */
 export function* bestNode(snapshot: Snapshot, shape: Shape, nodes: readonly Node[]): Sliced<Node> {
   if (nodes.length === 1) return nodes[0]!;
-  const preferences = objects(at(shape.spec, 'affinity', 'nodeAffinity', PREFERRED));
-  const preferenceFor = ({ object }: Node): number =>
-    preferences.reduce((sum, one) => sum + (matchesNodeTerm(mapOf(one.preference), object) ? int(one.weight) : 0), 0);
-  const [weights, taints]: [number[], number[]] = [[], []];
-  for (const node of nodes) {
-    yield 150;
-    weights.push(preferenceFor(node));
-    taints.push(untoleratedTaints(shape.spec, node.object, ['PreferNoSchedule'], snapshot.features).length);
-  }
-  const [preferred, tainted] = [percentOfMost(weights), percentOfMost(taints)];
+  const [{ table, features }, { spec }] = [snapshot, shape];
+  const preferences = objects(at(spec, 'affinity', 'nodeAffinity', PREFERRED));
+  const weights = yield* table.fixed(['preference', preferences], 5, ({ object }) =>
+    preferences.reduce((sum, one) => sum + (matchesNodeTerm(mapOf(one.preference), object) ? int(one.weight) : 0), 0),
+  );
+  const taints = yield* table.fixed(
+    ['taints', spec.tolerations],
+    20,
+    ({ object }) => untoleratedTaints(spec, object, ['PreferNoSchedule'], features).length,
+  );
+  const amounts = SCORED.flatMap((name) => [shape.requests.get(name), shape.scoredRequests.get(name)]);
+  const resources = yield* table.current(
+    ['resources', ...amounts],
+    40,
+    (node) => leastAllocated(shape, node) + balance(shape, node),
+  );
   const spread = yield* spreadScores(snapshot, shape, nodes);
   const affinity = yield* podAffinityScores(snapshot, shape, nodes);
-  return nodes
-    .map((node, i) => {
-      const resources = leastAllocated(shape, node) + balance(shape, node);
-      return { node, score: resources + 2 * (preferred[i]! + spread[i]! + affinity[i]!) - 3 * tainted[i]! };
-    })
-    .reduce((best, one) => ((one.score - best.score || best.node.pods.size - one.node.pods.size) > 0 ? one : best))
-    .node;
+  yield 5 * nodes.length;
+  const [mostWeight, mostTaints] = [mostOf(weights, nodes), mostOf(taints, nodes)];
+  return firstBest(nodes, ({ index }, i) => {
+    const preferred = Math.floor((100 * weights[index]!) / mostWeight);
+    const tainted = Math.floor((100 * taints[index]!) / mostTaints);
+    return resources[index]! + 2 * (preferred + spread[i]! + affinity[i]!) - 3 * tainted;
+  });
+}
+
+function firstBest(nodes: readonly Node[], scoreOf: (node: Node, i: number) => number): Node {
+  let [best, highest] = [nodes[0]!, scoreOf(nodes[0]!, 0)];
+  for (let i = 1; i < nodes.length; i++) {
+    const score = scoreOf(nodes[i]!, i);
+    if ((score - highest || best.pods.size - nodes[i]!.pods.size) > 0) [best, highest] = [nodes[i]!, score];
+  }
+  return best;
 }

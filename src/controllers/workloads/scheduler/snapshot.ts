@@ -1,12 +1,16 @@
-/** The cluster as one run sees it, with the placements that the run has made so far. */
+/** The stored cluster, with the changes that the current run has planned. `reset` takes those back. */
 import type { Features } from '../../../machinery/api/features.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { compareKeys } from '../../../protocol/key-order.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
-import type { AffinityTerm, Amounts, Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
+import { HEAP, increase } from './counts.ts';
+import { NodeTable } from './node-table.ts';
+import { PlacedPods } from './placed-pods.ts';
+import { PlacedTerms } from './placed-terms.ts';
+import type { Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
 
-/** Nodes without any are absent. */
-export type PodCounts = Map<Node, number>;
+export { increase };
 
 export interface Rejection {
   reasons: string[];
@@ -23,14 +27,18 @@ export type Check = (node: Node) => Rejection | undefined;
 export const resolvable = (...reasons: string[]): Rejection => ({ reasons, resolvable: true });
 export const unresolvable = (...reasons: string[]): Rejection => ({ reasons, resolvable: false });
 
-export function increase<K>(counts: Map<K, number>, key: K, by: number): void {
-  const sum = (counts.get(key) ?? 0) + by;
-  if (sum === 0) counts.delete(key);
-  else counts.set(key, sum);
-}
-
-function addAmounts(total: Amounts, amounts: Amounts, sign: number): void {
-  for (const [name, amount] of amounts) increase(total, name, sign * amount);
+/** Call it once the node has gained or lost the pod. */
+function addAmounts(node: Node, pod: Pod, sign: number, of: 'requests' | 'scoredRequests'): void {
+  const total = of === 'requests' ? node.requested : node.scoredRequested;
+  for (const [name, amount] of pod.shape[of]) {
+    if (sign > 0 || Number.isSafeInteger(total.get(name) ?? 0)) increase(total, name, sign * amount);
+    else {
+      // Subtracting from a rounded sum would leave its error behind.
+      spend(5 * node.pods.size);
+      total.delete(name);
+      for (const { shape } of node.pods) increase(total, name, shape[of].get(name) ?? 0);
+    }
+  }
 }
 
 export interface Storage {
@@ -48,44 +56,144 @@ export interface Storage {
   requiredDrivers: Map<string, Set<string>>;
 }
 
-/** Bounds the memory of cached counts, and the cost of each placement. */
-const MAX_COUNTERS = 64;
-const MAX_COUNTER_BYTES = 256 << 10;
+const noStorage = (): Storage => ({
+  claims: new Map(),
+  volumes: new Map(),
+  reserved: new Map(),
+  classes: new Map(),
+  capacities: new Map(),
+  requiredDrivers: new Map(),
+  limits: new Map(),
+});
+
+/** A node's objects, and its five collections while they are empty. */
+const NODE_BYTES = 600 + 5 * HEAP.collection;
+const amountBytes = ({ allocatable, requested, scoredRequested }: Node): number =>
+  HEAP.mapEntry * (allocatable.size + requested.size + scoredRequested.size);
+
+const keyOf = ({ shape, name }: Pod): string => `${shape.namespace}/${name}`;
 
 export class Snapshot {
   readonly features: Features | undefined;
+  /** Of equally good nodes, the first is chosen. Once planning has begun, only the methods below may change it. */
   readonly nodes = new Map<string, Node>();
+  /** Whoever changes it must have `placed` forget its counts. */
   readonly namespaceLabels = new Map<string, Labels>();
-  readonly budgets: KubeObject[] = [];
-  readonly storage: Storage = {
-    claims: new Map(),
-    volumes: new Map(),
-    reserved: new Map(),
-    classes: new Map(),
-    capacities: new Map(),
-    requiredDrivers: new Map(),
-    limits: new Map(),
-  };
+  readonly placed: PlacedPods = new PlacedPods();
+  readonly placedTerms: PlacedTerms = new PlacedTerms();
+  /** These three are read for each run. */
+  budgets: KubeObject[] = [];
+  storage: Storage = noStorage();
   /** For pods without spread constraints: the selector of their Services and controller. */
   readonly siblings = new Map<Shape, JsonObject>();
-  /** The affinity terms of placed pods, and where those pods are. */
-  readonly placedTerms = new Map<string, { term: AffinityTerm; counts: PodCounts }>();
-  readonly #counters = new Map<string, { test: (pod: Pod) => boolean; counts: PodCounts }>();
 
-  #counterBytes = 0;
+  /** How many placed pods have each priority. */
+  readonly #priorities = new Map<number, number>();
+  #table: NodeTable | undefined;
+  #nodeBytes = 0;
+  /** The undo log: the pods that the run has added to a node or removed from it. */
+  readonly #planned = new Map<Node, Set<Pod>>();
+  readonly #nominated = new Set<Node>();
+  readonly #ordered = new Set<Node>();
 
   constructor(features?: Features) {
     this.features = features;
   }
 
-  add(pod: Pod, node: Node): void {
+  /** Without what `reset` drops. */
+  get bytes(): number {
+    const entries = this.namespaceLabels.size + this.#priorities.size;
+    const indexes = this.placed.bytes + this.placedTerms.bytes + (this.#table?.bytes ?? 0);
+    return 20 * HEAP.collection + this.#nodeBytes + HEAP.mapEntry * entries + indexes;
+  }
+
+  get table(): NodeTable {
+    this.#table ??= new NodeTable(this.nodes.values());
+    return this.#table;
+  }
+
+  hasPodsBelow(priority: number): boolean {
+    spend(this.#priorities.size);
+    return this.#priorities.keys().some((other) => other < priority);
+  }
+
+  /** A node of the same name keeps its identity and its pods. */
+  setNode(next: Node): void {
+    const node = this.nodes.get(next.name);
+    this.#table = undefined;
+    if (node === undefined) {
+      this.nodes.set(next.name, next);
+      this.#nodeBytes += NODE_BYTES + amountBytes(next);
+      return;
+    }
+    const { labels, object, unschedulable, features, allocatable } = next;
+    this.#nodeBytes -= amountBytes(node);
+    Object.assign(node, { labels, object, unschedulable, features, allocatable });
+    this.#nodeBytes += amountBytes(node);
+  }
+
+  /** It must have no pods. */
+  deleteNode(name: string): void {
+    this.#table = undefined;
+    this.#nodeBytes -= NODE_BYTES + amountBytes(this.nodes.get(name)!);
+    this.nodes.delete(name);
+  }
+
+  orderNodes(names: Iterable<string>): void {
+    this.#table = undefined;
+    const nodes = Array.from(names, (name) => this.nodes.get(name)!);
+    this.nodes.clear();
+    for (const node of nodes) this.nodes.set(node.name, node);
+  }
+
+  addStored(pod: Pod, node: Node): void {
     node.pods.add(pod);
     this.#account(pod, node, 1);
   }
 
-  remove(pod: Pod, node: Node): void {
+  removeStored(pod: Pod, node: Node): void {
     node.pods.delete(pod);
     this.#account(pod, node, -1);
+  }
+
+  /** Until the next `reset`. */
+  add(pod: Pod, node: Node): void {
+    this.#log(pod, node);
+    this.addStored(pod, node);
+  }
+
+  /** Until the next `reset`. */
+  remove(pod: Pod, node: Node): void {
+    this.#log(pod, node);
+    this.removeStored(pod, node);
+  }
+
+  /** Returns to the stored cluster, wherever the last run stopped. Its pods keep their nominations, for their writes. */
+  *reset(): Sliced<void> {
+    for (const [node, pods] of this.#planned) {
+      for (const pod of pods) {
+        yield 0;
+        if (node.pods.has(pod)) this.remove(pod, node);
+        else this.add(pod, node);
+      }
+    }
+    for (const node of this.#nominated) node.nominees.clear();
+    for (const one of [this.#planned, this.#nominated, this.#ordered, this.siblings]) one.clear();
+    [this.budgets, this.storage] = [[], noStorage()];
+    this.placed.trimCounts();
+  }
+
+  /** A node's pods in an order that does not depend on earlier runs: the stored ones by key, then the planned ones. */
+  podsInOrder(node: Node): Pod[] {
+    if (this.#ordered.has(node)) return [...node.pods];
+    spend(50 * node.pods.size);
+    this.#ordered.add(node);
+    const { stored = [], planned = [] } = Object.groupBy(node.pods, (pod) =>
+      this.#planned.get(node)?.has(pod) ? 'planned' : 'stored',
+    );
+    const keyed = stored.map((pod) => ({ pod, key: keyOf(pod) })).sort((a, b) => compareKeys(a.key, b.key));
+    node.pods = new Set([...keyed.map(({ pod }) => pod), ...planned]);
+    return [...node.pods];
   }
 
   /** Runs a computation that adds pods to a node or removes some, and undoes that however it ends. */
@@ -116,48 +224,29 @@ export class Snapshot {
   nominate(pod: PendingPod, name: string): void {
     this.nodes.get(pod.nominated)?.nominees.delete(pod);
     pod.nominated = name;
-    this.nodes.get(name)?.nominees.add(pod);
+    const node = this.nodes.get(name);
+    if (node === undefined) return;
+    node.nominees.add(pod);
+    this.#nominated.add(node);
   }
 
-  /**
-   * The pods that pass a test, by node. Kept up to date under `key`, so that replicas do not each scan every pod. The test
-   * may depend only on a pod's shape and on whether it is terminating.
-   */
-  *count(key: string, test: (pod: Pod) => boolean): Sliced<PodCounts> {
-    yield key.length;
-    const known = this.#counters.get(key);
-    if (known !== undefined) return known.counts;
-    const counts: PodCounts = new Map();
-    const results = new Map<Shape, boolean>();
-    const passes = (pod: Pod): boolean => {
-      if (pod.terminating) return test(pod);
-      if (!results.has(pod.shape)) results.set(pod.shape, test(pod));
-      return results.get(pod.shape)!;
-    };
-    for (const node of this.nodes.values()) {
-      yield 5 * node.pods.size;
-      for (const pod of node.pods) {
-        if (pod.terminating || !results.has(pod.shape)) yield 0;
-        if (passes(pod)) increase(counts, node, 1);
-      }
-    }
-    if (this.#counters.size >= MAX_COUNTERS || this.#counterBytes >= MAX_COUNTER_BYTES) {
-      this.#counters.clear();
-      this.#counterBytes = 0;
-    }
-    this.#counterBytes += key.length;
-    this.#counters.set(key, { test, counts });
-    return counts;
+  /** A second change of the same pod cancels the first. */
+  #log(pod: Pod, node: Node): void {
+    const pods = this.#planned.get(node) ?? new Set();
+    if (!pods.delete(pod)) pods.add(pod);
+    this.#planned.set(node, pods);
   }
 
   #account(pod: Pod, node: Node, sign: number): void {
-    spend(30 * (pod.shape.scoredRequests.size + pod.shape.terms.length) + 5 * this.#counters.size);
-    addAmounts(node.requested, pod.shape.requests, sign);
-    addAmounts(node.scoredRequested, pod.shape.scoredRequests, sign);
-    for (const { test, counts } of this.#counters.values()) if (test(pod)) increase(counts, node, sign);
-    for (const term of pod.shape.terms) {
-      if (!this.placedTerms.has(term.key)) this.placedTerms.set(term.key, { term, counts: new Map() });
-      increase(this.placedTerms.get(term.key)!.counts, node, sign);
-    }
+    const { scoredRequests, terms, priority } = pod.shape;
+    spend(30 * (scoredRequests.size + terms.length));
+    this.#nodeBytes -= amountBytes(node);
+    addAmounts(node, pod, sign, 'requests');
+    addAmounts(node, pod, sign, 'scoredRequests');
+    this.#nodeBytes += amountBytes(node) + sign * HEAP.setEntry;
+    increase(this.#priorities, priority, sign);
+    this.#table?.podsChanged(node);
+    this.placed.account(pod, node, sign);
+    for (const term of terms) this.placedTerms.account(term, node, sign);
   }
 }

@@ -50,7 +50,7 @@ export interface Shape {
   /** Features that the node must declare. */
   features: string[];
   owner: { apiVersion: string; kind: string; name: string } | undefined;
-  /** The length of its JSON. */
+  /** The length of its JSON. Like `owner`, it is not kept for a bound pod. */
   bytes: number;
 }
 
@@ -78,6 +78,8 @@ export type Stored<T extends Pod> = Omit<T, 'shape'> & { shape: string };
 
 export interface Node {
   name: string;
+  /** Its position in the `NodeTable`. */
+  index: number;
   labels: Labels;
   /** Its name, labels and taints. */
   object: KubeObject;
@@ -106,6 +108,7 @@ export function summarizeNode(node: KubeObject): Node {
   const { name = '', labels = {} } = node.metadata;
   return {
     name,
+    index: -1,
     labels,
     object: { metadata: { name, labels }, spec: { taints: objects(at(node, 'spec', 'taints')) } },
     unschedulable: at(node, 'spec', 'unschedulable') === true,

@@ -3,8 +3,12 @@
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { at, mapOf, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { stringifyJson } from '../../../machinery/codec/json.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { findSliced, type Sliced } from '../../runtime/step-meter.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
+import type { PodCounts } from './counts.ts';
+import type { Clue } from './label-index.ts';
+import { TRAITS } from './placed-pods.ts';
 import { type Filter, resolvable, type Snapshot, type Storage, unresolvable } from './snapshot.ts';
 import type { Node, Shape } from './summaries.ts';
 import { claimsOf, classOf, volumeAssigner, volumeOf } from './volume-binding.ts';
@@ -54,6 +58,14 @@ function collisionTest(disks: readonly JsonObject[]): (other: JsonObject) => boo
   };
 }
 
+function* diskHolders({ placed }: Snapshot, { disks }: Shape): Sliced<PodCounts> {
+  if (disks.length === 0) return new Map();
+  const collides = collisionTest(disks);
+  return yield* placed.count(`disks ${stringifyJson(disks)}`, [[TRAITS.disks, ['']]], ({ shape }) =>
+    shape.disks.some(collides),
+  );
+}
+
 function* isAnyClaimedExclusively(
   snapshot: Snapshot,
   { namespace }: Shape,
@@ -66,7 +78,11 @@ function* isAnyClaimedExclusively(
     if (modes.includes('ReadWriteOncePod')) names.add(nameOf(claim));
   }
   if (names.size === 0) return false;
-  const users = yield* snapshot.count(`claims ${namespace} ${[...names]}`, ({ shape }) => {
+  const clues: Clue[] = [
+    [TRAITS.namespace, [namespace]],
+    [TRAITS.claim, [...names]],
+  ];
+  const users = yield* snapshot.placed.count(`claims ${namespace} ${[...names]}`, clues, ({ shape }) => {
     spend(3 * shape.claims.length);
     return shape.namespace === namespace && shape.claims.some(({ name }) => names.has(name));
   });
@@ -127,10 +143,9 @@ export function* volumeFilter(snapshot: Snapshot, shape: Shape): Sliced<Filter> 
   const assign = yield* volumeAssigner(storage, shape);
   const attachables = attachablesOf(storage, shape);
   const drivers = attachables.map(({ driver }) => driver);
-  const collides = collisionTest(shape.disks);
+  const holders = yield* diskHolders(snapshot, shape);
   return function* (node) {
-    if (shape.disks.length > 0 && (yield* findSliced(node.pods, (pod) => pod.shape.disks.some(collides))))
-      return resolvable('node(s) had no available disk');
+    if (holders.has(node)) return resolvable('node(s) had no available disk');
     if (claims.length === 0) return undefined;
     yield 50 * claims.length;
     if (isTaken) return resolvable(IN_USE);
