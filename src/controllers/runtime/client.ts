@@ -56,6 +56,8 @@ export class ControllerClient {
   readonly pause: Pause;
   /** Nothing that this run has read is older. */
   readonly startedAt: number;
+  /** The ids of the views that this run has read. */
+  readonly viewsRead: Set<string> = new Set();
   /** Set while `retryingConflicts` can still repeat the handler. */
   onLostRace: (() => void) | undefined;
 

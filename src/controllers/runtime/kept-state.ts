@@ -24,6 +24,6 @@ export async function keptState<S extends DerivedState>(
   const { views } = cluster.connection.run;
   const state = (views.takeState(id, version) as S | undefined) ?? create();
   await update(state);
-  views.keepState(id, version, state);
+  views.keepState(id, version, state, cluster.viewsRead);
   return state;
 }

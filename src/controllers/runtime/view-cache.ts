@@ -63,8 +63,10 @@ export class ViewCache {
     return cached?.version === version ? cached.state : undefined;
   }
 
-  keepState(id: string, version: string, state: DerivedState): void {
+  /** A state keeps the summaries of its `views` alive. So it is evicted before them, and not kept without them. */
+  keepState(id: string, version: string, state: DerivedState, views: Iterable<string>): void {
     this.#views.set(STATE + id, { version, state });
+    for (const view of views) if (this.#views.get(view) === undefined) this.#views.delete(STATE + id);
   }
 
   #viewOf(id: string): CachedView<unknown> | undefined {

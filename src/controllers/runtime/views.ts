@@ -124,6 +124,7 @@ async function read<T>(
   const next =
     (base && (await refresh(cluster, query, base, summarize))) ?? (await refresh(cluster, query, empty, summarize))!;
   await cache.offer(id, next, cluster.meter);
+  cluster.viewsRead.add(id);
   return next.summaries;
 }
 

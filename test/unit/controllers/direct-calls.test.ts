@@ -44,7 +44,7 @@ const GUARDS: [path: string, object: object][] = [
       subjects: [{ kind: 'User', name: WRITER }],
     },
   ],
-  [`${NAMESPACE}/resourcequotas`, { metadata: { name: 'pods' }, spec: { hard: { pods: '9' } } }],
+  [`${NAMESPACE}/resourcequotas`, { metadata: { name: 'pods' }, spec: { hard: { pods: '6' } } }],
   [`${ADMISSION}/mutatingwebhookconfigurations`, webhooks('mutate')],
   [`${ADMISSION}/validatingwebhookconfigurations`, webhooks('validate')],
   [
@@ -104,7 +104,7 @@ async function perform(seed: number, isDirect: boolean) {
   const auditor = new Auditor(parseAuditPolicy(AUDIT), [sink], new Metrics(new Date()));
   const app = await testApp(['default'], outbound, { workloadControllers: true }, { auditor });
   for (const [path, object] of GUARDS) expect((await app.call('POST', path, object)).status, path).toBe(201);
-  const counted = { status: { hard: { pods: '9' }, used: { pods: '0' } } };
+  const counted = { status: { hard: { pods: '6' }, used: { pods: '0' } } };
   const merge = { 'content-type': 'application/merge-patch+json' };
   await app.call('PATCH', `${NAMESPACE}/resourcequotas/pods/status`, counted, merge);
   const watch = await app.keyspace.watch(
@@ -126,8 +126,8 @@ async function perform(seed: number, isDirect: boolean) {
   }));
   const versions: KubeObject[] = [{ metadata: { name: 'absent' } }];
   const keep = (pod: KubeObject): KubeObject => versions[versions.push(pod) - 1]!;
-  for (let step = 0; step < 120; step++) {
-    const [client, pod] = [random() < 0.05 ? stranger! : writer!, pick(versions.slice(-4))];
+  for (let step = 0; step < 160; step++) {
+    const [client, pod] = [random() < 0.05 ? stranger! : writer!, pick(versions.slice(-8))];
     const path = `${NAMESPACE}/pods/${pod.metadata.name}`;
     const create = () => client.create(`${NAMESPACE}/pods`, pick(templates)).then(keep);
     const act = pick<() => Promise<unknown>>([

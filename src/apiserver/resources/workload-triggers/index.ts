@@ -44,8 +44,9 @@ export const wakesWorkloads = (groupKind: string): boolean => byKind.has(groupKi
 export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Config): WorkItem[] {
   if (!runsWorkloads(config)) return ingressTrigger(change, config);
   const triggers = byKind.get(groupKindOf(change.object)) ?? [];
-  const items = triggers.flatMap(([, trigger]) => compact(trigger({ ...change, config })));
+  const whole = { ...change, config };
+  const items = compact(triggers.flatMap(([, trigger]) => trigger(whole)));
   items.push(...compact(referencedObject(change)), ...ingressTrigger(change, config));
-  if (change.scale !== undefined) items.push(...compact(scaleTarget({ ...change, config })));
+  if (change.scale !== undefined) items.push(...compact(scaleTarget(whole)));
   return [...new Map(items.map((work) => [work.item, work])).values()];
 }
