@@ -19,6 +19,8 @@ const COMPACTION_LEVEL = 3;
 export const BASE_LEVEL = 2;
 /** A proposal's id makes a retried proposal commit once. It is a timestamp in seconds (u32), then random bytes. */
 export const PROPOSAL_ID_LENGTH = 12;
+/** The id and the policy revision. */
+export const PROPOSAL_HEAD_LENGTH: number = PROPOSAL_ID_LENGTH + 8;
 /** For how many ms of log time after its stamp a proposal's outcome is kept. An older proposal is rejected. */
 export const PROPOSAL_WINDOW_MS = 300_000;
 /** How far ahead of log time a stamp may be. */
@@ -171,30 +173,54 @@ export function proposalOperations(payload: Uint8Array): AppliedOperation[] {
   return readBatch(new Reader(payload), COMMAND_LEVEL, 0).operations;
 }
 
+/** Sets the time of an entry that is not in the log yet. */
+export function setEntryTime(entry: Uint8Array, time: number): void {
+  new DataView(entry.buffer, entry.byteOffset).setFloat64(2, time);
+}
+
+/** A batch's entry, and the same decoded. */
+export interface BatchEntry {
+  entry: Uint8Array;
+  command: BatchCommand;
+}
+
 /**
- * Adds proposals of one operation to a batch's entry, without their conditions. Their ids follow the operations, where
- * earlier releases do not look: those apply the same writes, so it needs no new level and allows a rollback.
+ * Adds proposals to the entry of another, without their conditions and policy revisions. Each rider must be one operation
+ * that makes one revision. Their ids follow the operations. An entry adds its work after all its operations, so an item
+ * that repeats is written once.
  */
-export function withRiders(entry: Uint8Array, riders: readonly Uint8Array[]): Uint8Array {
-  const own = splitProposal(entry, ENTRY_HEADER);
-  const writer = new Writer(entry.length + 1024 * riders.length);
-  writer
-    .raw(own.head)
-    .varint(own.count + riders.length)
-    .raw(own.operations);
-  for (const rider of riders) writer.raw(splitProposal(rider, 0).operations);
+export function withRiders(carrier: BatchEntry, riders: readonly BatchEntry[]): Uint8Array {
+  const all = [carrier, ...riders];
+  const writer = new Writer(all.reduce((sum, { entry }) => sum + entry.length, 0));
+  const { conditions } = carrier.command;
+  writer.raw(carrier.entry.subarray(0, ENTRY_HEADER + PROPOSAL_HEAD_LENGTH)).varint(conditions.length);
+  for (const condition of conditions) writeCondition(writer, condition);
+  const operations = all.flatMap(({ command }) => command.operations);
+  const isNew = workFilter();
+  writer.varint(operations.length);
+  for (const operation of operations) {
+    if (operation.type === 'put') {
+      writer.u8(OPERATIONS.indexOf('put')).bytes(operation.body).varint(operation.ttlSeconds);
+      writeWork(writer, operation.work.filter(isNew));
+    } else if (operation.type === 'delete')
+      writeOperation(writer, { ...operation, work: operation.work.filter(isNew) });
+    else writeOperation(writer, operation);
+  }
   writer.varint(riders.length);
-  for (const rider of riders) writer.raw(rider.subarray(0, PROPOSAL_ID_LENGTH));
+  for (const { entry } of riders) writer.raw(entry.subarray(ENTRY_HEADER, ENTRY_HEADER + PROPOSAL_ID_LENGTH));
   return writer.finish();
 }
 
-function splitProposal(bytes: Uint8Array, start: number): { head: Uint8Array; count: number; operations: Uint8Array } {
-  const reader = new Reader(bytes, start + PROPOSAL_ID_LENGTH);
-  reader.f64();
-  reader.list(() => readCondition(reader));
-  const head = bytes.subarray(0, bytes.length - reader.rest().length);
-  const tail = new Reader(bytes, head.length);
-  return { head, count: tail.varint(), operations: tail.rest() };
+/** Passes an item unless it has passed before, under the same term or unconditionally. */
+function workFilter(): (work: WorkItem) => boolean {
+  const passed = new Map<string, Set<string | undefined>>();
+  return ({ loop, item, ifTerm }) => {
+    const key = `${loop} ${item}`;
+    const terms = passed.get(key) ?? new Set();
+    if (terms.has(undefined) || terms.has(ifTerm)) return false;
+    passed.set(key, terms.add(ifTerm));
+    return true;
+  };
 }
 
 function readBatch(reader: Reader, level: number, time: number): BatchCommand {
@@ -253,7 +279,10 @@ function writeOperation(writer: Writer, operation: Operation): void {
       .raw(value)
       .varint(Math.ceil(ttlSeconds));
   } else writer.string(operation.key);
-  const work = operation.work ?? [];
+  writeWork(writer, operation.work ?? []);
+}
+
+function writeWork(writer: Writer, work: readonly WorkItem[]): void {
   writer.varint(work.length);
   for (const item of work) {
     writer

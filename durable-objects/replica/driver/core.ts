@@ -14,8 +14,8 @@ export interface Core {
   state(): StateMachine;
   /** Waits briefly if no leader is known, or only `suspect`, a leader that the caller could not reach. */
   findLeader(suspect: number): Promise<void>;
-  /** Appends a command to the log. Only for a leader. */
-  propose(kind: number, payload: Uint8Array, now: number): void;
+  /** Appends a command to the log. Only for a leader. `keys`: those that it may write. */
+  propose(kind: number, payload: Uint8Array, now: number, keys?: readonly string[]): void;
   /** Records activity, which postpones quiescence. */
   touch(now: number): void;
   /** Processes the Raft core's `Ready` in the next macrotask, so that all input until then forms one batch. */

@@ -346,7 +346,7 @@ export class Driver {
   async #run(): Promise<void> {
     this.#busy = true;
     this.#asleep = false;
-    this.readBarrier.ask(this.#host.now());
+    this.#submit();
     let yielded = false;
     while (!yielded && this.#node.hasReady()) {
       // These messages depend on no unwritten state. A leader sends entries before it writes them, which is safe
@@ -360,12 +360,19 @@ export class Driver {
       yielded = ready.entries.length > 0 && ready.messages.length > 0 && this.#node.isLeader;
       if (yielded) await this.#host.yieldTask();
       this.#handleReady(ready);
-      this.readBarrier.ask(this.#host.now());
+      this.#submit();
     }
     this.#busy = false;
     this.#arm();
     // Under load there is always more. One endless run would never set the timer, nor release the frames that await it.
     if (yielded && this.#node.hasReady()) this.processReady();
+  }
+
+  /** Gives the Raft core the proposals and reads that have arrived since its last `Ready`. */
+  #submit(): void {
+    const now = this.#host.now();
+    this.#proposer.flush(now);
+    this.readBarrier.ask(now);
   }
 
   /** See {@link Core.scheduleStep}. */
@@ -445,7 +452,7 @@ export class Driver {
       random: () => this.#host.random(),
       state: () => this.state,
       findLeader: (suspect) => this.#findLeader(suspect),
-      propose: (kind, payload, now) => void this.#node.propose(this.#encode(kind, payload), now),
+      propose: (kind, payload, now, keys = []) => this.#proposer.proposeOwn(this.#encode(kind, payload), keys, now),
       touch: (now) => {
         this.#activeAt = now;
       },

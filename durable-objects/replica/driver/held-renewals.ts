@@ -1,12 +1,8 @@
-/**
- * Each log entry is a billed row on every replica, and most writes of a cluster renew a lease. So a renewal waits briefly,
- * and then shares the entry of another write as a *rider*. It is acknowledged once that entry is committed.
- */
+/** Most writes of a cluster renew a lease, but they arrive one by one. So a renewal waits briefly to share an entry. */
 
-import { type BatchCommand, stampOf } from '../../../src/protocol/commands.ts';
-import { isPolicyKey, LEASES_PREFIX } from '../../../src/protocol/keyspace.ts';
-import { Outcomes } from '../../keyspace/outcomes.ts';
-import { holds, type Outcome, type StateMachine } from '../../keyspace/state.ts';
+import { type BatchEntry, stampOf } from '../../../src/protocol/commands.ts';
+import { LEASES_PREFIX } from '../../../src/protocol/keyspace.ts';
+import type { StateMachine } from '../../keyspace/state.ts';
 
 /** A renewal waits for this share of the time since the previous one, so a client in a loop does not wait. */
 const WAIT_SHARE = 1 / 8;
@@ -18,68 +14,40 @@ const MAX_BYTES = 4 << 10;
 /** Waiting pays only if this many proposals have arrived within this time. */
 const BUSY = { proposals: 8, ms: 4_000 };
 
-export interface Proposal {
-  payload: Uint8Array;
-  command: BatchCommand;
-}
-
-export interface Renewal extends Proposal {
-  key: string;
-  until: number;
-  settle(outcome: Promise<Outcome>): void;
-}
-
-export class HeldRenewals {
+export class HeldRenewals<Renewal extends BatchEntry> {
   #held: Renewal[] = [];
+  #deadline: number | undefined;
   readonly #arrivals: number[] = [];
+
+  get all(): readonly Renewal[] {
+    return this.#held;
+  }
 
   /** When they must be appended. */
   get deadline(): number | undefined {
-    return this.#held.length === 0 ? undefined : Math.min(...this.#held.map(({ until }) => until));
+    return this.#deadline;
   }
 
-  /** Call it for every proposal. Undefined if this one must be appended now. */
-  hold({ payload, command }: Proposal, state: StateMachine, now: number): Promise<Outcome> | undefined {
+  /** Call it for every proposal. False if this one must not wait. */
+  hold(proposal: Renewal, state: StateMachine, now: number): boolean {
+    const { entry, command } = proposal;
     const isBusy = this.#arrivals.push(now) > BUSY.proposals && now - this.#arrivals.shift()! < BUSY.ms;
     const [put, other] = command.operations;
-    if (!isBusy || this.#held.length >= MAX_HELD || payload.length > MAX_BYTES) return undefined;
-    if (put?.type !== 'put' || other !== undefined || !put.key.startsWith(LEASES_PREFIX)) return undefined;
-    // A replica of an earlier release does not store a rider's id. This condition keeps it from applying a retry.
-    if (!command.conditions.some(({ type, key }) => type === 'revision' && key === put.key)) return undefined;
+    if (!isBusy || this.#held.length >= MAX_HELD || entry.length > MAX_BYTES) return false;
+    if (put?.type !== 'put' || other !== undefined || !put.key.startsWith(LEASES_PREFIX)) return false;
+    if (!command.conditions.some(({ type, key }) => type === 'revision' && key === put.key)) return false;
     const previous = state.get(put.key)?.proposal;
     const period = previous ? stampOf(command.proposal) - stampOf(previous) : 0;
-    if (period < MIN_PERIOD_MS) return undefined;
-    const until = now + Math.min(MAX_WAIT_MS, period * WAIT_SHARE);
-    return new Promise((settle) => this.#held.push({ payload, command, key: put.key, until, settle }));
+    if (period < MIN_PERIOD_MS) return false;
+    this.#deadline = Math.min(this.#deadline ?? Infinity, now + Math.min(MAX_WAIT_MS, period * WAIT_SHARE));
+    this.#held.push(proposal);
+    return true;
   }
 
   take(): Renewal[] {
     const held = this.#held;
-    if (held.length > 0) this.#held = [];
+    this.#held = [];
+    this.#deadline = undefined;
     return held;
   }
-}
-
-/**
- * The renewals that would certainly commit in an entry of log time `time`. `pending` has every key that is written between
- * the applied state and them.
- */
-export function certainOf(
-  renewals: readonly Renewal[],
-  state: StateMachine,
-  pending: readonly string[],
-  time: number,
-): Renewal[] {
-  if (pending.some(isPolicyKey)) return [];
-  const written = new Set(pending);
-  return renewals.filter(({ key, command: { proposal, policyRevision = Infinity, conditions } }) => {
-    if (!Outcomes.accepts(proposal, time) || state.mayHaveDecided(proposal) || policyRevision < state.scalars.policy)
-      return false;
-    const isCertain = conditions.every((condition) => {
-      const current = state.get(condition.key);
-      return !written.has(condition.key) && !current?.expires && holds(condition, current);
-    });
-    if (isCertain) written.add(key);
-    return isCertain;
-  });
 }

@@ -91,7 +91,8 @@ export class Housekeeping {
     if (this.#expiryDue(now)) {
       this.#askedExpiry = now;
       const due = this.#core.state().due(time, EXPIRE_BATCH);
-      if (due.length > 0) this.#core.propose(KIND.expire, encodeExpire(due), now);
+      const keys = due.map(({ key }) => key);
+      if (due.length > 0) this.#core.propose(KIND.expire, encodeExpire(due), now, keys);
     }
     if (this.#isProbing(now)) {
       this.#dueAt = now + PROBING_MS;

@@ -4,13 +4,15 @@ import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
 import { Rejection } from './rejection.ts';
 
-/** Proposals that may await their commit. Further ones are rejected as `overloaded` before they enter the log. */
-const MAX_PROPOSALS = 4_096;
-
-interface Proposal {
-  term: number;
+/** What an unapplied proposal may change. */
+export interface Effects {
+  /** Empty if it has none. */
+  id: string;
   /** The keys that it writes. */
   keys: readonly string[];
+}
+
+export interface Waiter extends Effects {
   resolve: (outcome: Outcome) => void;
   reject: (reason: Rejection) => void;
 }
@@ -20,42 +22,56 @@ interface Proposal {
  * term match, because another leader may have put a different entry at that index.
  */
 export class Proposals {
-  readonly #waiting = new Map<number, Proposal>();
+  readonly #entries = new Map<number, { term: number; waiters: readonly Waiter[] }>();
+  #size = 0;
 
-  get pending(): boolean {
-    return this.#waiting.size > 0;
+  /** Counts proposals, of which an entry may have several. */
+  get size(): number {
+    return this.#size;
   }
 
-  get full(): boolean {
-    return this.#waiting.size >= MAX_PROPOSALS;
+  *effects(): Iterable<Effects> {
+    for (const { waiters } of this.#entries.values()) yield* waiters;
   }
 
-  /** The keys that the unapplied entries write. */
-  get keys(): string[] {
-    return [...this.#waiting.values()].flatMap(({ keys }) => keys);
-  }
-
-  /** Resolves with the entry's outcome. Rejects with `notLeader` if another entry replaced it. */
-  add(index: number, term: number, keys: readonly string[] = []): Promise<Outcome> {
+  /** `waiters`: the carrier, then its riders. They are rejected with `notLeader` if another entry replaces this one. */
+  add(index: number, term: number, waiters: readonly Waiter[]): void {
     // An index repeats when this replica leads again after its log was truncated. Another replica may hold the old entry.
-    this.#waiting.get(index)?.reject(new Rejection('unknown'));
-    return new Promise((resolve, reject) => {
-      this.#waiting.set(index, { term, keys, resolve, reject });
-    });
+    for (const { reject } of this.#take(index)?.waiters ?? []) reject(new Rejection('unknown'));
+    this.#entries.set(index, { term, waiters });
+    this.#size += waiters.length;
   }
 
   applied({ index, term }: Entry, outcome: Outcome | undefined): void {
-    const proposal = this.#waiting.get(index);
-    if (proposal === undefined) return;
-    this.#waiting.delete(index);
-    if (proposal.term === term && outcome !== undefined) proposal.resolve(outcome);
-    else proposal.reject(new Rejection('notLeader'));
+    const appended = this.#take(index);
+    if (appended === undefined) return;
+    if (appended.term === term && outcome !== undefined) settle(appended.waiters, outcome);
+    else for (const { reject } of appended.waiters) reject(new Rejection('notLeader'));
   }
 
   /** Rejects all as `unknown`, because they may still commit through other replicas. */
   giveUp(): void {
-    for (const { reject } of this.#waiting.values()) reject(new Rejection('unknown'));
-    this.#waiting.clear();
+    for (const { waiters } of this.#entries.values())
+      for (const { reject } of waiters) reject(new Rejection('unknown'));
+    this.#entries.clear();
+    this.#size = 0;
+  }
+
+  #take(index: number) {
+    const appended = this.#entries.get(index);
+    this.#entries.delete(index);
+    this.#size -= appended?.waiters.length ?? 0;
+    return appended;
+  }
+}
+
+/** A rider without an outcome was not applied, and the Worker sends it again. */
+function settle(waiters: readonly Waiter[], outcome: Outcome): void {
+  const riders = outcome.type === 'done' ? outcome.riders : undefined;
+  for (const [i, { id, resolve, reject }] of waiters.entries()) {
+    const own = i === 0 ? outcome : riders?.get(id);
+    if (own === undefined) reject(new Rejection('unavailable'));
+    else resolve(own);
   }
 }
 

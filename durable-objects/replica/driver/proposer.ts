@@ -1,18 +1,27 @@
-import { encodeEntry, type Format, KIND, withRiders, writtenKeys } from '../../../src/protocol/commands.ts';
+import {
+  type BatchEntry,
+  encodeEntry,
+  type Format,
+  KIND,
+  setEntryTime,
+  withRiders,
+  writtenKeys,
+} from '../../../src/protocol/commands.ts';
 import { decodeProposalHead, type ProposalHead } from '../../../src/protocol/nearby.ts';
 import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
 import { AwaitedOutcomes } from './awaited-outcomes.ts';
 import { requireOpenForProposal } from './closed.ts';
 import type { Core } from './core.ts';
-import { certainOf, HeldRenewals, type Proposal, type Renewal } from './held-renewals.ts';
+import { HeldRenewals } from './held-renewals.ts';
 import type { Host } from './host.ts';
 import { earliest } from './leader-alarm.ts';
 import type { Pairing } from './pairing.ts';
 import { isOutdated } from './preconditions.ts';
-import { inspectBatch, Proposals } from './proposals.ts';
+import { inspectBatch, Proposals, type Waiter } from './proposals.ts';
 import type { ReadBarrier } from './read-barrier.ts';
 import { Rejection } from './rejection.ts';
+import { SharedEntries } from './shared-entries.ts';
 import { zeroStaleSecrets } from './stale-secrets.ts';
 import { reserveUncommitted } from './uncommitted.ts';
 
@@ -26,12 +35,20 @@ export interface ProposerParts {
   logTime(): number;
 }
 
-/** Leaves room for riders below the limit of an entry. */
-const MAX_CARRIER_BYTES = 256 << 10;
+/** Proposals that may await their commit. Further ones are rejected as `overloaded` before they enter the log. */
+const MAX_PROPOSALS = 4_096;
+
+/** A proposal that is accepted, but not in the log yet. */
+interface Accepted extends BatchEntry, Waiter {
+  outcome: Promise<Outcome>;
+}
+
+const ignore = (): void => undefined;
 
 /**
- * Appends the Worker's proposals and reports their outcomes. If `propose` rejects with anything but `unknown`, that
- * attempt was not applied, which the Worker relies on when it retries or reports an error.
+ * Gathers the Worker's proposals until the driver's next step, appends them in their order, and reports their outcomes. If
+ * `propose` rejects with anything but `unknown`, that attempt was not applied, which the Worker relies on when it retries
+ * or reports an error.
  */
 export class Proposer {
   readonly #core: Core;
@@ -39,7 +56,9 @@ export class Proposer {
   readonly #parts: ProposerParts;
   readonly #proposals = new Proposals();
   #isStopped = false;
-  readonly #held = new HeldRenewals();
+  #gathered: Accepted[] = [];
+  #gatheredBytes = 0;
+  readonly #held = new HeldRenewals<Accepted>();
   readonly awaited: AwaitedOutcomes = new AwaitedOutcomes();
 
   constructor(core: Core, host: Pick<Host, 'group' | 'memory' | 'checkQuota'>, parts: ProposerParts) {
@@ -49,7 +68,11 @@ export class Proposer {
   }
 
   get pending(): boolean {
-    return this.#proposals.pending || this.#held.deadline !== undefined;
+    return this.#size > 0;
+  }
+
+  get #size(): number {
+    return this.#proposals.size + this.#gathered.length + this.#held.all.length;
   }
 
   get deadline(): number | undefined {
@@ -58,9 +81,8 @@ export class Proposer {
 
   tick(now: number): void {
     this.awaited.expire(now);
-    if (now < (this.#held.deadline ?? Infinity)) return;
-    const [first, ...others] = this.#held.take();
-    first!.settle(this.#appendHeld(first!, others));
+    // Also while the driver is busy, or the timer would be set to the past.
+    if (now >= (this.#held.deadline ?? Infinity)) this.flush(now);
   }
 
   async propose(payload: Uint8Array, suspect: number): Promise<Outcome> {
@@ -71,18 +93,36 @@ export class Proposer {
     const { keys, level, command } = inspectBatch(entry, format);
     if (!this.#core.node.isLeader) throw new Rejection('notLeader');
     try {
-      if (this.#proposals.full) throw new Rejection('overloaded');
+      if (this.#size >= MAX_PROPOSALS) throw new Rejection('overloaded');
       requireOpenForProposal({ group: this.#host.group, state }, payload);
       this.#host.checkQuota(state, payload);
       zeroStaleSecrets(state, command);
       if (pairing.isPossible && isOutdated(state, decodeProposalHead(payload))) return { type: 'policyMoved' };
-      const written = writtenKeys(command);
-      if (level > 0 || entry.length > MAX_CARRIER_BYTES)
-        return await this.#append(level <= state.scalars.level ? entry : this.#encodeAt(level, payload), written);
-      return await (this.#hold({ payload, command }) ?? this.#appendWith(entry, written, this.#held.take()));
+      return await this.#accept({
+        entry: level <= state.scalars.level ? entry : this.#encodeAt(level, payload),
+        command,
+      });
     } finally {
       for (const key of keys) readBarrier.unlock(key);
     }
+  }
+
+  /** Appends a command of the leader's own, which may write `keys`. */
+  proposeOwn(entry: Uint8Array, keys: readonly string[], now: number): void {
+    const result = this.#core.node.propose(entry, now);
+    if (result.ok && keys.length > 0)
+      this.#proposals.add(result.index, result.term, [{ id: '', keys, resolve: ignore, reject: ignore }]);
+  }
+
+  /** Appends what is gathered. Call it before each `Ready`. */
+  flush(now: number): void {
+    const isDue = now >= (this.#held.deadline ?? Infinity);
+    if (this.#gathered.length === 0 && !isDue) return;
+    const time = this.#parts.logTime();
+    // If dividing fails on a storage error, `stop` must still find the proposals.
+    const entries = this.#divide(this.#gathered, isDue, time);
+    this.#takeGathered();
+    for (const members of entries) this.#append(members, time, now);
   }
 
   /** On a follower: the outcome of a proposal that is on its way to the leader. A rejection says nothing about it. */
@@ -103,7 +143,7 @@ export class Proposer {
   /** What was proposed here may still commit, through other replicas. */
   giveUp(): void {
     this.#proposals.giveUp();
-    for (const { settle } of this.#held.take()) settle(Promise.reject(new Rejection('notLeader')));
+    for (const { reject } of [...this.#takeGathered(), ...this.#held.take()]) reject(new Rejection('notLeader'));
   }
 
   stop(): void {
@@ -120,65 +160,76 @@ export class Proposer {
     throw new Rejection('unavailable');
   }
 
-  /** Undefined unless the proposal waits for another entry. */
-  #hold(proposal: Proposal): Promise<Outcome> | undefined {
-    const outcome = this.#parts.allKnowRiders()
-      ? this.#held.hold(proposal, this.#core.state(), this.#core.now())
-      : undefined;
-    if (outcome !== undefined) this.#core.arm();
-    return outcome;
-  }
-
-  #appendHeld({ payload, command }: Proposal, others: Renewal[] = []): Promise<Outcome> {
-    const entry = encodeEntry(KIND.batch, this.#parts.logTime(), payload, this.#core.state().scalars.level);
-    return this.#appendWith(entry, writtenKeys(command), others);
-  }
-
-  /** A renewal gets an entry of its own if it cannot ride, or if the batch that it rode with fails. */
-  #appendWith(entry: Uint8Array, keys: string[], renewals: Renewal[]): Promise<Outcome> {
-    if (renewals.length === 0) return this.#append(entry, keys);
-    const { node, log } = this.#core;
-    // Only then are all unapplied entries this leader's own.
-    const isCurrent = log.term(node.applied) === node.term;
-    const pending = [...this.#proposals.keys, ...keys];
-    const riders = isCurrent ? certainOf(renewals, this.#core.state(), pending, this.#parts.logTime()) : [];
-    const shared =
-      riders.length === 0
-        ? entry
-        : withRiders(
-            entry,
-            riders.map(({ payload }) => payload),
-          );
-    const outcome = this.#append(shared, [...keys, ...riders.map(({ key }) => key)]);
-    for (const renewal of renewals) {
-      const own = (of: Outcome): Outcome | Promise<Outcome> =>
-        (of.type === 'done' && of.riders?.get(renewal.command.proposal)) || this.#appendHeld(renewal);
-      renewal.settle(riders.includes(renewal) ? outcome.then(own) : this.#appendHeld(renewal));
+  #accept({ entry, command }: BatchEntry): Promise<Outcome> {
+    if (this.#isStopped) throw new Rejection('unavailable');
+    const core = this.#core;
+    const now = core.now();
+    core.touch(now);
+    const reserved = reserveUncommitted(
+      this.#host.memory,
+      core.node.unappliedBytes + this.#gatheredBytes,
+      entry.length,
+    );
+    const { promise: outcome, resolve, reject } = Promise.withResolvers<Outcome>();
+    const accepted = { entry, command, id: command.proposal, keys: writtenKeys(command), outcome, resolve, reject };
+    if (this.#parts.allKnowRiders() && this.#held.hold(accepted, core.state(), now)) core.arm();
+    else {
+      this.#gathered.push(accepted);
+      this.#gatheredBytes += entry.length;
+      this.#announce(accepted);
+      core.scheduleStep();
     }
-    return outcome;
-  }
-
-  #append(entry: Uint8Array, keys: readonly string[]): Promise<Outcome> {
-    try {
-      if (this.#isStopped) throw new Rejection('unavailable');
-      const outcome = this.#enter(entry, keys);
-      if (this.#parts.pairing.isPossible) this.#parts.readBarrier.pendingWrites.add(keys, outcome);
-      return outcome;
-    } catch (error) {
-      return Promise.reject(error);
-    }
-  }
-
-  #enter(entry: Uint8Array, keys: readonly string[]): Promise<Outcome> {
-    const { node } = this.#core;
-    const now = this.#core.now();
-    this.#core.touch(now);
-    const reserved = reserveUncommitted(this.#host.memory, node.unappliedBytes, entry.length);
-    const result = node.propose(entry, now);
-    if (!result.ok) reserved?.release();
-    if (!result.ok) throw new Rejection(result.reason === 'overloaded' ? 'overloaded' : 'notLeader');
-    this.#core.scheduleStep();
-    const outcome = this.#proposals.add(result.index, result.term, keys);
     return reserved === undefined ? outcome : outcome.finally(reserved.release);
+  }
+
+  /** Makes reads of its keys wait for a proposal whose place in the log is fixed. */
+  #announce({ keys, outcome }: Accepted): void {
+    if (this.#parts.pairing.isPossible) this.#parts.readBarrier.pendingWrites.add(keys, outcome);
+  }
+
+  #takeGathered(): Accepted[] {
+    const gathered = this.#gathered;
+    this.#gathered = [];
+    this.#gatheredBytes = 0;
+    return gathered;
+  }
+
+  #takeHeld(): Accepted[] {
+    const held = this.#held.take();
+    for (const renewal of held) this.#announce(renewal);
+    return held;
+  }
+
+  /** The proposals of each new entry. Held renewals follow if they are due, or if the last entry can carry them. */
+  #divide(gathered: Accepted[], isDue: boolean, time: number): Accepted[][] {
+    if (gathered.length + this.#held.all.length === 1 || !this.#canShare)
+      return [...gathered, ...(isDue ? this.#takeHeld() : [])].map((each) => [each]);
+    const shared = new SharedEntries<Accepted>(this.#core.state(), this.#proposals.effects(), time);
+    for (const each of gathered) shared.add(each);
+    if (isDue || shared.isOpen) {
+      const uncertain = this.#held.all.filter((renewal) => !shared.addIfCertain(renewal));
+      for (const renewal of uncertain) shared.add(renewal);
+      this.#takeHeld();
+    }
+    return shared.entries;
+  }
+
+  /** A leader knows the effects of all unapplied entries once it has applied one of its own term. */
+  get #canShare(): boolean {
+    const { node, log } = this.#core;
+    return log.term(node.applied) === node.term && this.#parts.allKnowRiders();
+  }
+
+  #append(members: Accepted[], time: number, now: number): void {
+    const entry = members.length === 1 ? members[0]!.entry : withRiders(members[0]!, members.slice(1));
+    setEntryTime(entry, time);
+    const result = this.#core.node.propose(entry, now);
+    if (result.ok) {
+      // Without the members' own entries, which would be a third copy of their bytes.
+      const waiters = members.map(({ id, keys, resolve, reject }) => ({ id, keys, resolve, reject }));
+      this.#proposals.add(result.index, result.term, waiters);
+    } else
+      for (const { reject } of members)
+        reject(new Rejection(result.reason === 'overloaded' ? 'overloaded' : 'notLeader'));
   }
 }

@@ -171,7 +171,7 @@ export class Observer {
         const jump = revision >= first && state.advancedTo === revision && { from: state.advancedFrom, to: revision };
         for (let made = first; made <= (jump ? jump.from : revision); made++) batches.set(made, first);
         if (!jump && revision > first && state.version(revision)?.made)
-          this.#world.count('log: renewals share an entry');
+          this.#world.count('log: proposals share an entry');
         if (jump) object.disk.note(() => this.#jumped(jump));
         const { membership } = seen.log!;
         before = membership;

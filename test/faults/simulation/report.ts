@@ -38,7 +38,7 @@ const OF_STORAGE = [
   'operation: list with read-ahead',
   ...['nearget', 'nearlist', 'outcome', 'stale read refused', 'read checked'].map((what) => `nearby: ${what}`),
   'message: stored',
-  'log: renewals share an entry',
+  'log: proposals share an entry',
   'controllers: replaced',
   'controllers: fenced',
   'role: leader resumed',

@@ -24,7 +24,7 @@ it('a deposed leader does not take what others committed at the same index for i
 
 it('reports an unknown outcome for a proposal whose index is used again in a later term', async () => {
   const proposals = new Proposals();
-  const first = proposals.add(7, 1);
-  void proposals.add(7, 3);
+  const first = new Promise((resolve, reject) => proposals.add(7, 1, [{ id: 'a', keys: [], resolve, reject }]));
+  proposals.add(7, 3, []);
   await expect(first).rejects.toMatchObject({ status: 'unknown' });
 });

@@ -41,18 +41,28 @@ describe('lease renewals', () => {
     const { applied, revision } = group.leader!.state.scalars;
     const proposals = KEYS.map((key) => renewal(group, key));
     const revisions = await proposeAll(group, proposals);
-    expect(group.leader!.state.scalars).toMatchObject({ applied: applied + 2, revision: revision + 20 });
+    expect(group.leader!.state.scalars).toMatchObject({ applied: applied + 1, revision: revision + 20 });
     await restart(group);
     expect(await proposeAll(group, proposals)).toEqual(revisions);
     for (const id of IDS) expect(KEYS.map((key) => group.driver(id).state.get(key)!.revision)).toEqual(revisions);
   });
 
-  it('have one winner if they compete, and survive the failure of the write that carries them', async () => {
+  it('have one winner if they compete, and do not fail with another write', async () => {
     const group = await withLeases();
     const failing = group.proposal('/other', 10, 0, [{ type: 'exists', key: '/other' }]);
     const outcomes = await proposeAll(group, [...[0, 0, 1].map((i) => renewal(group, KEYS[i]!)), failing]);
     expect(outcomes.slice(0, 2).toSorted()).toEqual([expect.any(Number), 'failed']);
     expect(outcomes.slice(2)).toEqual([expect.any(Number), 'failed']);
+  });
+
+  it('wait for a write that arrives later', async () => {
+    const group = await withLeases();
+    const { applied } = group.leader!.state.scalars;
+    const held = group.leader!.propose(renewal(group, KEYS[0]!), 0);
+    await group.pass(100);
+    expect(group.leader!.status().lastIndex).toBe(applied);
+    expect([await group.put('/other'), (await held).type]).toEqual(['done', 'done']);
+    expect(group.leader!.state.scalars.applied).toBe(applied + 1);
   });
 
   it('do not wait while a peer runs an earlier release', async () => {
