@@ -102,11 +102,35 @@ export function stampOf(id: string): number {
   return seconds * 1000;
 }
 
+/** The start of a proposal. */
+export interface ProposalHead {
+  id: string;
+  policyRevision: Revision | undefined;
+  /** Whether the response leaves out the replaced records. */
+  omitsPrevious?: boolean;
+}
+
+/**
+ * Added to a proposal's policy revision for `omitsPrevious`. Release 0.3.0 has no room for a flag, but only tests whether
+ * that number is below a whole one, so it ignores the fraction, and forwards it.
+ */
+const OMITS_PREVIOUS = 0.5;
+/** From here on a double has no fraction. */
+const MAX_FLAGGED_REVISION = 2 ** 52;
+
+export function readProposalHead(reader: Reader): Required<ProposalHead> {
+  const [id, flagged] = [latin1(reader.raw(PROPOSAL_ID_LENGTH)), reader.f64()];
+  const revision = Math.floor(flagged);
+  return { id, policyRevision: revision < 0 ? undefined : revision, omitsPrevious: flagged !== revision };
+}
+
 /** Encodes a proposal as the Worker sends it; `id` has {@link PROPOSAL_ID_LENGTH} bytes. */
 export function encodeProposal(id: Uint8Array, batch: Batch, policyRevision: Revision | undefined): Uint8Array {
   let size = 128 * (1 + batch.conditions.length);
   for (const operation of batch.operations) size += operation.type === 'put' ? operation.value.length + 1024 : 128;
-  const writer = new Writer(size).raw(id).f64(policyRevision ?? -1);
+  const revision = policyRevision ?? -1;
+  const flag = batch.returnsPrevious || revision >= MAX_FLAGGED_REVISION ? 0 : OMITS_PREVIOUS;
+  const writer = new Writer(size).raw(id).f64(revision + flag);
   writer.varint(batch.conditions.length);
   for (const condition of batch.conditions) writeCondition(writer, condition);
   writer.varint(batch.operations.length);
@@ -224,14 +248,12 @@ function workFilter(): (work: WorkItem) => boolean {
 }
 
 function readBatch(reader: Reader, level: number, time: number): BatchCommand {
-  const id = reader.raw(PROPOSAL_ID_LENGTH);
-  const proposal = level < 2 ? '' : latin1(id);
-  const policyRevision = reader.f64();
+  const { id, policyRevision } = readProposalHead(reader);
   return {
     kind: 'batch',
     time,
-    proposal,
-    policyRevision: policyRevision < 0 ? undefined : policyRevision,
+    proposal: level < 2 ? '' : id,
+    policyRevision,
     conditions: reader.list(() => readCondition(reader)),
     operations: reader.list(() => readOperation(reader)),
     riders: readRiders(reader),

@@ -94,6 +94,8 @@ export interface WorkItem {
 export interface Batch {
   conditions: Condition[];
   operations: Operation[];
+  /** Asks for the replaced records. Without it, the elements of the result's `previous` may all be undefined. */
+  returnsPrevious?: true | undefined;
 }
 
 export type ProposeResult<Failed = Condition> =

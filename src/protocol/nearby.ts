@@ -1,6 +1,6 @@
 /** Requests that let a Worker use the follower beside it. Older replicas reject them as malformed. */
-import { latin1, Reader, Writer } from './bytes.ts';
-import { PROPOSAL_ID_LENGTH } from './commands.ts';
+import { Reader, Writer } from './bytes.ts';
+import { PROPOSAL_HEAD_LENGTH, type ProposalHead, readProposalHead } from './commands.ts';
 import type { Revision } from './keyspace.ts';
 
 /** See the `unchanged` condition. */
@@ -27,17 +27,8 @@ export function decodeConditional(body: Uint8Array): Conditional {
   return { preconditions, proposal: reader.rest() };
 }
 
-export interface ProposalHead {
-  id: string;
-  policyRevision: Revision | undefined;
-}
-
 /** The body of `outcome`: the start of an encoded proposal. */
-export const encodeProposalHead = (proposal: Uint8Array): Uint8Array => proposal.slice(0, PROPOSAL_ID_LENGTH + 8);
+export const encodeProposalHead = (proposal: Uint8Array): Uint8Array => proposal.slice(0, PROPOSAL_HEAD_LENGTH);
 
 /** Also takes a whole proposal. */
-export function decodeProposalHead(body: Uint8Array): ProposalHead {
-  const reader = new Reader(body);
-  const [id, policyRevision] = [latin1(reader.raw(PROPOSAL_ID_LENGTH)), reader.f64()];
-  return { id, policyRevision: policyRevision < 0 ? undefined : policyRevision };
-}
+export const decodeProposalHead = (body: Uint8Array): ProposalHead => readProposalHead(new Reader(body));

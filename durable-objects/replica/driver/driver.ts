@@ -1,5 +1,4 @@
-import { encodeEntry, type Format } from '../../../src/protocol/commands.ts';
-import type { ProposalHead } from '../../../src/protocol/nearby.ts';
+import { encodeEntry, type Format, type ProposalHead } from '../../../src/protocol/commands.ts';
 import type { RetentionLimits } from '../../keyspace/retention.ts';
 import { type Outcome, StateMachine } from '../../keyspace/state.ts';
 import type { Storage } from '../../keyspace/storage.ts';

@@ -1,5 +1,6 @@
 /** Checks that need no log entry. */
-import type { Precondition, ProposalHead } from '../../../src/protocol/nearby.ts';
+import type { ProposalHead } from '../../../src/protocol/commands.ts';
+import type { Precondition } from '../../../src/protocol/nearby.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import { rangeOf } from '../../keyspace/storage.ts';
 

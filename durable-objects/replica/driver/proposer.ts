@@ -3,11 +3,12 @@ import {
   encodeEntry,
   type Format,
   KIND,
+  type ProposalHead,
   setEntryTime,
   withRiders,
   writtenKeys,
 } from '../../../src/protocol/commands.ts';
-import { decodeProposalHead, type ProposalHead } from '../../../src/protocol/nearby.ts';
+import { decodeProposalHead } from '../../../src/protocol/nearby.ts';
 import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
 import { AwaitedOutcomes } from './awaited-outcomes.ts';

@@ -1,3 +1,4 @@
+import type { ProposalHead } from '../../../src/protocol/commands.ts';
 import type { Consistency } from '../../../src/protocol/keyspace.ts';
 import type { ProposalOutcome, ProposalReply } from '../../../src/protocol/messages.ts';
 import { decodeProposalHead } from '../../../src/protocol/nearby.ts';
@@ -35,7 +36,7 @@ export const NEARBY_HANDLERS: Handlers<Driver, 'nearbyGet' | 'nearbyList' | 'nea
     },
     async outcome(driver, head) {
       if (!driver.pairing.followsActive) throw new Rejection('notLeader');
-      const applied = await driver.outcomeOf(head);
+      const applied = asRequested(await driver.outcomeOf(head), head);
       if (applied.type === 'expired' || sizeOf(applied) > MAX_OUTCOME_BYTES) throw new Rejection('unavailable');
       return proposeResponse(driver, applied);
     },
@@ -48,9 +49,17 @@ export const NEARBY_HANDLERS: Handlers<Driver, 'nearbyGet' | 'nearbyList' | 'nea
       const unmet = isRetry ? -1 : preconditions.findIndex((each) => !isUnchanged(driver.state, each));
       if (unmet >= 0) throw new Rejection('stale', unmet);
       if (proposal.length === 0) return proposeResponse(driver, { type: 'done', revisions: [], previous: [] });
-      return proposeResponse(driver, await driver.propose(proposal, suspect));
+      return propose(driver, proposal, suspect);
     },
   };
+
+export async function propose(driver: Driver, proposal: Uint8Array, suspect: number): Promise<ProposalReply> {
+  const outcome = await driver.propose(proposal, suspect);
+  return proposeResponse(driver, asRequested(outcome, decodeProposalHead(proposal)));
+}
+
+const asRequested = (outcome: Outcome, { omitsPrevious }: ProposalHead): Outcome =>
+  omitsPrevious && outcome.type === 'done' ? { ...outcome, previous: outcome.previous.map(() => undefined) } : outcome;
 
 function encodable(outcome: Outcome): ProposalOutcome {
   if (outcome.type === 'done') return { ...outcome, previous: outcome.previous.map((version) => version?.record) };
@@ -58,7 +67,7 @@ function encodable(outcome: Outcome): ProposalOutcome {
   return outcome;
 }
 
-export const proposeResponse = ({ state }: Driver, outcome: Outcome): ProposalReply => ({
+const proposeResponse = ({ state }: Driver, outcome: Outcome): ProposalReply => ({
   policy: state.scalars.policy,
   outcome: encodable(outcome),
 });

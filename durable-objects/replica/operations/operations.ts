@@ -7,7 +7,7 @@ import { Rejection } from '../driver/rejection.ts';
 import { encodeRow } from '../sql/repair.ts';
 import { encodeVersion } from '../sql/version-codec.ts';
 import { type DriverOperation, dispatchTable, type Handler, type Handlers, type Serve } from './dispatch.ts';
-import { NEARBY_HANDLERS, proposeResponse } from './nearby-operations.ts';
+import { NEARBY_HANDLERS, propose } from './nearby-operations.ts';
 import { serveMembers } from './serve-members.ts';
 
 const LINEARIZABLE: Consistency = { type: 'linearizable' };
@@ -52,7 +52,7 @@ const HANDLERS: Handlers<Driver, DriverOperation> = {
     await driver.readBarrier.readable(consistency, suspect);
     return { rows: driver.state.work(limit, after), revision: driver.state.scalars.revision };
   },
-  propose: async (driver, proposal, suspect) => proposeResponse(driver, await driver.propose(proposal, suspect)),
+  propose,
   ...NEARBY_HANDLERS,
 
   async passiveGet(driver, request) {

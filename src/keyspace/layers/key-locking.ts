@@ -63,6 +63,7 @@ export class KeyLocking implements Partial<Keyspace> {
       const joined = record && held.queue.join(this, record, put, policyRevision, batch.conditions);
       if (joined !== undefined) {
         this.#held = undefined;
+        joined.batch.returnsPrevious ??= batch.returnsPrevious;
         return this.#deliver(held.queue, joined.batch, joined.outcome);
       }
     }
@@ -134,9 +135,10 @@ export class KeyLocking implements Partial<Keyspace> {
       await Promise.race([Promise.all([batch.base, batch.flushed]), outcome]);
       if (queue.take(batch)) {
         const { key } = batch.changes[0]!.put;
+        const { returnsPrevious } = batch;
         const send: Send = (base, operations, policyRevision, others) =>
           this.#inner.propose(
-            { conditions: [{ type: 'revision', key, revision: base }, ...others], operations },
+            { conditions: [{ type: 'revision', key, revision: base }, ...others], operations, returnsPrevious },
             policyRevision,
           );
         this.#platform.keep(batch.commit(send));

@@ -222,12 +222,13 @@ export class ShardedKeyspace implements Store {
   }
 
   /** Splits the batch by shard. `main` comes first, because the other parts depend on its conditions. */
-  async #split({ conditions, operations }: Batch, isUnderPolicy: boolean): Promise<Part[]> {
+  async #split(batch: Batch, isUnderPolicy: boolean): Promise<Part[]> {
+    const { conditions, operations } = batch;
     const parts = new Map<number, Part>();
     const partOf = (shard: number): Part => {
       const known = parts.get(shard);
       if (known !== undefined) return known;
-      const made = { shard, batch: { conditions: [], operations: [] }, operationsAt: [] };
+      const made = { shard, batch: { ...batch, conditions: [], operations: [] }, operationsAt: [] };
       parts.set(shard, made);
       return made;
     };
@@ -247,6 +248,9 @@ export class ShardedKeyspace implements Store {
       if (part.shard !== HOME) part.batch.conditions.push(...conditions.filter(isFence));
     const confirmsPolicy = isUnderPolicy && this.#sides.some((side, i) => side.isExpendable && parts.has(i + 1));
     if (parts.size === 0 || confirmsPolicy) partOf(HOME);
+    const home = parts.get(HOME);
+    // For `#rollBack`.
+    if (home !== undefined && parts.size > 1 && !isBulkCopy(batch)) home.batch.returnsPrevious = true;
     return [...parts.values()].sort((a, b) => a.shard - b.shard);
   }
 

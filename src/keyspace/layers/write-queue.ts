@@ -59,6 +59,8 @@ export class WriteBatch {
   readonly changes: Change[] = [];
   bytes = 0;
   taken = false;
+  /** Whether any change asks for it. */
+  returnsPrevious: true | undefined;
   /** Revisions of the puts once committed; `'failed'` once they certainly or possibly are not. */
   result: Revision[] | 'failed' | undefined;
   readonly #settled = settledElsewhere();

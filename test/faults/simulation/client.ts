@@ -293,7 +293,9 @@ export class SimulatedClient {
   /** Proposes a batch and notes what it means for each of its keys. */
   async propose(conditions: Condition[], operations: Write[], keyspace = this.keyspace): Promise<void> {
     const start = this.world.now;
-    const batch: Batch = { conditions, operations };
+    // Most ask for the replaced records, which tell the checker more.
+    const asks = this.#record.begun % 4 !== 0 || operations.some(({ type }) => type === 'delete');
+    const batch: Batch = { conditions, operations, returnsPrevious: asks || undefined };
     const underPolicy = this.world.chance(0.1) ? this.#policy : undefined;
     let result: ProposeResult;
     this.#record.begun++;
@@ -318,8 +320,8 @@ export class SimulatedClient {
     if (result.ok) {
       const { revisions, previous } = result;
       operations.forEach((operation, at) => {
-        const replaced = shown(previous[at]) ?? null;
-        this.#noteWrite(operation, conditions, start, { type: 'done', revision: revisions[at]!, replaced });
+        const told = asks && { replaced: shown(previous[at]) ?? null };
+        this.#noteWrite(operation, conditions, start, { type: 'done', revision: revisions[at]!, ...told });
       });
       return;
     }

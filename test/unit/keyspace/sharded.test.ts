@@ -36,6 +36,12 @@ const plain = (...operations: Operation[]): Batch => ({ conditions: [], operatio
 /** A tenant of two shards; `isolate` gives the keyspace of one isolate, each with a memory of its own. */
 function tenant() {
   const stores = { main: memoryKeyspace(), volatile: memoryKeyspace() };
+  // Like a replica, it returns replaced records only on request.
+  const propose = stores.main.propose.bind(stores.main);
+  stores.main.propose = async (batch, policyRevision) => {
+    const result = await propose(batch, policyRevision);
+    return result.ok && !batch.returnsPrevious ? { ...result, previous: result.previous.map(() => undefined) } : result;
+  };
   const isolate = () => {
     const floor = unknownFloor();
     return new ShardedKeyspace(SHARDS, (name) => ({ view: partsOf(stores[name as keyof typeof stores]), floor }));

@@ -121,3 +121,16 @@ it('a follower stops waiting for a proposal that never comes, and can sleep agai
   await group.pass(2_000);
   expect([await outcome, driver(2).asleep]).toEqual(['unavailable', true]);
 });
+
+it.each([undefined, true] as const)('replaced records are returned on request: %s', async (returnsPrevious) => {
+  const { group, start, serve } = await spreadGroup();
+  const write = () => group.encode({ ...putBatch(KEY), returnsPrevious });
+  const awaited = write();
+  const [atFollower, atLeader] = await Promise.all([
+    start(2, 'outcome', encodeProposalHead(awaited)),
+    serve(1, 'propose', awaited),
+  ]);
+  const conditional = await serve(1, 'proposeif', encodeConditional({ preconditions: [], proposal: write() }));
+  for (const response of [atFollower, atLeader, conditional])
+    expect(response).toMatchObject({ ok: true, previous: [returnsPrevious && { key: KEY }] });
+});

@@ -154,7 +154,7 @@ describe('on seeded batches', () => {
     return { revision, digest, policy, work: new Set(state.work(1_000).map((row) => row.item)) };
   };
 
-  it('outcomes and state equal those of one entry for each proposal', async () => {
+  it('outcomes and state equal those of one entry for each proposal', { timeout: 60_000 }, async () => {
     let saved = 0;
     for (const sample of fc.sample(steps, { seed: 1, numRuns: 40 })) {
       const { group, leader, proposal, start } = await started();

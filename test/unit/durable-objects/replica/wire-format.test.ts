@@ -21,7 +21,9 @@ function proposal(serial: number): Uint8Array {
   const work = [{ loop: 'namespace', item: 'a' } as const];
   const put = { type: 'put', key: `/registry/b/${serial}`, value: jsonBytes(serial), meta: PLAIN_META, work } as const;
   const id = proposalId(Date.now(), new Uint8Array(8).fill(serial));
-  return encodeProposal(id, { conditions: [], operations: [put] }, undefined).slice();
+  // With `returnsPrevious` the bytes are those of release 0.3.0.
+  const returnsPrevious = serial < 4 || undefined;
+  return encodeProposal(id, { conditions: [], operations: [put], returnsPrevious }, undefined).slice();
 }
 
 /** Printable ASCII as it is, and other bytes as `%XX`. */
