@@ -51,14 +51,14 @@ export class RecordEncoder {
 
   /** Consecutive frames of a watch, as `encodeWatchFrame` gives them. */
   watchFrames(events: readonly { type: string; record: Stored }[]): Uint8Array {
-    return encoded(() => {
+    return encodedSeries(events.length, () => {
       for (const { type, record } of events.toReversed()) writeWatchFrame(writer, type, () => this.#enveloped(record));
     });
   }
 
   /** Consecutive items of a list, as `encodeListItems` gives them. */
   items(records: readonly Stored[]): Uint8Array {
-    return encoded(() => {
+    return encodedSeries(records.length, () => {
       for (const record of records.toReversed()) {
         const mark = writer.mark();
         this.#write(record);
@@ -98,6 +98,10 @@ export class RecordEncoder {
     transcoder.write(this.#plan, value, String(modRevision), this.#rawJson);
   }
 }
+
+/** A template never outlasts one output, so it serves only the tenant that it came from. */
+const encodedSeries = (records: number, write: () => void): Uint8Array =>
+  encoded(records > 1 ? () => transcoder.series(write) : write);
 
 function encoded(write: () => void): Uint8Array {
   try {

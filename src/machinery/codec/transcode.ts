@@ -1,16 +1,21 @@
 /**
- * Writes stored JSON as protobuf without building a tree. Structs, lists, maps and plain strings are handled here; every
- * other value goes to the tree encoder, whose output this must equal.
+ * Writes stored JSON as protobuf without building a tree. Structs, lists, maps, times and plain strings are handled here;
+ * every other value goes to the tree encoder, whose output this must equal.
  */
 import type { KubeObject } from '../api/object.ts';
 import { parseRawJson, parseTree } from './json.ts';
 import { FIELD_SET, JsonTape, LIST, OBJECT, PLAIN } from './json-tape.ts';
 import { type Field, type Message, message } from './plan.ts';
 import { hasCustomWire, writeElement, writeField, writeMessage } from './protobuf.ts';
+import { type Rewriter, Template } from './transcode-template.ts';
+import { secondsOf } from './transcode-time.ts';
 import { Writer } from './wire.ts';
 
 const META = 'k8s.io.apimachinery.pkg.apis.meta.v1.';
 const ABSENT = -1;
+/** Recording takes time, so while no record fits a template, only two in this many become one. */
+const RETRY_PERIOD = 16;
+const OPENING_BRACE = 0x7b;
 
 /** A message prepared for transcoding. */
 interface Layout {
@@ -24,7 +29,7 @@ interface Step {
   field: Field;
   /** Index in `names`. */
   position: number;
-  element: 'string' | 'struct' | 'json' | 'other';
+  element: 'string' | 'struct' | 'json' | 'time' | 'other';
   isResourceVersion: boolean;
   /** What is written if the field is absent. */
   zero: Uint8Array;
@@ -59,6 +64,7 @@ function stepOf(plan: Message, field: Field, position: number): Step {
 function elementOf({ scalar, type }: Field): Step['element'] {
   if (scalar !== undefined) return scalar === 'string' ? 'string' : 'other';
   if (type === `${META}FieldsV1`) return 'json';
+  if (type === `${META}Time`) return 'time';
   return hasCustomWire(type) || message(type).wraps ? 'other' : 'struct';
 }
 
@@ -75,9 +81,34 @@ export class Transcoder {
   #top = 0;
   #depth = 0;
   #resourceVersion = '';
+  #resourceVersionField = 0;
+  readonly #template: Template<Step>;
+  /** The template, while it is recorded. */
+  #recording: Template<Step> | undefined;
+  #isSeries = false;
+  /** Records in a row that had no template. */
+  #misses = 0;
+  readonly #rewriter: Rewriter<Step> = {
+    value: (step, json, start, end, isPlain) => this.#rewrite(step, json, start, end, isPlain),
+    resourceVersion: () => this.#writer.string(this.#resourceVersionField, this.#resourceVersion),
+  };
 
   constructor(writer: Writer) {
     this.#writer = writer;
+    this.#template = new Template(writer, this.#tape);
+  }
+
+  /** Runs `write`, whose records may be each other's templates. They must have one message, and stay in the writer. */
+  series(write: () => void): void {
+    this.#isSeries = true;
+    this.#misses = 0;
+    try {
+      write();
+    } finally {
+      this.#isSeries = false;
+      this.#template.forget();
+      this.#tape.unload();
+    }
   }
 
   /** Writes the fields of a stored object. `rawJson`: see `keepsRawJson`. */
@@ -85,9 +116,19 @@ export class Transcoder {
     this.#resourceVersion = resourceVersion;
     this.#top = 0;
     this.#depth = 0;
+    if (this.#template.write(value, this.#rewriter)) {
+      this.#misses = 0;
+      return;
+    }
+    this.#template.forget();
+    const records = this.#isSeries && this.#misses++ % RETRY_PERIOD < 2;
     const root = rawJson ? undefined : this.#tape.load(value);
-    if (root !== undefined) this.#struct(layoutOf(plan), root);
-    else {
+    if (root !== undefined) {
+      this.#recording = records ? this.#template : undefined;
+      this.#recording?.begin(root);
+      this.#struct(layoutOf(plan), root);
+      this.#recording?.finish(this.#tape, root);
+    } else {
       const object = (rawJson ? parseRawJson : parseTree)(new TextDecoder().decode(value)) as KubeObject;
       object.metadata.resourceVersion = resourceVersion;
       writeMessage(this.#writer, plan, object);
@@ -136,11 +177,15 @@ export class Transcoder {
       const token = this.#members[base + step.position]!;
       if (token === ABSENT && step.isOptional) continue;
       if (step.field.inline) {
-        const mark = writer.mark();
+        const mark = this.#open();
         this.#fields(structOf(step), base + step.position);
-        writer.message(step.field.number, mark);
-      } else if (step.isResourceVersion && this.#depth === 2) writer.string(step.field.number, this.#resourceVersion);
-      else if (token === ABSENT) writer.prefix(step.zero);
+        this.#close(step.field.number, mark);
+      } else if (step.isResourceVersion && this.#depth === 2) {
+        const mark = writer.mark();
+        this.#resourceVersionField = step.field.number;
+        this.#rewriter.resourceVersion();
+        this.#recording?.wroteResourceVersion(mark);
+      } else if (token === ABSENT) writer.prefix(step.zero);
       else this.#field(step, token);
     }
   }
@@ -155,16 +200,20 @@ export class Transcoder {
       for (let item = token - 1; item >= tape.first[token]!; item = tape.first[item]! - 1)
         this.#element(step, number, item);
     } else if (label === 'map' && kind === OBJECT && hasSortedKeys(tape, token)) this.#map(step, token);
-    else writeField(this.#writer, step.field, tape.value(token) ?? undefined);
+    else {
+      const mark = this.#writer.mark();
+      writeField(this.#writer, step.field, tape.value(token) ?? undefined);
+      if (label === 'one' && kind !== LIST) this.#recording?.wroteValue(step, token, mark);
+    }
   }
 
   #map(step: Step, token: number): void {
     const { first } = this.#tape;
     for (let value = token - 1; value >= first[token]!; value = first[value]! - 2) {
-      const mark = this.#writer.mark();
+      const mark = this.#open();
       this.#element(step, 2, value);
-      this.#copy(1, first[value]! - 1, 1);
-      this.#writer.message(step.field.number, mark);
+      this.#copy(1, first[value]! - 1);
+      this.#close(step.field.number, mark);
     }
   }
 
@@ -172,19 +221,78 @@ export class Transcoder {
     const tape = this.#tape;
     const { element } = step;
     const kind = tape.kind[token];
-    if (element === 'string' && kind === PLAIN) this.#copy(number, token, 1);
-    else if ((element === 'struct' && kind === OBJECT) || (element === 'json' && kind === FIELD_SET)) {
-      const mark = this.#writer.mark();
-      if (element === 'json') this.#copy(1, token, 0);
-      else this.#struct(structOf(step), token);
-      this.#writer.message(number, mark);
-    } else writeElement(this.#writer, step.field, number, tape.value(token));
+    const start = tape.start[token]!;
+    const end = tape.end[token]!;
+    const mark = this.#writer.mark();
+    if (element === 'string' && kind === PLAIN) {
+      this.#writer.bytes(number, tape.bytes, start + 1, end - 1);
+      this.#recording?.wroteValue(step, token, mark, end - start - 2);
+    } else if (element === 'struct' && kind === OBJECT) {
+      this.#recording?.opened(mark);
+      this.#struct(structOf(step), token);
+      this.#close(number, mark);
+    } else this.#other(step, number, token);
   }
 
-  /** Writes a token as a field, without `quotes` bytes at each end. */
-  #copy(number: number, token: number, quotes: number): void {
+  #other(step: Step, number: number, token: number): void {
+    const tape = this.#tape;
+    const kind = tape.kind[token];
+    const start = tape.start[token]!;
+    const end = tape.end[token]!;
+    const mark = this.#writer.mark();
+    const isFieldSet = step.element === 'json' && kind === FIELD_SET;
+    if (isFieldSet) this.#fieldSet(number, tape.bytes, start, end);
+    else if (step.element !== 'time' || !this.#time(number, tape.bytes, start, end))
+      writeElement(this.#writer, step.field, number, tape.value(token));
+    if (isFieldSet || (kind !== OBJECT && kind !== FIELD_SET && kind !== LIST))
+      this.#recording?.wroteValue(step, token, mark);
+  }
+
+  /** Writes a value that differs from the template's. Only a field set is an object. */
+  #rewrite({ field, element }: Step, json: Uint8Array, start: number, end: number, isPlain: boolean): void {
+    const number = field.label === 'map' ? 2 : field.number;
+    if (json[start] === OPENING_BRACE) this.#fieldSet(number, json, start, end);
+    else if (element === 'string' && isPlain) this.#writer.bytes(number, json, start + 1, end - 1);
+    else if (element !== 'time' || !this.#time(number, json, start, end)) {
+      const value = this.#tape.value(this.#tape.load(json.subarray(start, end))!);
+      if (field.label === 'one') writeField(this.#writer, field, value ?? undefined);
+      else writeElement(this.#writer, field, number, value);
+    }
+  }
+
+  /** False, with nothing written, unless the time has the usual form. */
+  #time(number: number, json: Uint8Array, start: number, end: number): boolean {
+    const seconds = secondsOf(json, start, end);
+    if (seconds === undefined) return false;
+    const mark = this.#writer.mark();
+    this.#writer.integer(2, 0);
+    this.#writer.integer(1, seconds);
+    this.#writer.message(number, mark);
+    return true;
+  }
+
+  #fieldSet(number: number, json: Uint8Array, start: number, end: number): void {
+    const mark = this.#writer.mark();
+    this.#writer.bytes(1, json, start, end);
+    this.#writer.message(number, mark);
+  }
+
+  #open(): number {
+    const mark = this.#writer.mark();
+    this.#recording?.opened(mark);
+    return mark;
+  }
+
+  #close(number: number, mark: number): void {
+    const end = this.#writer.mark();
+    this.#writer.message(number, mark);
+    this.#recording?.closed(number, end);
+  }
+
+  /** Writes a string without escapes as a field. */
+  #copy(number: number, token: number): void {
     const { bytes, start, end } = this.#tape;
-    this.#writer.bytes(number, bytes, start[token]! + quotes, end[token]! - quotes);
+    this.#writer.bytes(number, bytes, start[token]! + 1, end[token]! - 1);
   }
 }
 

@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import table from '#tables/protobuf';
 import changes from '#tables/protobuf.changes';
-import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
+import { JsonTape } from '../../../../src/machinery/codec/json-tape.ts';
 import { encodeProtobuf, encodeWatchFrame, messageOf } from '../../../../src/machinery/codec/protobuf.ts';
 import { encodeListFrame } from '../../../../src/machinery/codec/protobuf-list.ts';
 import { decodeStored, encodeStored } from '../../../../src/machinery/codec/stored.ts';
@@ -96,4 +97,74 @@ test('field sets are skipped whole, and a map key of that name is still read', (
   const [group, kind] = ['apiextensions.k8s.io/v1', 'CustomResourceDefinition'];
   const openAPIV3Schema = { properties: { fieldsV1: { type: 'object', maxLength: 999_999_999_999_999 } } };
   expectTreeEncoding(recordOf(group, kind, { spec: { versions: [{ schema: { openAPIV3Schema } }] } }), group, kind);
+});
+
+test.each([
+  '1969-12-31T23:59:59Z',
+  '0001-01-01T00:00:00Z',
+  '1970-01-01T00:00:00Z',
+  '2028-02-29T23:59:59Z',
+  '9999-12-31T00:00:00Z',
+])('the time %s', (creationTimestamp) =>
+  expectTreeEncoding(recordOf('v1', 'Pod', { metadata: { creationTimestamp } }), 'v1', 'Pod'),
+);
+
+describe('a record that is the template of the next', () => {
+  /** Changes some values, and rarely the structure. Only free text has the characters that base64 lacks. */
+  function varied(value: JsonValue, next: () => number): JsonValue {
+    const choice = next();
+    if (Array.isArray(value)) return value.slice(choice === 0 ? 1 : 0).map((each) => varied(each, next));
+    if (typeof value === 'object' && value !== null)
+      return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, varied(each ?? null, next)]));
+    if (choice % 3 !== 0) return value;
+    if (typeof value === 'boolean') return !value;
+    if (typeof value === 'number') return choice % 2 === 0 ? Math.trunc(value / 10) : choice;
+    if (typeof value !== 'string') return value;
+    if (/^\d{4}-/.test(value)) return `${1900 + choice}${value.slice(4)}`;
+    const swapped = value.replaceAll('a', 'b');
+    if (!/[é_]/.test(value)) return swapped;
+    return [swapped, '', value.repeat(9), `${value}"},\\`, value.replace('é', '\n')][choice % 5]!;
+  }
+
+  function expectAsAlone(records: StoredRecord[], groupVersion: string, kind: string): void {
+    const encoder = recordEncoder(groupVersion, kind);
+    expect(hex(encoder.items(records))).toBe(hex(...records.map((record) => encoder.items([record]))));
+    const events = records.map((record) => ({ type: 'ADDED', record }));
+    expect(hex(encoder.watchFrames(events))).toBe(hex(...events.map((event) => encoder.watchFrames([event]))));
+  }
+
+  test.each(kinds)('$groupVersion $kind: gives the bytes of each record alone', ({ groupVersion, kind }) => {
+    const choices = fc.infiniteStream(fc.noBias(fc.nat(199)));
+    const property = fc.property(treeOf(messageOf(groupVersion, kind), 4), choices, (tree, stream) => {
+      const next = (): number => stream.next().value;
+      const records = [1, 22, 22, 3e9, 5].map((revision) =>
+        recordOf(groupVersion, kind, varied(tree, next) as JsonObject, revision),
+      );
+      expectAsAlone(records, groupVersion, kind);
+      expectAsAlone(records, 'meta.k8s.io/v1', 'PartialObjectMetadata');
+    });
+    fc.assert(property, { seed: 1, numRuns: 8 });
+  });
+
+  const replica = (i: number, finalizers = ['f']) => {
+    const fieldsV1 = { [`k:{"ip":"10.0.0.${i}}"}`]: { '.': {} } };
+    const metadata = { uid: `u${i}`, generation: i, finalizers, managedFields: [{ fieldsV1 }] };
+    return recordOf('v1', 'Pod', { metadata, spec: { nodeName: 'n'.repeat(i) } }, i);
+  };
+
+  test('saves tokenizing the replicas of one output, and none of the next', () => {
+    const records = [1, 10, 11, 130, 2].map((i) => replica(i));
+    expectAsAlone(records, 'v1', 'Pod');
+    using load = vi.spyOn(JsonTape.prototype, 'load');
+    for (const outputs of [1, 2]) {
+      recordEncoder('v1', 'Pod').items(records);
+      expect(load.mock.calls.filter(([json]) => records.some(({ value }) => value === json))).toHaveLength(outputs);
+    }
+  });
+
+  test('may have a longer list, or too many values', () => {
+    const lists = [['f'], ['f', 'g'], ['f'], [], Array(3_000).fill('f'), Array(3_000).fill('g')];
+    for (const [i, list] of lists.entries())
+      expectAsAlone([replica(1, lists.at(i - 1)), replica(2, list)], 'v1', 'Pod');
+  });
 });
