@@ -19,7 +19,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   'durable-objects/keyspace': 'damage label-index list-costs state storage watch-dispatch',
   'durable-objects/raft': 'simulation',
   'durable-objects/replica':
-    'cold-start cost deferral elections finding-a-group impaired limits loops-failover move quorum-loss recovery renewals replace round-trips state-transfer',
+    'cold-start cost deferral elections finding-a-group impaired limits loops-failover move quorum-loss recovery renewals replace round-trips shared-entries state-transfer',
   harness: 'checks edits growth-search progress regex-check resume runner simulation-replay',
   keyspace: 'bootstrap shared-watches watch-budget',
   local:
