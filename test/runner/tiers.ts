@@ -68,6 +68,7 @@ const SLOW_SCENARIOS = [
   'controllers/workloads/growth',
   'controllers/workloads/jobs',
   'controllers/workloads/node-trouble',
+  'controllers/workloads/pod-cost',
   'controllers/workloads/ordinary-cluster',
   'controllers/write-limit',
   'durable-objects/keyspace/damage',

@@ -3,13 +3,17 @@ import { policyPage } from '../../durable-objects/keyspace/list.ts';
 import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import type { Version } from '../../durable-objects/keyspace/storage.ts';
 import { type Cursor, Hub } from '../../durable-objects/keyspace/watch.ts';
+import { SharedEntries } from '../../durable-objects/replica/driver/shared-entries.ts';
 import {
+  type BatchCommand,
+  decodeCommand,
   encodeCompact,
   encodeEntry,
   encodeExpire,
   encodeProposal,
   KIND,
   proposalId,
+  writtenKeys,
 } from '../../src/protocol/commands.ts';
 import {
   type Batch,
@@ -43,6 +47,8 @@ export interface MemoryKeyspace extends Store {
   compact(revision?: Revision): void;
   /** Moves the log's time on by that many ms and expires what is due. */
   advance(ms: number): void;
+  /** How many log entries a leader would append if these proposals arrived together now. */
+  countEntries(proposals: Parameters<Store['propose']>[]): number;
 }
 
 /**
@@ -167,6 +173,16 @@ class Memory implements MemoryKeyspace {
   advance(ms: number): void {
     this.#now += ms;
     for (let due = this.#due(); due.length > 0; due = this.#due()) this.#apply(KIND.expire, encodeExpire(due));
+  }
+
+  countEntries(proposals: Parameters<Store['propose']>[]): number {
+    const shared = new SharedEntries(this.#state, [], this.#now);
+    for (const [batch, policyRevision] of proposals) {
+      const entry = encodeEntry(KIND.batch, this.#now, encodeProposal(this.#newId(), batch, policyRevision));
+      const command = decodeCommand(entry) as BatchCommand;
+      shared.add({ entry, command, id: command.proposal, keys: writtenKeys(command) });
+    }
+    return shared.entries.length;
   }
 
   #due() {

@@ -15,7 +15,7 @@ import type { Resource } from '../../../machinery/api/resource.ts';
 import { stringifyJson } from '../../../machinery/codec/json.ts';
 import { type ControllerClient, core, type Filter } from '../../runtime/client.ts';
 import type { Summaries } from '../../runtime/view-snapshot.ts';
-import { readList, type View } from '../../runtime/views.ts';
+import { readList, type View, walked } from '../../runtime/views.ts';
 import type { ZoneCapacity } from './hints.ts';
 import { type Member, memberOf, namedTargets, type StoredMember, withPorts } from './members.ts';
 import { sliceLabels } from './packing.ts';
@@ -24,8 +24,6 @@ export const endpointSlices: Resource = builtinRow('discovery.k8s.io/v1', 'endpo
 const [services, pods, nodes] = [core('services'), core('pods'), core('nodes')];
 /** Up to this many nodes are read by name. After hibernation, the view of all nodes is a full read. */
 const NODES_BY_NAME = 16;
-/** As `readView` meters a pass. */
-const MEMBER_BYTES_PER_STEP = 4;
 
 export interface Place {
   name: string;
@@ -68,7 +66,7 @@ export async function allMembers(
   service: KubeObject,
   stored: Summaries<StoredMember>,
 ): Promise<Member[]> {
-  await cluster.meter.spend(Math.ceil(stored.wholeBytes / MEMBER_BYTES_PER_STEP));
+  await walked(cluster, stored);
   return cluster.meter.run(withPorts(service, stored.values()));
 }
 

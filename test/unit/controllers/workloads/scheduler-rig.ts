@@ -1,9 +1,11 @@
 /** The scheduler's reads and planning over a keyspace in memory, without a server. */
+
 import { builtinRow } from '../../../../src/apiserver/admission/lookup.ts';
 import { keyOf } from '../../../../src/apiserver/resources/keys.ts';
 import { ControllerClient } from '../../../../src/controllers/runtime/client.ts';
 import type { RunConnection } from '../../../../src/controllers/runtime/run.ts';
 import { StepMeter } from '../../../../src/controllers/runtime/step-meter.ts';
+import { Store } from '../../../../src/controllers/runtime/store.ts';
 import { ViewCache } from '../../../../src/controllers/runtime/view-cache.ts';
 import { at, text } from '../../../../src/machinery/api/fields.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
@@ -53,7 +55,7 @@ export class Rig {
 
   /** For one run, with a meter of its own. `charge` can stop it by throwing. */
   client(views = this.views, charge: (steps: number) => void = () => undefined): ControllerClient {
-    const run = { views, meter: new StepMeter(charge) };
+    const run = { views, store: new Store(() => this.keyspace), meter: new StepMeter(charge) };
     const connection = { now: () => new Date(), keyspace: this.keyspace, config: {}, run };
     return new ControllerClient(connection as unknown as RunConnection, async () => undefined);
   }

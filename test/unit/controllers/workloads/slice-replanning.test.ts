@@ -5,6 +5,7 @@ import { SLICE_ACCOUNT } from '../../../../src/apiserver/resources/workload-trig
 import { ControllerClient, core } from '../../../../src/controllers/runtime/client.ts';
 import type { RunConnection } from '../../../../src/controllers/runtime/run.ts';
 import { StepMeter } from '../../../../src/controllers/runtime/step-meter.ts';
+import { Store } from '../../../../src/controllers/runtime/store.ts';
 import { ViewCache } from '../../../../src/controllers/runtime/view-cache.ts';
 import { readSummaries } from '../../../../src/controllers/runtime/views.ts';
 import {
@@ -35,7 +36,7 @@ const selector = { app: 'web' };
 
 /** A client with views and states of its own, which only reads. */
 function readerOf(keyspace: Keyspace): ControllerClient {
-  const run = { views: new ViewCache(), meter: new StepMeter(() => undefined) };
+  const run = { views: new ViewCache(), store: new Store(() => keyspace), meter: new StepMeter(() => undefined) };
   return new ControllerClient(
     { now: () => new Date(), keyspace, run } as unknown as RunConnection,
     async () => undefined,
