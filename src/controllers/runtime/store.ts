@@ -51,9 +51,10 @@ export class Store implements Pick<Keyspace, 'get' | 'list'> {
     MAX_RECORD_BYTES,
     ({ record }, key) => ENTRY_BYTES + key.length + (record?.value.length ?? 0),
   );
-  readonly #decoded = new BudgetedCache<StoredRecord, KubeObject>(
+  /** Not by record, which would keep the whole response that it came in alive. */
+  readonly #decoded = new BudgetedCache<string, { object: KubeObject; bytes: number }>(
     MAX_DECODED_BYTES,
-    (_, { value }) => ENTRY_BYTES + DECODED_EXPANSION * value.length,
+    ({ bytes }) => ENTRY_BYTES + DECODED_EXPANSION * bytes,
   );
   /** Nothing that was known before it is still valid. */
   #restartedAt: Revision = 0;
@@ -108,10 +109,11 @@ export class Store implements Pick<Keyspace, 'get' | 'list'> {
 
   /** For a record of {@link changesOf}. All views share the result, so nobody may change it. */
   decoded(record: StoredRecord): KubeObject {
-    const known = this.#decoded.get(record);
-    if (known !== undefined) return known;
+    const id = `${record.modRevision} ${record.key}`;
+    const known = this.#decoded.get(id);
+    if (known !== undefined) return known.object;
     const object = decodeStored(record);
-    this.#decoded.set(record, object);
+    this.#decoded.set(id, { object, bytes: record.value.length });
     return object;
   }
 

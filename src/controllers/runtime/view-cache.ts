@@ -34,6 +34,9 @@ interface CachedState {
   state: DerivedState;
 }
 
+const sizeOf = (one: CachedView<unknown> | CachedState, id: string): number =>
+  id.length + one.version.length + Math.ceil('state' in one ? one.state.bytes : one.summaries.bytes);
+
 export class ViewCache {
   readonly #views: BudgetedCache<string, CachedView<unknown> | CachedState>;
   readonly #store: ViewStore | undefined;
@@ -41,8 +44,6 @@ export class ViewCache {
 
   /** Stored views are valid within one `scope`. */
   constructor(budget?: MemoryBudget, store?: ViewStore, scope = '') {
-    const sizeOf = (one: CachedView<unknown> | CachedState, id: string): number =>
-      id.length + one.version.length + Math.ceil('state' in one ? one.state.bytes : one.summaries.bytes);
     this.#views = new BudgetedCache(MAX_BYTES, sizeOf, budget);
     [this.#store, this.#scope] = [store, scope];
   }
@@ -64,9 +65,24 @@ export class ViewCache {
   }
 
   /** A state keeps the summaries of its `views` alive. So it is evicted before them, and not kept without them. */
-  keepState(id: string, version: string, state: DerivedState, views: Iterable<string>): void {
-    this.#views.set(STATE + id, { version, state });
-    for (const view of views) if (this.#views.get(view) === undefined) this.#views.delete(STATE + id);
+  keepState(id: string, version: string, state: DerivedState, views: ReadonlySet<string>): void {
+    const [key, cached] = [STATE + id, { version, state }];
+    let bytes = sizeOf(cached, key);
+    for (const name of views) {
+      const view = this.#views.get(name);
+      if (view === undefined) return;
+      bytes += sizeOf(view, name);
+    }
+    if (bytes > MAX_BYTES) {
+      logLimited(
+        'controller cache',
+        `${bytes} bytes do not fit in memory, so each run derives them again: ${id}`,
+        'warn',
+      );
+      return;
+    }
+    this.#views.set(key, cached);
+    for (const name of views) if (this.#views.get(name) === undefined) this.#views.delete(key);
   }
 
   #viewOf(id: string): CachedView<unknown> | undefined {

@@ -5,7 +5,7 @@ import { at, condition, int, mapOf, objects, text } from '../../machinery/api/fi
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
 import { isRejection } from '../runtime/api-error.ts';
-import { type ControllerClient, core } from '../runtime/client.ts';
+import { type Cause, type ControllerClient, core } from '../runtime/client.ts';
 import { pathOf } from '../runtime/connection.ts';
 import { type EventText, inform } from '../runtime/events.ts';
 import { attemptAll, type Rejected } from '../runtime/write.ts';
@@ -135,22 +135,21 @@ export async function createPods(
 
 /**
  * Deletes up to {@link BURST} pods gracefully, each whatever becomes of the others. Returns the first rejection. Throws a
- * conflict if a slow run finds the owner's spec changed.
+ * conflict if a slow run finds the owner's spec changed, or if `survivors` were not as unconfirmed reads showed them.
  */
 export async function deletePods(
   cluster: ControllerClient,
   owner: KubeObject,
   component: string,
   surplus: readonly KubeObject[],
+  survivors: readonly KubeObject[] = [],
 ): Promise<Failure | undefined> {
   if (surplus.length === 0) return undefined;
   const guard = specGuard(cluster, owner);
   const remove = async (pod: KubeObject, i: number): Promise<void> => {
     await guard();
-    await cluster.delete(pods, pod, {}, [
-      [resourceOf(owner), owner],
-      [pods, pod],
-    ]);
+    const causes = [pod, ...survivors].map((each): Cause => [pods, each]);
+    await cluster.delete(pods, pod, {}, [[resourceOf(owner), owner], ...causes]);
     const message = `Deleted pod: ${pod.metadata.name}`;
     if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
   };

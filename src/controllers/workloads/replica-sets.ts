@@ -14,6 +14,8 @@ import { apps } from './adoption.ts';
 import { BURST, burstOf, createPods, deletePods, type Failure, podFromTemplate, tooManyPods } from './pods.ts';
 import { claimReplicas, type Replicas, readCrowding } from './replica-state.ts';
 
+/** A deletion is conditional on this many of the pods that stay, so a stale read cannot empty the set. */
+const CHECKED_SURVIVORS = 4;
 const FAILURE = 'ReplicaFailure';
 
 async function scale(
@@ -27,7 +29,9 @@ async function scale(
   if (missing === 0) return undefined;
   if (missing < 0) {
     const crowding = replicas > 0 ? await readCrowding(cluster, set, own) : () => 0;
-    return deletePods(cluster, set, component, own.order.first(Math.min(-missing, BURST), cluster.now, crowding));
+    const surplus = Math.min(-missing, BURST);
+    const ordered = own.order.first(Math.min(surplus + CHECKED_SURVIVORS, own.active), cluster.now, crowding);
+    return deletePods(cluster, set, component, ordered.slice(0, surplus), ordered.slice(surplus));
   }
   const wanted = Array(Math.min(missing, burstOf(set))).fill(podFromTemplate(set));
   const isProven = own.active > 0 && condition(at(set, 'status', 'conditions'), FAILURE) === undefined;

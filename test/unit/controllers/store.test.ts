@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { builtinRow } from '../../../src/apiserver/admission/lookup.ts';
@@ -14,6 +16,7 @@ import { wrap } from '../../../src/keyspace/shared/view.ts';
 import type { Resource } from '../../../src/machinery/api/resource.ts';
 import { encodeStored } from '../../../src/machinery/codec/stored.ts';
 import type { ListRequest, Operation } from '../../../src/protocol/keyspace.ts';
+import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { byLabels } from '../../support/counted-store.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
@@ -163,4 +166,33 @@ test('the differences of two snapshots turn one into the other', () => {
     expect(summaries.bytes).toBe(new Summaries().with(new Map(summaries.all.map((one) => [one.key, one]))).bytes);
   });
   fc.assert(property, { seed: 1, numRuns: 60 });
+});
+
+test('a decoded object does not keep its record alive', async () => {
+  setFlagsFromString('--expose-gc');
+  const keyspace = memoryKeyspace();
+  await keyspace.propose({ conditions: [], operations: [put(pods, 'p', 0)] });
+  const store = new Store(() => keyspace);
+  const decode = async () => {
+    const { records } = await keyspace.get([keyOf(pods, 'a', 'p')], LINEARIZABLE);
+    const record = { ...records[0]! };
+    return { object: store.decoded(record), record: new WeakRef(record) };
+  };
+  const { object, record } = await decode();
+  await new Promise((resolve) => setImmediate(resolve));
+  runInNewContext('gc')();
+  expect(record.deref()).toBeUndefined();
+  expect((await decode()).object).toBe(object);
+});
+
+test.each([
+  [5 << 20, true],
+  [10 << 20, false],
+])('a view of 10 MiB stays cached beside a state of %i bytes', async (bytes, fits) => {
+  const [cache, meter] = [new ViewCache(new MemoryBudget(48 << 20)), new StepMeter(() => undefined)];
+  const summaries = Object.assign(new Summaries(), { bytes: 10 << 20 });
+  await cache.offer('view', { version: '', revision: 1, summaries, unsaved: 0 }, meter);
+  cache.keepState('state', '', { bytes }, new Set(['view']));
+  expect((await cache.get('view', '', meter))?.summaries).toBe(summaries);
+  expect(cache.takeState('state', '') !== undefined).toBe(fits);
 });

@@ -88,6 +88,22 @@ test('a pod that leaves its set during a scale-down is spared', async () => {
   expect([metadata.deletionTimestamp, metadata.ownerReferences]).toEqual([undefined, undefined]);
 });
 
+test('a scale-down spares the last pod if the other has gone unseen', async () => {
+  await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(2) });
+  await cluster.settle();
+  const names = await cluster.names(PODS);
+  await cluster.api.mergePatch(SET, { spec: { replicas: 1 } });
+  let chosen: string | undefined;
+  cluster.intercept = ({ method, path }) => {
+    if (method !== 'DELETE' || chosen !== undefined) return undefined;
+    chosen = path.split('/').at(-1);
+    return cluster.api.delete(`${PODS}/${names.find((name) => name !== chosen)}`, { gracePeriodSeconds: 0 });
+  };
+  await cluster.settle();
+  await cluster.pass(2_000);
+  expect(await cluster.names(PODS)).toEqual([chosen]);
+});
+
 test('a scale-down takes no confirmed read of the set or its pods', async () => {
   await cluster.api.create(`${APPS}/replicasets`, { metadata: { name: 'web' }, spec: spec(3) });
   await cluster.settle();
