@@ -14,6 +14,8 @@ const MIN_STORED_ENTRIES = 256;
 const MAX_STORED_NAME = 16 << 10;
 /** A copy is replaced once catching up with it would read this share of the records. That takes as long as a save. */
 const OUTDATED_SHARE = 1 / 32;
+/** The share for a view that has stayed in memory since its last save, whose copy nobody has needed. */
+const OUTDATED_SHARE_IN_MEMORY = 1 / 2;
 /** No view's id begins with it. */
 const STATE = 'state ';
 const STEPS_PER_STORED_ENTRY = 500;
@@ -22,6 +24,8 @@ export interface CachedView<T> extends Snapshot<T> {
   version: string;
   /** The changes that the stored copy lacks. */
   unsaved: number;
+  /** Whether it was saved since it came into memory. */
+  wasSaved?: boolean | undefined;
 }
 
 /** What an item has derived from views. `bytes` estimates its heap, apart from the summaries that it points to. */
@@ -94,8 +98,9 @@ export class ViewCache {
     const [cached, { records, bytes }] = [this.#viewOf(id), view.summaries];
     if (cached?.version === view.version && cached.revision > view.revision) return;
     const isStorable = records >= MIN_STORED_ENTRIES && id.length + view.version.length < MAX_STORED_NAME;
-    const saves = isStorable && view.unsaved >= Math.max(MIN_STORED_ENTRIES, records * OUTDATED_SHARE);
-    this.#views.set(id, saves ? { ...view, unsaved: 0 } : view);
+    const share = view.wasSaved ? OUTDATED_SHARE_IN_MEMORY : OUTDATED_SHARE;
+    const saves = isStorable && view.unsaved >= Math.max(MIN_STORED_ENTRIES, records * share);
+    this.#views.set(id, saves ? { ...view, unsaved: 0, wasSaved: true } : view);
     if (this.#views.get(id) === undefined)
       logLimited(
         'controller cache',

@@ -173,7 +173,13 @@ async function refresh<T>(
       }),
     );
   if (isLost) return undefined;
-  return { version, revision: revision!, summaries: summaries.with(changes), unsaved: base.unsaved + changes.size };
+  return {
+    version,
+    revision: revision!,
+    summaries: summaries.with(changes),
+    wasSaved: base.wasSaved,
+    unsaved: base.unsaved + changes.size,
+  };
 }
 
 /** The keys that an ordinary page shows to be gone, of the entries in its range. */
