@@ -82,7 +82,7 @@ export class Store implements Pick<Keyspace, 'get' | 'list'> {
   async list(request: ListRequest): Promise<ListPage> {
     if (!isCovered(request.prefix)) return this.#storage().list(request);
     const page = await this.#storage().list({ ...request, consistency: this.#noOlder(request.consistency) });
-    this.#learn([], { ...page, records: [] });
+    this.#begin(page);
     return page;
   }
 
@@ -133,8 +133,14 @@ export class Store implements Pick<Keyspace, 'get' | 'list'> {
     return known && known.revision >= this.#restartedAt && known.revision <= this.#journal.end ? known : undefined;
   }
 
-  #learn(keys: readonly string[], { records, revision, policyRevision }: GetResult): void {
+  /** The journal begins at the first response. */
+  #begin({ revision, policyRevision }: GetResult | ListPage): void {
     if (this.#journal.end === 0) this.#restart(revision, policyRevision);
+  }
+
+  #learn(keys: readonly string[], result: GetResult): void {
+    this.#begin(result);
+    const { records, revision } = result;
     if (revision < this.#journal.start) return;
     for (const [i, key] of keys.entries()) {
       if ((this.#journal.latest(key)?.revision ?? 0) > revision) continue;

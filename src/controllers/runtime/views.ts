@@ -51,7 +51,7 @@ export async function walked<T>(cluster: ControllerClient, summaries: Summaries<
 
 /** Follows a view from run to run, for state that is updated instead of computed again; see `keptState`. */
 export class ViewCursor<T> {
-  /** As of the last {@link advance}. Only lookups in it are metered. */
+  /** As of the last {@link advance}. A pass over it is not metered; see {@link walked}. */
   summaries: Summaries<T> = new Summaries();
 
   /** Reads as {@link readView} does, and returns what differs from the last call. At first that is everything. */

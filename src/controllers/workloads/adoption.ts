@@ -98,17 +98,17 @@ function setOwner<T>(
   );
 }
 
-/** What `summarize` and `accepts` may depend on. */
-export const claimVersion = ({ spec }: KubeObject): string => stringifyJson({ ...mapOf(spec), replicas: 0 });
-
 /** One owner's claim during one run. */
-class Claimant<T> {
+export class Claimant<T> {
   readonly #selector: JsonObject;
   readonly owner: KubeObject;
   readonly rules: Claim<T>;
+  /** What `summarize` and `accepts` may depend on. */
+  readonly version: string;
 
   constructor(owner: KubeObject, rules: Claim<T>) {
     [this.owner, this.rules, this.#selector] = [owner, rules, selectorOf(owner)];
+    this.version = stringifyJson({ ...mapOf(owner.spec), replicas: 0 });
   }
 
   /** Finds the objects that match the selector, whoever controls them. */
@@ -132,7 +132,7 @@ class Claimant<T> {
   }
 
   #view<U>(name: string, filter: Filter, summarize: View<U>['summarize']): View<U> {
-    return { name, resource: this.rules.resource, version: claimVersion(this.owner), filter, summarize };
+    return { name, resource: this.rules.resource, version: this.version, filter, summarize };
   }
 
   #matches(object: KubeObject): boolean {
@@ -147,7 +147,7 @@ class Claimant<T> {
 const summaryOf = <T>(dependent: Dependent<T> | undefined): T | undefined =>
   dependent && 'summary' in dependent ? dependent.summary : undefined;
 
-/** The objects of one owner, followed from run to run. It is valid for one uid and one {@link claimVersion}. */
+/** The objects of one owner, followed from run to run. It is valid for one uid and one {@link Claimant.version}. */
 export class Dependents<T> {
   readonly #named = new ViewCursor<Dependent<T>>();
   readonly #matching = new ViewCursor<true>();
@@ -167,8 +167,8 @@ export class Dependents<T> {
   }
 
   /** Returns how the controlled objects have changed. */
-  async update(cluster: ControllerClient, owner: KubeObject, rules: Claim<T>): Promise<Difference<T>[]> {
-    const claimant = new Claimant(owner, rules);
+  async update(cluster: ControllerClient, claimant: Claimant<T>): Promise<Difference<T>[]> {
+    const { owner, rules } = claimant;
     const named = await this.#named.advance(cluster, claimant.dependents);
     const matching = isDeleting(owner)
       ? []
@@ -188,7 +188,8 @@ export class Dependents<T> {
    * Adopts and releases, and returns what it has adopted. If a write fails, it makes the others and then throws, because
    * the result would be incomplete.
    */
-  async settle(cluster: ControllerClient, owner: KubeObject, rules: Claim<T>): Promise<T[]> {
+  async settle(cluster: ControllerClient, claimant: Claimant<T>): Promise<T[]> {
+    const { owner, rules } = claimant;
     if (isDeleting(owner)) return [];
     const errors: unknown[] = [];
     const collect = (error: unknown): undefined => {
@@ -200,7 +201,7 @@ export class Dependents<T> {
       if ('stray' in dependent) await setOwner(cluster, owner, rules, dependent.stray, false).catch(collect);
       else hasOrphans = true;
     const adopted: T[] = [];
-    for (const [key, orphan] of hasOrphans ? await readView(cluster, new Claimant(owner, rules).orphans) : []) {
+    for (const [key, orphan] of hasOrphans ? await readView(cluster, claimant.orphans) : []) {
       // Orphaned between the two reads, and so already counted.
       if (summaryOf(this.#named.summaries.get(key)) !== undefined) throw conflictError(`${key} has changed`);
       await requireLive(cluster, owner);
@@ -214,13 +215,14 @@ export class Dependents<T> {
 
 /** For a controller that passes over all its objects: those that the owner controls after {@link Dependents.settle}. */
 export async function claim<T>(cluster: ControllerClient, owner: KubeObject, rules: Claim<T>): Promise<T[]> {
+  const claimant = new Claimant(owner, rules);
   const dependents = await keptState(cluster, {
     id: `${rules.resource.resource} of ${owner.metadata.uid}`,
-    version: claimVersion(owner),
+    version: claimant.version,
     create: () => new Dependents<T>(),
-    update: async (state) => void (await state.update(cluster, owner, rules)),
+    update: async (state) => void (await state.update(cluster, claimant)),
   });
-  return [...(await dependents.controlled(cluster)), ...(await dependents.settle(cluster, owner, rules))];
+  return [...(await dependents.controlled(cluster)), ...(await dependents.settle(cluster, claimant))];
 }
 
 /** The orphan may be one that the owner's deletion has just released. Adopting it would get it deleted. */

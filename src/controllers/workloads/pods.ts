@@ -146,10 +146,10 @@ export async function deletePods(
 ): Promise<Failure | undefined> {
   if (surplus.length === 0) return undefined;
   const guard = specGuard(cluster, owner);
+  const causes: Cause[] = [[resourceOf(owner), owner], ...survivors.map((pod): Cause => [pods, pod])];
   const remove = async (pod: KubeObject, i: number): Promise<void> => {
     await guard();
-    const causes = [pod, ...survivors].map((each): Cause => [pods, each]);
-    await cluster.delete(pods, pod, {}, [[resourceOf(owner), owner], ...causes]);
+    await cluster.delete(pods, pod, {}, [...causes, [pods, pod]]);
     const message = `Deleted pod: ${pod.metadata.name}`;
     if (i < EVENTS_PER_RUN) await inform(cluster, owner, { component, reason: 'SuccessfulDelete', message });
   };

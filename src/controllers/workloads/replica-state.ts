@@ -5,10 +5,11 @@ import { isEnabled } from '../../machinery/api/features.ts';
 import { at, int, mapOf } from '../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { increase } from '../../util/counts.ts';
 import type { ControllerClient } from '../runtime/client.ts';
 import { keptState } from '../runtime/kept-state.ts';
 import { readView, ViewCursor } from '../runtime/views.ts';
-import { type Claim, claimVersion, Dependents } from './adoption.ts';
+import { Claimant, Dependents } from './adoption.ts';
 import { DeletionOrder } from './deletion-order.ts';
 import { availableAt, isActive, isTerminating, pods, slimPod } from './pods.ts';
 import { resourceOf } from './writes.ts';
@@ -95,20 +96,20 @@ class OwnPods {
 
 /** Adopts and releases, and returns the pods that the set controls afterwards. */
 export async function claimReplicas(cluster: ControllerClient, set: KubeObject): Promise<Replicas> {
-  const rules: Claim<Replica> = { resource: pods, summarize: (pod) => replicaOf(set, pod) };
+  const claimant = new Claimant(set, { resource: pods, summarize: (pod) => replicaOf(set, pod) });
   const usesCost = isEnabled(cluster.connection.config, 'PodDeletionCost');
   const own = await keptState(cluster, {
     id: `replicas ${set.metadata.uid}`,
-    version: `${usesCost} ${claimVersion(set)}`,
+    version: `${usesCost} ${claimant.version}`,
     create: () => new OwnPods(usesCost),
     async update({ dependents, replicas }) {
-      for (const { before, after } of await dependents.update(cluster, set, rules)) {
+      for (const { before, after } of await dependents.update(cluster, claimant)) {
         if (before !== undefined) replicas.count(before, -1);
         if (after !== undefined) replicas.count(after, 1);
       }
     },
   });
-  const adopted = await own.dependents.settle(cluster, set, rules);
+  const adopted = await own.dependents.settle(cluster, claimant);
   if (adopted.length === 0) return own.replicas;
   const all = new Replicas(usesCost);
   for (const replica of [...(await own.dependents.controlled(cluster)), ...adopted]) all.count(replica, 1);
@@ -122,13 +123,6 @@ class PodsByNode {
 
   get bytes(): number {
     return BYTES.state + BYTES.pod * this.counts.size;
-  }
-
-  count(node: string | undefined, sign: 1 | -1): void {
-    if (node === undefined) return;
-    const count = (this.counts.get(node) ?? 0) + sign;
-    if (count > 0) this.counts.set(node, count);
-    else this.counts.delete(node);
   }
 }
 
@@ -144,8 +138,8 @@ function podsOfSibling(cluster: ControllerClient, { metadata }: KubeObject, sibl
         summarize: (pod) => (isActive(pod) ? nodeNameOf(pod) : undefined),
       });
       for (const { before, after } of differences) {
-        state.count(before, -1);
-        state.count(after, 1);
+        if (before !== undefined) increase(state.counts, before, -1);
+        if (after !== undefined) increase(state.counts, after, 1);
       }
     },
   });

@@ -52,8 +52,8 @@ async function applyPlan(
 ): Promise<Outcome> {
   const put = (slice: KubeObject): Promise<unknown> =>
     slice.metadata.name
-      ? cluster.api.update(pathTo(endpointSlices, slice), slice)
-      : cluster.api.create(pathOf(endpointSlices, owner.metadata.namespace!), slice);
+      ? cluster.api.write('PUT', pathTo(endpointSlices, slice), slice)
+      : cluster.api.write('POST', pathOf(endpointSlices, owner.metadata.namespace!), slice);
   const failures = await attemptAll(plan.put, put, SLICE_WRITES);
   failures.push(...(await attemptAll(plan.remove, (slice) => deleteSlice(cluster, slice), SLICE_WRITES)));
   const describe = (cause: string): EventText => ({ component, ...sliceFailure(owner, cause) });
@@ -73,8 +73,8 @@ function putEndpoints(cluster: ControllerClient, next: KubeObject, exists: boole
   });
   return tryWrite(cluster, next, describe, () =>
     exists
-      ? cluster.api.update(pathTo(endpoints, next), next)
-      : cluster.api.create(pathOf(endpoints, next.metadata.namespace!), next),
+      ? cluster.api.write('PUT', pathTo(endpoints, next), next)
+      : cluster.api.write('POST', pathOf(endpoints, next.metadata.namespace!), next),
   );
 }
 

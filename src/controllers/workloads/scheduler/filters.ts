@@ -1,10 +1,10 @@
 /** Whether a pod fits a node, and why not. The order of the filters decides which reason is reported. */
 import { at, objects, text, textOr, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
+import { increase } from '../../../util/counts.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { selectsNode, tolerationFinder, untoleratedTaints } from '../placement.ts';
-import { increase } from './counts.ts';
 import { TRAITS } from './placed-pods.ts';
 import { podAffinityFilter } from './pod-affinity.ts';
 import { type Check, type Filter, type Rejection, resolvable, type Snapshot, unresolvable } from './snapshot.ts';

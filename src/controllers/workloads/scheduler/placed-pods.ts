@@ -1,7 +1,9 @@
 /** Counts placed pods by node, at a cost that follows the pods that match. */
+
+import { increase } from '../../../util/counts.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
-import { HEAP, increase, type PodCounts } from './counts.ts';
+import { HEAP, type PodCounts } from './counts.ts';
 import { type Clue, LabelIndex } from './label-index.ts';
 import type { Node, Pod, Shape } from './summaries.ts';
 

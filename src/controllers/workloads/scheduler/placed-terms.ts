@@ -1,7 +1,8 @@
 /** The affinity terms of placed pods, and where those pods are. */
 import { size } from '../../../machinery/api/fields.ts';
+import { increase } from '../../../util/counts.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { HEAP, increase, type PodCounts } from './counts.ts';
+import { HEAP, type PodCounts } from './counts.ts';
 import { type Clue, cluesOf, LabelIndex } from './label-index.ts';
 import type { AffinityTerm, Labels, Node } from './summaries.ts';
 

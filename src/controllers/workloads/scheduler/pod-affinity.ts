@@ -1,8 +1,9 @@
 /** Affinity and anti-affinity between pods, in both directions. */
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
+import { increase } from '../../../util/counts.ts';
 import { spend } from '../../../util/work-meter.ts';
 import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
-import { increase, type PodCounts } from './counts.ts';
+import type { PodCounts } from './counts.ts';
 import { type Clue, cluesOf } from './label-index.ts';
 import { TRAITS } from './placed-pods.ts';
 import { type Check, resolvable, type Snapshot, unresolvable } from './snapshot.ts';

@@ -2,9 +2,9 @@
 import { at, int, size } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { increase } from '../../../util/counts.ts';
 import { WorkExceeded } from '../../../util/work-meter.ts';
 import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
-import { increase } from './counts.ts';
 import { fittingNodes, Rejections, rejectionOn } from './filters.ts';
 import { type Rejection, type Snapshot, unresolvable } from './snapshot.ts';
 import type { Node, PendingPod, Pod } from './summaries.ts';

@@ -1,7 +1,8 @@
 /** What the scheduler remembers between runs: the writes in progress, and the pods whose writes failed. */
+
+import { increase } from '../../../util/counts.ts';
 import { backoff } from '../../../util/delay.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
-import { increase } from './counts.ts';
 import type { Decision } from './plan.ts';
 import type { PendingPod } from './summaries.ts';
 

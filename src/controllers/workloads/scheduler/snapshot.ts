@@ -2,15 +2,14 @@
 import type { Features } from '../../../machinery/api/features.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { compareKeys } from '../../../protocol/key-order.ts';
+import { increase } from '../../../util/counts.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
-import { HEAP, increase } from './counts.ts';
+import { HEAP } from './counts.ts';
 import { NodeTable } from './node-table.ts';
 import { PlacedPods } from './placed-pods.ts';
 import { PlacedTerms } from './placed-terms.ts';
 import type { Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
-
-export { increase };
 
 export interface Rejection {
   reasons: string[];

@@ -47,7 +47,7 @@ function countReads(cost: Cost): void {
     if (value?.spec?.containers !== undefined) cost.decoded++;
     return value;
   });
-  // Every pass over a view goes through one of these two.
+  // Whole passes and differences count. Unchanged entries in a changed chunk do not.
   const { get } = Object.getOwnPropertyDescriptor(Summaries.prototype, 'all')!;
   const { differencesFrom } = Summaries.prototype;
   const visit = <T>(entries: T[]): T[] => {

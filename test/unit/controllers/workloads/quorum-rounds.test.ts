@@ -67,6 +67,7 @@ test('no pod is deleted on an unconfirmed read', async () => {
   await cluster.settle();
   expect(cluster.calls.filter(({ method }) => method === 'DELETE')).toHaveLength(3);
   expect(await cluster.names(PODS)).toEqual(before);
+  expect((await cluster.find(SET)).status.observedGeneration).toBe(3);
   expect(await cluster.events()).not.toContainEqual(expect.stringContaining('Delete'));
 });
 

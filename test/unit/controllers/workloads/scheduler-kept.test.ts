@@ -1,13 +1,13 @@
 /** What the scheduler keeps between runs and between pods changes no decision. */
 import { expect, test } from 'vitest';
 import type { ControllerClient } from '../../../../src/controllers/runtime/client.ts';
-import { increase } from '../../../../src/controllers/workloads/scheduler/counts.ts';
 import { observe, observeAfresh, release } from '../../../../src/controllers/workloads/scheduler/observe.ts';
 import type { PlacedTerm } from '../../../../src/controllers/workloads/scheduler/placed-terms.ts';
 import { type Decision, plan } from '../../../../src/controllers/workloads/scheduler/plan.ts';
 import type { Hold } from '../../../../src/controllers/workloads/scheduler/progress.ts';
 import type { Snapshot } from '../../../../src/controllers/workloads/scheduler/snapshot.ts';
 import type { Pod } from '../../../../src/controllers/workloads/scheduler/summaries.ts';
+import { increase } from '../../../../src/util/counts.ts';
 import { Changes, outcomeOf } from './scheduler-changes.ts';
 import { newViews, Rig } from './scheduler-rig.ts';
 
