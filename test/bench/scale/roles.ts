@@ -31,19 +31,19 @@ export class RoleMeter {
     // A deploy starts another process.
     const pid = workerdPid();
     const threadMs = cpuMs({ pids: [pid] }) - (pid === this.#pid ? this.#threadMs : 0);
-    const cores = (cpu: number): number => Number((cpu / ms).toFixed(3));
+    const cpu = (used: number) => ({ 'CPU s': Math.round(used / 1000), cores: Number((used / ms).toFixed(3)) });
     const rate = (count: number): number => Math.round((count * 1000) / ms);
     const own = Object.entries(objects)
       .filter(([name]) => name.startsWith(this.#tenant))
       .sort(([a], [b]) => a.localeCompare(b));
     console.log(`${Math.round(ms / 1000)} s`);
     console.table({
-      'all Workers': { cores: cores(total.workerCpuMs), 'requests/s': rate(total.workerRequests) },
+      'all Workers': { ...cpu(total.workerCpuMs), 'requests/s': rate(total.workerRequests) },
       ...Object.fromEntries(
         own.map(([name, used]) => [
           name.slice(this.#tenant.length + 1) || 'controllers',
           {
-            cores: cores(used.objectCpuMs),
+            ...cpu(used.objectCpuMs),
             'requests/s': rate(used.objectRequests),
             'messages/s': rate(used.objectMessages),
             'rows read/s': rate(used.rowsRead),
@@ -51,7 +51,7 @@ export class RoleMeter {
           },
         ]),
       ),
-      'runtime and rig': { cores: cores(threadMs - total.workerCpuMs - total.objectCpuMs) },
+      'runtime and rig': cpu(threadMs - total.workerCpuMs - total.objectCpuMs),
     });
   }
 }

@@ -8,7 +8,7 @@ import { createCluster, openCluster, type RigCluster, updateCluster } from '../.
 import { ensureFilled } from './cluster.ts';
 import { Kubelet, nodeName, nodeToken } from './kubelet.ts';
 import { appCount, appOf, type Population, podSpec, populate, REPLICAS, until } from './population.ts';
-import { failures, printMemory, printP99, REQUEST_TARGET_MS } from './report.ts';
+import { failures, printMemory, printP99, printTime, REQUEST_TARGET_MS } from './report.ts';
 import { RoleMeter } from './roles.ts';
 import { type Caller, inBackground, Traffic } from './traffic.ts';
 
@@ -31,6 +31,7 @@ const LIMITS = { storage: '4Gi', requestsPerSecond: 2_000, watches: 50_000, cont
 const GRACE_SECONDS = 50;
 const POD_STARTS = 'pod starts';
 const POD_TARGET_MS = 5_000;
+const RECOVERY_TARGET_MS = 300_000;
 const PROBE_MS = 3_000;
 const PROGRESS_MS = 60_000;
 const ROLLED_APPS = 5;
@@ -61,6 +62,7 @@ class Run {
   /** By name, when each probe pod that does not run yet was requested. */
   readonly #probes = new Map<string, number>();
   readonly #peaks: Record<string, number> = {};
+  #lost: Kubelet[] = [];
 
   constructor(rig: Rig, cluster: RigCluster, traffic: Traffic, options: ClusterOptions) {
     [this.#rig, this.#cluster, this.#traffic, this.#options] = [rig, cluster, traffic, options];
@@ -122,12 +124,10 @@ class Run {
     await this.#probing(this.#untilWatching());
   }
 
-  /** Evictions take ten seconds a node, as upstream. So the Nodes are deleted instead, as by a cloud's node controller. */
   async loss(): Promise<void> {
-    const lost = this.#kubelets.splice(-Math.ceil(this.#kubelets.length * LOST_SHARE));
-    const startedAt = performance.now();
-    for (const kubelet of lost) kubelet.stop();
-    for (const { name } of lost)
+    this.#lost = this.#kubelets.splice(-Math.ceil(this.#kubelets.length * LOST_SHARE));
+    for (const kubelet of this.#lost) kubelet.stop();
+    for (const { name } of this.#lost)
       await until(`${name} is not ready`, async () => {
         const node = await this.#traffic.call(this.#user, 'GET', `/api/v1/nodes/${name}`);
         return (
@@ -135,12 +135,19 @@ class Run {
           objects(at(node, 'spec', 'taints')).length > 0
         );
       });
-    console.log(`${lost.length} nodes were marked after ${Math.round((performance.now() - startedAt) / 1000)} s`);
-    for (const { name } of lost) await this.#traffic.call(this.#user, 'DELETE', `/api/v1/nodes/${name}`);
-    await this.#probing(this.#untilRunning());
   }
 
-  async measure(phase: 'start' | (typeof PHASES)[number]): Promise<void> {
+  /** Evictions take ten seconds a node, as upstream. So the Nodes are deleted instead, as by a cloud's node controller. */
+  async recovery(): Promise<void> {
+    const [startedAt, missing] = [performance.now(), appCount(this.#options) * REPLICAS - this.#running];
+    await Promise.all(this.#lost.map(({ name }) => this.#traffic.call(this.#user, 'DELETE', `/api/v1/nodes/${name}`)));
+    const detail = `${missing} pods of ${this.#lost.length} nodes`;
+    const report = (): void =>
+      printTime('all lost pods run', performance.now() - startedAt, RECOVERY_TARGET_MS, detail);
+    await this.#probing(this.#untilRunning().then(report));
+  }
+
+  async measure(phase: 'start' | 'recovery' | (typeof PHASES)[number]): Promise<void> {
     const { latencies, counts, watches } = this.#traffic;
     console.log(`\n== ${phase}`);
     const meter = await RoleMeter.start(this.#rig, this.#cluster.uid);
@@ -217,5 +224,8 @@ export async function measureCluster(rig: Rig, options: ClusterOptions): Promise
   if (options.fillOnly) return;
   const run = resources.adopt(new Run(rig, await openCluster(rig, NAME), traffic, options), (one) => one.stop());
   console.log(`The kubelets run at ${options.speed} of their real rates`);
-  for (const phase of ['start', ...options.phases] as const) await run.measure(phase);
+  for (const phase of ['start', ...options.phases] as const) {
+    await run.measure(phase);
+    if (phase === 'loss') await run.measure('recovery');
+  }
 }
