@@ -8,6 +8,7 @@ import {
 } from '../../../apiserver/resources/workload-triggers/network.ts';
 import { list, mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import { compareText } from '../../../util/go-strings.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { controllerReference } from '../adoption.ts';
 import { isSameList } from './equality.ts';
@@ -29,8 +30,8 @@ export interface Wanted {
   annotations: (slice: KubeObject | undefined) => Record<string, string>;
   /** Whether other annotations are a reason to write. */
   enforcesAnnotations: boolean;
-  /** Slices that are known to be right. The groups leave out their endpoints. */
-  settled?: ReadonlySet<KubeObject> | undefined;
+  /** The owner's further slices, which are known to be right. Called only if endpoints need room. */
+  settled?: (() => readonly KubeObject[]) | undefined;
 }
 
 export interface SliceWrites {
@@ -73,7 +74,11 @@ const groupKeyOf = (slice: KubeObject): string =>
 const identityOf = ({ addresses, targetRef }: JsonObject): string =>
   `${list(addresses)[0]} ${text(mapOf(targetRef).name)}`;
 
-const fullestFirst = (a: Draft, b: Draft): number => b.endpoints.length - a.endpoints.length;
+const fullestFirst = (a: Draft, b: Draft): number =>
+  b.endpoints.length - a.endpoints.length || compareText(a.slice!.metadata.name!, b.slice!.metadata.name!);
+
+/** To pass over a settled slice. */
+const SKIP_STEPS = 100;
 
 /** Endpoints stay where they are. New ones go to slices that change anyway, then to one that has room for all. */
 function* pack(group: Group, slices: readonly KubeObject[], wanted: Wanted, metadataSteps: number): Sliced<Draft[]> {
@@ -89,10 +94,6 @@ function* pack(group: Group, slices: readonly KubeObject[], wanted: Wanted, meta
   };
   const drafts: Draft[] = [];
   for (const slice of slices) {
-    if (settled?.has(slice)) {
-      drafts.push({ ...group, slice, endpoints: slice.endpoints as JsonObject[], changed: false });
-      continue;
-    }
     yield metadataSteps + ADDRESS_STEPS * size(slice.endpoints);
     const endpoints = objects(slice.endpoints)
       .map(take)
@@ -110,6 +111,14 @@ function* pack(group: Group, slices: readonly KubeObject[], wanted: Wanted, meta
     draft.changed = true;
   };
   for (const draft of drafts.sort(fullestFirst)) if (draft.changed) fill(draft);
+  if (rest.length > 0 && settled !== undefined) {
+    const [others, key] = [settled(), groupKey(group)];
+    yield SKIP_STEPS * others.length;
+    for (const slice of others)
+      if (size(slice.endpoints) < maxPerSlice && groupKeyOf(slice) === key)
+        drafts.push({ ...group, slice, endpoints: slice.endpoints as JsonObject[], changed: false });
+    drafts.sort(fullestFirst);
+  }
   while (rest.length > 0) {
     yield drafts.length;
     const roomy = drafts.find(({ endpoints }) => endpoints.length + rest.length <= maxPerSlice);
@@ -148,7 +157,7 @@ export function* planSlices(existing: readonly KubeObject[], wanted: Wanted): Sl
   const drafts: Draft[] = [];
   for (const group of groups)
     drafts.push(...(yield* pack(group, byGroup.get(groupKey(group)) ?? [], wanted, metadataSteps)));
-  const used = new Set([...(wanted.settled ?? []), ...drafts.map(({ slice }) => slice)]);
+  const used = new Set(drafts.map(({ slice }) => slice));
   const spare = Map.groupBy(owned.filter((slice) => !used.has(slice)).reverse(), ({ addressType }) => addressType);
   for (const draft of drafts) {
     draft.slice ??= spare.get(draft.addressType)?.pop();

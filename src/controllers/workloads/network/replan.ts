@@ -3,6 +3,7 @@
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { SLICE_ACCOUNT } from '../../../apiserver/resources/workload-triggers/network.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { compareText } from '../../../util/go-strings.ts';
 import { type ControllerClient, core, queryOf } from '../../runtime/client.ts';
 import { keptState } from '../../runtime/kept-state.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
@@ -21,14 +22,14 @@ import {
   slicesView,
 } from './observe.ts';
 import type { SlicePlan } from './packing.ts';
-import { MAX_PER_SLICE, planServiceSlices } from './service-slices.ts';
+import { MAX_PER_SLICE, planServiceSlices, type Settled } from './service-slices.ts';
 import { SliceIndex } from './slice-index.ts';
 
 const [pods, nodes] = [core('pods'), core('nodes')];
 /** To find a member and its node by name. */
 const LOOKUP_STEPS = 100;
-/** To pass over one. */
-const SKIP_STEPS = { member: 10, slice: 100 } as const;
+/** To pass over a member. */
+const SKIP_STEPS = 10;
 
 class ServiceState {
   readonly members = new ViewCursor<StoredMember>();
@@ -53,7 +54,7 @@ function* followNodes({ members, index }: ServiceState, differences: readonly Di
   const moved = differences.filter(({ before, after }) => before?.zone !== after?.zone);
   if (moved.length === 0) return;
   const names = new Set(moved.map(({ before, after }) => (after ?? before)!.name));
-  yield SKIP_STEPS.member * members.summaries.size;
+  yield SKIP_STEPS * members.summaries.size;
   for (const { nodeName = '', targetRef } of members.summaries.values())
     if (names.has(nodeName)) index.unsettle(targetRef.name);
 }
@@ -61,7 +62,7 @@ function* followNodes({ members, index }: ServiceState, differences: readonly Di
 function* planScope(service: KubeObject, state: ServiceState): Sliced<SlicePlan> {
   const { index } = state;
   const scope = yield* index.scope();
-  yield LOOKUP_STEPS * scope.pods.length + SKIP_STEPS.slice * state.slices.summaries.size;
+  yield LOOKUP_STEPS * scope.pods.length;
   const podKeys = queryOf(pods, { namespace: service.metadata.namespace! }).prefix;
   const nodeKeys = queryOf(nodes, {}).prefix;
   const stored = scope.pods.flatMap((name) => state.members.summaries.get(podKeys + name) ?? []);
@@ -70,11 +71,15 @@ function* planScope(service: KubeObject, state: ServiceState): Sliced<SlicePlan>
     const place = state.places.summaries.get(nodeKeys + name);
     if (place !== undefined) zones.set(name, place.zone);
   }
-  const slices = [...state.slices.summaries.values()];
-  const settled = new Set(slices.filter((slice) => !scope.slices.has(slice)));
-  const isSettled = (addressType: string, pod: string): boolean => settled.has(index.holderOf(addressType, pod)!);
+  const slices = [...scope.slices].sort((a, b) => compareText(a.metadata.name!, b.metadata.name!));
+  const isSettled = (slice: KubeObject | undefined): boolean => slice !== undefined && !scope.slices.has(slice);
+  const settled: Settled = {
+    addressTypes: index.typesOutside(scope),
+    lists: (addressType, pod) => isSettled(index.holderOf(addressType, pod)),
+    all: () => [...state.slices.summaries.values()].filter(isSettled),
+  };
   const members = yield* withPorts(service, stored);
-  const plan = yield* planServiceSlices({ service, members, slices, zones, capacity: new Map(), settled, isSettled });
+  const plan = yield* planServiceSlices({ service, members, slices, zones, capacity: new Map(), settled });
   const families = familiesOf(service);
   // A pod whose node is missing is reported by each plan.
   const pending = stored.filter((member) => !zones.has(member.nodeName ?? '') || !index.lists(member, families));

@@ -20,6 +20,14 @@ import { type Group, type Notice, planSlices, type SlicePlan, sliceLabels } from
 
 export const MAX_PER_SLICE = 100;
 
+/** Slices that are known to be right. */
+export interface Settled {
+  /** Those that any of them has. */
+  addressTypes: ReadonlySet<string>;
+  lists(addressType: string, pod: string): boolean;
+  all(): readonly KubeObject[];
+}
+
 export interface Observed {
   service: KubeObject;
   members: readonly Member[];
@@ -28,10 +36,8 @@ export interface Observed {
   zones: ReadonlyMap<string, string>;
   /** Only for `topology-mode: Auto`. */
   capacity: ZoneCapacity;
-  /** Slices that are known to be right. `members` may lack the pods that only they list. */
-  settled?: ReadonlySet<KubeObject>;
-  /** Whether a settled slice of this address type lists the pod. */
-  isSettled?: (addressType: string, pod: string) => boolean;
+  /** They are not among `slices`, and `members` may lack the pods that only they list. */
+  settled?: Settled;
 }
 
 type Endpoint = JsonObject & Hintable & { conditions: { ready: boolean } };
@@ -49,10 +55,10 @@ function endpointOf(service: KubeObject, member: Member, addressType: string, zo
 
 /** The groups of one address family, and what became of its automatic hints. */
 function* familyGroups(
-  { service, members, slices, zones, capacity, settled, isSettled }: Observed,
+  { service, members, slices, zones, capacity, settled }: Observed,
   addressType: string,
 ): Sliced<[Group[], Notice[]]> {
-  const open = members.filter(({ targetRef }) => !isSettled?.(addressType, targetRef.name));
+  const open = members.filter(({ targetRef }) => !settled?.lists(addressType, targetRef.name));
   const groups = (yield* groupByPorts(open))
     .map((same) => ({
       addressType,
@@ -73,8 +79,7 @@ function* familyGroups(
     if (obstacle) notices.push({ type: 'Warning', reason: 'TopologyAwareHintsDisabled', message });
     else if (!wasHinted) notices.push({ type: 'Normal', reason: 'TopologyAwareHintsEnabled', message });
   } else hintNearby(service, ready);
-  const isEmpty =
-    groups.length === 0 && !slices.some((slice) => slice.addressType === addressType && settled?.has(slice));
+  const isEmpty = groups.length === 0 && !settled?.addressTypes.has(addressType);
   return [isEmpty ? [{ addressType, ports: [], endpoints: [] }] : groups, notices];
 }
 
@@ -92,8 +97,8 @@ function shownIn(slices: readonly KubeObject[]): Map<string, boolean | undefined
 function triggerTimeOf({ service, members, slices, settled }: Observed): string | undefined {
   const families = familiesOf(service);
   const addressed = members.filter(({ addresses }) => addresses.some((one) => families.includes(familyOf(one))));
-  const open = slices.filter((slice) => !settled?.has(slice));
-  return triggerTime(service, addressed, slices.length > 0 ? shownIn(open) : undefined);
+  const hasSlices = slices.length > 0 || (settled?.addressTypes.size ?? 0) > 0;
+  return triggerTime(service, addressed, hasSlices ? shownIn(slices) : undefined);
 }
 
 export function* planServiceSlices(observed: Observed): Sliced<SlicePlan> {
@@ -110,7 +115,7 @@ export function* planServiceSlices(observed: Observed): Sliced<SlicePlan> {
     labels: { ...inheritedLabels(service), ...sliceLabels(service.metadata.name!, SLICE_ACCOUNT) },
     annotations: (slice) => withTriggerTime(slice, time),
     enforcesAnnotations: false,
-    settled,
+    settled: settled?.all,
   });
   const notices = writes.put.length > 0 ? families.flatMap(([, own]) => own) : [];
   const skipped = observed.members.find((member) => !isListed(member));

@@ -31,7 +31,8 @@ const podsIn = (slice: KubeObject): Set<string> =>
 export class SliceIndex {
   /** By address type and pod. The pods that are in one slice only share its list. */
   readonly #holders = new Map<string, Map<string, readonly KubeObject[]>>();
-  #slices = 0;
+  /** By address type. */
+  readonly #sliceCounts = new Map<string, number>();
   /** The length of the lists that no pods share. */
   #duplicates = 0;
   #unsettledPods = new Set<string>();
@@ -39,7 +40,8 @@ export class SliceIndex {
 
   get bytes(): number {
     const held = [...this.#holders.values()].reduce((sum, { size }) => sum + size, 0);
-    return BYTES.index + BYTES.slice * this.#slices + BYTES.pod * (held + this.#duplicates + this.#unsettledPods.size);
+    const slices = [...this.#sliceCounts.values()].reduce((sum, count) => sum + count, 0);
+    return BYTES.index + BYTES.slice * slices + BYTES.pod * (held + this.#duplicates + this.#unsettledPods.size);
   }
 
   unsettle(pod: string): void {
@@ -76,6 +78,13 @@ export class SliceIndex {
     return { pods: [...pods].sort(), slices };
   }
 
+  /** The address types of the slices outside the scope. */
+  typesOutside({ slices }: Scope): Set<string> {
+    const counts = new Map(this.#sliceCounts);
+    for (const slice of slices) this.#count(slice, -1, counts);
+    return new Set(counts.keys());
+  }
+
   /** A slice of this address type that lists the pod. If it is outside the scope, there is no other. */
   holderOf(addressType: string, pod: string): KubeObject | undefined {
     return this.#holders.get(addressType)?.get(pod)?.[0];
@@ -104,7 +113,7 @@ export class SliceIndex {
       holders.set(pod, others ? [...others, slice] : alone);
     }
     this.#unsettledSlices.add(slice);
-    this.#slices++;
+    this.#count(slice, 1);
   }
 
   *#remove(slice: KubeObject, staying: ReadonlySet<string> | undefined): Sliced<void> {
@@ -120,7 +129,13 @@ export class SliceIndex {
       if (!staying?.has(pod)) this.unsettle(pod);
     }
     this.#unsettledSlices.delete(slice);
-    this.#slices--;
+    this.#count(slice, -1);
+  }
+
+  #count({ addressType }: KubeObject, change: number, counts = this.#sliceCounts): void {
+    const count = (counts.get(text(addressType)) ?? 0) + change;
+    if (count === 0) counts.delete(text(addressType));
+    else counts.set(text(addressType), count);
   }
 
   #holdersFor(slice: KubeObject): Map<string, readonly KubeObject[]> {
