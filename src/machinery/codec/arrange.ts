@@ -1,5 +1,6 @@
 import { size } from '../api/fields.ts';
 import {
+  EmptyList,
   isObject,
   type JsonObject,
   type JsonValue,
@@ -23,24 +24,45 @@ export function arrange(object: KubeObject, release?: Release): KubeObject {
 
 /** Visits the members that are present, since most types have many more fields than that. */
 function arrangeStruct(plan: Message, value: JsonObject): JsonObject {
-  const members: (JsonValue | undefined)[] = new Array(plan.fields.length);
-  let same = true;
+  let members: (JsonValue | undefined)[] | undefined;
   let previous = -1;
   for (const key in value) {
     const position = plan.positions.get(key);
     const member = value[key];
-    if (position === undefined || member === undefined) {
-      same = false;
+    const next =
+      position === undefined || member === undefined ? undefined : arrangeMember(plan, plan.fields[position]!, member);
+    if (members === undefined && next !== undefined && next === member && position! > previous) {
+      previous = position!;
       continue;
     }
-    members[position] = arrangeMember(plan, plan.fields[position]!, member);
-    same &&= position > previous && members[position] === member;
-    previous = position;
+    members ??= membersBefore(plan, value, key);
+    if (next !== undefined) members[position!] = next;
   }
-  if (same) return value;
+  if (members === undefined) return value;
   const out: JsonObject = {};
   for (let i = 0; i < members.length; i++) if (members[i] !== undefined) out[plan.fields[i]!.name] = members[i];
   return out;
+}
+
+/** By position. They must all be fields. */
+function membersBefore(plan: Message, value: JsonObject, end: string): (JsonValue | undefined)[] {
+  const members: (JsonValue | undefined)[] = new Array(plan.fields.length);
+  for (const key in value) {
+    if (key === end) break;
+    members[plan.positions.get(key)!] = value[key];
+  }
+  return members;
+}
+
+function arrangeList(f: Field, items: JsonValue[]): JsonValue[] {
+  let out = items instanceof EmptyList ? [...items] : undefined;
+  for (let i = 0; i < items.length; i++) {
+    const item = arrangeElement(f, items[i]!);
+    if (item === items[i]) continue;
+    out ??= [...items];
+    out[i] = item;
+  }
+  return out ?? items;
 }
 
 function arrangeMember(plan: Message, f: Field, member: JsonValue): JsonValue | undefined {
@@ -60,7 +82,7 @@ function arrangeField(f: Field, value: JsonValue): JsonValue {
     return out;
   }
   if (f.scalar !== undefined) return value;
-  return Array.isArray(value) ? value.map((item) => arrangeElement(f, item)) : arrangeElement(f, value);
+  return Array.isArray(value) ? arrangeList(f, value) : arrangeElement(f, value);
 }
 
 function arrangeElement(f: Field, value: JsonValue): JsonValue {
