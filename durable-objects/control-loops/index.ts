@@ -2,7 +2,7 @@ import { handleRow, rowOf } from '../../src/controllers/dispatch.ts';
 import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import { resultOf } from '../../src/controllers/runtime/outcome.ts';
 import { type Job, STALL_MS, StepPool } from '../../src/controllers/runtime/step-pool.ts';
-import { Task } from '../../src/controllers/runtime/task.ts';
+import { type Pause, Task } from '../../src/controllers/runtime/task.ts';
 import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/runtime/work-queue.ts';
 import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
 import { QUEUES } from '../../src/protocol/control-loops.ts';
@@ -455,7 +455,7 @@ export class ControlLoopsObject {
     return new Task(async (pauseTask, onProgress) => {
       // A suspect writes its events itself, since one of them may be what never finishes.
       const connection = this.#runs.connect(supervisor, { account, epoch, onProgress, onAborted }, isSuspect);
-      const pause = (): Promise<void> => pauseTask().then(() => connection.run.reads.resumed());
+      const pause: Pause = (isRepeated) => pauseTask(isRepeated).then(() => connection.run.reads.resumed());
       const result = await this.#meter.run(entry, connection.metrics, () => handleRow(entry, connection, pause));
       entry.spins = result.again <= 0 && !connection.hasWritten ? entry.spins + 1 : 0;
       return result;

@@ -6,13 +6,18 @@ export class BudgetedCache<K extends {}, V extends {}> {
   readonly #entries: LRUCache<K, V>;
   readonly #account: CacheAccount;
 
-  /** `sizeOf` returns a positive integer. */
-  constructor(maxBytes: number, sizeOf: (value: V, key: K) => number, budget: MemoryBudget = isolateMemory) {
+  /** `sizeOf` returns a positive integer. For `isCostly`, see {@link MemoryBudget.cache}. */
+  constructor(
+    maxBytes: number,
+    sizeOf: (value: V, key: K) => number,
+    budget: MemoryBudget = isolateMemory,
+    isCostly = false,
+  ) {
     this.#entries = new LRUCache({ maxSize: maxBytes, sizeCalculation: sizeOf });
     this.#account = budget.cache(() => {
       this.#entries.pop();
       return this.bytes;
-    });
+    }, isCostly);
   }
 
   get bytes(): number {

@@ -22,8 +22,10 @@ const SMALL_SHARE = 1 / 256;
 const SMALL_CEILING = 0.9;
 /** A tenant that holds this much of a kind's ceiling waits for its own work. Small reservations may go twice as far. */
 const TENANT_SHARE = 1 / 4;
-/** Caches use what work leaves free, between these shares of the budget. */
-const CACHE_SHARE = { least: 1 / 12, most: 1 / 2 };
+/** Caches use what work leaves free, between these shares of the budget. Costly ones may have `extra` besides. */
+const CACHE_SHARE = { least: 1 / 12, most: 1 / 2, extra: 1 / 6 };
+/** Up to this share of the budget, costly caches are evicted only when all others are empty. */
+const COSTLY_SHARE = 5 / 12;
 const MAX_QUEUED = 1_000;
 const WAIT_MS = 30_000;
 const POLL_MS = 250;
@@ -83,6 +85,7 @@ interface Waiter {
 
 interface Cache {
   bytes: number;
+  isCostly: boolean;
   /** Weak, so that the budget does not keep an evicted tenant or replica alive. */
   account: WeakRef<{ evictOldest: () => number }>;
 }
@@ -102,6 +105,7 @@ export class MemoryBudget {
   readonly #caches = new Set<Cache>();
   #reserved = 0;
   #cached = 0;
+  #costly = 0;
   #sweptAt = 0;
   #trimming = false;
 
@@ -172,8 +176,11 @@ export class MemoryBudget {
     return isAlone || this.#reserved - held + bytes <= this.limit * CEILINGS.page;
   }
 
-  /** Registers a cache. `evictOldest` drops at least one entry and returns the bytes that remain; it must do no I/O. */
-  cache(evictOldest: () => number): CacheAccount {
+  /**
+   * Registers a cache. `evictOldest` drops at least one entry and returns the bytes that remain; it must do no I/O.
+   * `isCostly`: a miss takes seconds, so traffic through other caches should not displace it.
+   */
+  cache(evictOldest: () => number, isCostly = false): CacheAccount {
     const account = {
       evictOldest,
       update: (bytes: number): void => {
@@ -182,7 +189,7 @@ export class MemoryBudget {
         this.#trimCaches();
       },
     };
-    const cache: Cache = { bytes: 0, account: new WeakRef(account) };
+    const cache: Cache = { bytes: 0, isCostly, account: new WeakRef(account) };
     return account;
   }
 
@@ -289,26 +296,38 @@ export class MemoryBudget {
 
   #setCached(cache: Cache, bytes: number): void {
     this.#cached += bytes - cache.bytes;
+    if (cache.isCostly) this.#costly += bytes - cache.bytes;
     cache.bytes = bytes;
     if (bytes > 0) this.#caches.add(cache);
     else this.#caches.delete(cache);
   }
 
+  get #hasTooManyCached(): boolean {
+    const most = this.limit * CACHE_SHARE.most + Math.min(this.#costly, this.limit * CACHE_SHARE.extra);
+    return this.#cached > Math.max(Math.min(this.limit - this.#reserved, most), this.limit * CACHE_SHARE.least);
+  }
+
   #trimCaches(): void {
-    const free = Math.min(this.limit - this.#reserved, this.limit * CACHE_SHARE.most);
-    const allowed = Math.max(free, this.limit * CACHE_SHARE.least);
-    if (this.#trimming || this.#cached <= allowed) return;
+    if (this.#trimming || !this.#hasTooManyCached) return;
     this.#trimming = true;
     try {
-      for (const cache of this.#caches) {
-        for (let before = Infinity; this.#cached > allowed && cache.bytes > 0 && cache.bytes < before; ) {
-          before = cache.bytes;
-          this.#setCached(cache, cache.account.deref()?.evictOldest() ?? 0);
-        }
-        if (this.#cached <= allowed) return;
-      }
+      this.#evict(this.limit * COSTLY_SHARE);
+      this.#evict(0);
     } finally {
       this.#trimming = false;
+    }
+  }
+
+  /** Spares the costly caches once they hold no more than `spared` together. */
+  #evict(spared: number): void {
+    for (const cache of this.#caches) {
+      if (!this.#hasTooManyCached) return;
+      const mustShrink = (): boolean =>
+        this.#hasTooManyCached && cache.bytes > 0 && (!cache.isCostly || this.#costly > spared);
+      for (let before = Infinity; mustShrink() && cache.bytes < before; ) {
+        before = cache.bytes;
+        this.#setCached(cache, cache.account.deref()?.evictOldest() ?? 0);
+      }
     }
   }
 }

@@ -49,6 +49,7 @@ class RequestView implements ClientRequest, Record<keyof ClientRequest, unknown>
   readonly decodesAnswer: ClientRequest['decodesAnswer'];
   readonly isWrapped: ClientRequest['isWrapped'];
   readonly directBody: ClientRequest['directBody'];
+  readonly objects: ClientRequest['objects'];
   readonly #request: ClientRequest;
 
   constructor(request: ClientRequest, headers: ClientHeaders) {
@@ -58,6 +59,7 @@ class RequestView implements ClientRequest, Record<keyof ClientRequest, unknown>
     this.decodesAnswer = request.decodesAnswer;
     this.isWrapped = request.isWrapped;
     this.directBody = request.directBody;
+    this.objects = request.objects;
     this.#request = request;
   }
 

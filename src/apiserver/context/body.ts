@@ -1,7 +1,14 @@
 import { isEnabled } from '../../machinery/api/features.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
-import { decodeBody, decodeObject, type Expected, type FieldValidation, typeOf } from '../../machinery/codec/body.ts';
-import { withDeletionRoom } from '../../machinery/codec/limits.ts';
+import {
+  decodeBody,
+  decodeObject,
+  decodeTree,
+  type Expected,
+  type FieldValidation,
+  typeOf,
+} from '../../machinery/codec/body.ts';
+import { MAX_VALUES, withDeletionRoom } from '../../machinery/codec/limits.ts';
 import { type Decoded, decodeTyped } from '../../machinery/codec/typed.ts';
 import { badRequest, StatusError } from '../../machinery/status/status.ts';
 import type { ClientRequest } from '../request/client-request.ts';
@@ -80,7 +87,10 @@ export async function readObject(
   onStrict?: (decoded: Decoded) => string[],
 ): Promise<JsonObject> {
   const bytes = await readBody(ctx.request);
+  // A value takes at least two bytes, so such a tree is within the parser's limit.
+  const tree = bytes.length < MAX_VALUES ? ctx.request.directBody?.tree : undefined;
   const decode = (): JsonObject =>
+    (tree && decodeTree(tree, expected)) ??
     decodeObject(bytes, contentType(ctx.request), expected, fieldValidation, ctx.warnings, (decoded) => {
       ctx.literals = decoded.literals;
       return onStrict?.(decoded) ?? decoded.strict;

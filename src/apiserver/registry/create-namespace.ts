@@ -4,8 +4,7 @@ import { StatusError } from '../../machinery/status/status.ts';
 import { builtinRow } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import { defaulted } from '../resources/endpoint.ts';
-import { managed } from '../resources/managers.ts';
-import { createObject } from './create.ts';
+import { createObject, managedForCreate } from './create.ts';
 
 const namespaces = builtinRow('v1', 'namespaces');
 
@@ -21,9 +20,8 @@ export async function createNamespace(ctx: RequestContext, namespace: string): P
   };
   const made = { kind: 'Namespace', apiVersion: 'v1', metadata: { name: namespace } };
   try {
-    await createObject(scope, defaulted(scope.resource, '', made, ctx.config), {
-      manage: (object) => managed(scope, { fieldManager: 'kube-apiserver' }, undefined, object),
-    });
+    const object = defaulted(scope.resource, '', made, ctx.config);
+    await createObject(scope, managedForCreate(scope, { fieldManager: 'kube-apiserver' }, object));
   } catch (error) {
     if (!(error instanceof StatusError) || error.status.reason !== 'AlreadyExists') throw error;
   }

@@ -13,7 +13,9 @@ import { prefetchForPod } from '../admission/lookup.ts';
 import { namespaceRefusal } from '../admission/namespace-lifecycle.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import { decideWrite } from '../policy/guard.ts';
+import type { WriteOptions } from '../request/options.ts';
 import { keyOf } from '../resources/keys.ts';
+import { managed } from '../resources/managers.ts';
 import { generatedName } from '../resources/names.ts';
 import {
   type Allocate,
@@ -46,42 +48,42 @@ const ALLOCATIONS = 50;
 /** What was chosen for an object has been taken meanwhile: choose again. */
 export class AllocationLost extends Error {}
 
-/** Turns the decoded body of a create into what it stores, before the parts that depend on the name. */
-export interface CreateSteps {
-  /** Records the field manager; gives the object to go on with. */
-  manage: (object: KubeObject) => KubeObject;
-  /** Allocates what the object needs beside itself. */
-  allocate?: Allocate | undefined;
-}
-
 /** Drops the metadata of a new object that only the server may set. */
 export function wipeSystemMetadata({ metadata }: KubeObject): void {
   for (const key of ['uid', 'creationTimestamp', 'deletionTimestamp', 'deletionGracePeriodSeconds', 'selfLink'])
     delete metadata[key];
 }
 
-/**
- * Creates an object. `object` is decoded and defaulted; the stored one is given back. Throws 404 or 403 for its
- * namespace, 409 when the name is taken, 422 when it is invalid, and what admission says.
- */
-export async function createObject(scope: Scope, object: KubeObject, steps: CreateSteps): Promise<Written> {
-  const { ctx } = scope;
+/** Tidies a decoded and defaulted object in place, and returns it with its managed fields. Throws 400. */
+export function managedForCreate(
+  scope: Scope,
+  options: Pick<WriteOptions, 'fieldManager'>,
+  object: KubeObject,
+): KubeObject {
   const { metadata } = object;
   wipeSystemMetadata(object);
   ensureNamespace(scope, object);
   if (metadata.resourceVersion === '') delete metadata.resourceVersion;
-  dedupOwnerReferences(object, ctx.warnings, false);
+  dedupOwnerReferences(object, scope.ctx.warnings, false);
+  return managed(scope, options, undefined, object);
+}
+
+/**
+ * Creates the result of {@link managedForCreate}, which stays unchanged, and returns the stored object. Throws 404 or 403 for its
+ * namespace, 409 when the name is taken, 422 when it is invalid, and what admission says.
+ */
+export async function createObject(scope: Scope, asked: KubeObject, allocate?: Allocate): Promise<Written> {
+  const { ctx } = scope;
   const warned = ctx.warnings.length;
   try {
-    const asked = steps.manage(object);
     return await decideWrite(ctx, async () => {
       if (scope.resource.group === '' && scope.resource.resource === 'pods')
         prefetchForPod(ctx, scope.namespace, asked);
-      const managed = deepCopy(asked); // whoever does this anew begins with what the client sent
-      await admit(ctx.plugins, attributesOf(scope, 'CREATE', managed, undefined));
-      dedupOwnerReferences(managed, ctx.warnings, true);
-      await checkEscalation(ctx, scope.resource, managed, undefined);
-      return createNamed(scope, managed, steps);
+      const admitted = deepCopy(asked); // whoever does this anew begins with what the client sent
+      await admit(ctx.plugins, attributesOf(scope, 'CREATE', admitted, undefined));
+      dedupOwnerReferences(admitted, ctx.warnings, true);
+      await checkEscalation(ctx, scope.resource, admitted, undefined);
+      return createNamed(scope, admitted, allocate);
     });
   } catch (error) {
     if (!(error instanceof StatusError)) throw error;
@@ -106,17 +108,17 @@ async function refusalOfNamespace(scope: Scope): Promise<StatusError | undefined
 /** Refusals that have already been decided about the namespace, so that it need not be asked again. */
 const namespaceErrors = new WeakSet<StatusError>();
 
-async function createNamed(scope: Scope, object: KubeObject, steps: CreateSteps): Promise<Written> {
+async function createNamed(scope: Scope, object: KubeObject, allocate: Allocate | undefined): Promise<Written> {
   const base = object.metadata.generateName ?? '';
   const generates = base !== '' && (object.metadata.name ?? '') === '';
-  const repeats = generates || steps.allocate !== undefined;
+  const repeats = generates || allocate !== undefined;
   let names = 0;
   for (let attempt = 1; ; attempt++) {
     try {
       const candidate = repeats ? deepCopy(object) : object;
       const name = generates ? generatedName(base) : candidate.metadata.name || defaultName(scope.resource);
       if (name !== undefined) candidate.metadata.name = name;
-      return await createOnce({ ...scope, name: candidate.metadata.name ?? '' }, candidate, steps);
+      return await createOnce({ ...scope, name: candidate.metadata.name ?? '' }, candidate, allocate);
     } catch (error) {
       if (error instanceof AllocationLost && attempt < ALLOCATIONS) continue;
       const taken = error instanceof StatusError && error.status.reason === 'AlreadyExists';
@@ -155,8 +157,8 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   );
 }
 
-async function createOnce(scope: Scope, object: KubeObject, steps: CreateSteps): Promise<Written> {
-  const companions = await steps.allocate?.(object, undefined);
+async function createOnce(scope: Scope, object: KubeObject, allocate: Allocate | undefined): Promise<Written> {
+  const companions = await allocate?.(object, undefined);
   await prepareNew(scope, object);
   if (!scope.options.dryRun) dropVersion(object);
   return commitNew(scope, keyOf(scope.resource, scope.namespace, scope.name), object, companions);
@@ -183,7 +185,11 @@ export async function commitNew(
     conditions: [...ofNamespace, absent, ...(companions?.conditions ?? [])],
     operations: [put, ...(companions?.operations ?? [])],
   });
-  if (result.ok) return { object, record: recordOf(put, result.revisions[0]!, result.revisions[0]!) };
+  if (result.ok) {
+    const record = recordOf(put, result.revisions[0]!, result.revisions[0]!);
+    ctx.request.objects?.remember(record, object);
+    return { object, record };
+  }
   if ('policyMoved' in result) throw new TypeError('a guarded proposal was refused for its policy');
   if (ofNamespace.includes(result.failed))
     throw remember(namespaceRefusal(result.current, scope.namespace, subject(scope), scope.name));

@@ -25,6 +25,7 @@ import {
   OPTIMISTIC_LOCK,
   putOf,
   readConfirmed,
+  recordOf,
   type Scope,
   sameBytes,
   subject,
@@ -229,7 +230,7 @@ async function attempt(
 ): Promise<Deleted | { retry: StoredRecord | undefined }> {
   const { ctx, resource } = scope;
   if (record === undefined) throw notFound(subject(scope), scope.name);
-  const old = toObject(resource, record);
+  const old = toObject(resource, record, ctx.request.objects);
   const object = deepCopy(old);
   requirePreconditions(scope, options, object);
   const step = decide(scope, options, object);
@@ -268,7 +269,9 @@ async function attempt(
     if ('policyMoved' in result) throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
     return { retry: result.failed.key === key ? result.current : record };
   }
-  object.metadata.resourceVersion = String(result.revisions[operations.indexOf(step.type === 'mark' ? put! : remove)]);
+  const revision = result.revisions[operations.indexOf(step.type === 'mark' ? put! : remove)]!;
+  object.metadata.resourceVersion = String(revision);
+  if (step.type === 'mark') ctx.request.objects?.remember(recordOf(put!, record.createRevision, revision), object);
   return { object, gone: step.type !== 'mark', marked: step.type === 'mark', withEndpoints: endpoints !== undefined };
 }
 

@@ -193,6 +193,7 @@ async function attempt(
     scope.ctx.certificateMetrics.updated(object, old);
   const stored = recordOf(put, record!.createRevision, outcome.revision);
   object.metadata.resourceVersion = String(outcome.revision);
+  scope.ctx.request.objects?.remember(stored, object);
   return { object, record: stored, created: false };
 }
 
@@ -242,7 +243,7 @@ async function commit(
 async function decide(scope: Scope, update: Update, record: StoredRecord | undefined): Promise<Decision> {
   const { ctx, resource, subresource } = scope;
   const strategy = strategyOf(resource, subresource);
-  const old = record === undefined ? undefined : toObject(resource, record);
+  const old = record === undefined ? undefined : toObject(resource, record, ctx.request.objects);
   if (old === undefined && !strategy.allowCreateOnUpdate && !update.createsMissing)
     throw notFound(subject(scope), scope.name);
   requireUid(scope, update.uid, old);

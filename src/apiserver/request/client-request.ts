@@ -1,3 +1,15 @@
+import type { KubeObject } from '../../machinery/api/object.ts';
+import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { DirectBody } from './direct-body.ts';
+
+/** The stored objects that a caller within the process has in decoded form. */
+export interface ObjectCache {
+  /** What `decodeStored` gives. */
+  copyOf(record: StoredRecord): KubeObject;
+  /** Takes the object of a committed write. Only its resourceVersion may be changed afterwards. */
+  remember(record: StoredRecord, written: KubeObject): void;
+}
+
 /** The headers of a request, as far as the API reads them. */
 export type ClientHeaders = Pick<Headers, 'get' | 'keys'> & Iterable<[string, string]>;
 
@@ -7,7 +19,8 @@ export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal'
   keepBody?(body: Uint8Array): void;
   readonly headers: ClientHeaders;
   /** The whole body of a `DirectRequest`. */
-  readonly directBody?: Uint8Array | undefined;
+  readonly directBody?: DirectBody | undefined;
+  readonly objects?: ObjectCache | undefined;
   /** The body of its answer is read before it goes on, so that the runtime undoes what a backend has compressed. */
   readonly decodesAnswer?: true;
   /** Its upgrade to another protocol came inside a WebSocket. */

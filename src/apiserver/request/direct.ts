@@ -2,9 +2,9 @@
  * The request and response of a call within the process. They pass the same stages as any other, but are plain objects:
  * the runtime's own classes, with their streams, cost more than most handlers do.
  */
-import type { ClientHeaders, ClientRequest } from './client-request.ts';
+import type { ClientHeaders, ClientRequest, ObjectCache } from './client-request.ts';
+import { DirectBody } from './direct-body.ts';
 
-const NO_BODY = new Uint8Array();
 const decoder = new TextDecoder();
 
 /** As much of `Headers` as the stages use. */
@@ -45,25 +45,34 @@ export class DirectRequest implements ClientRequest {
   readonly method: string;
   readonly url: string;
   readonly headers: PlainHeaders;
-  readonly directBody: Uint8Array;
+  readonly directBody: DirectBody;
+  readonly objects: ObjectCache | undefined;
   readonly signal: AbortSignal = new AbortController().signal;
   readonly cf = undefined;
 
-  constructor(method: string, url: string, headers: Readonly<Record<string, string>>, body: Uint8Array = NO_BODY) {
+  constructor(
+    method: string,
+    url: string,
+    headers: Readonly<Record<string, string>>,
+    body: DirectBody = DirectBody.EMPTY,
+    objects?: ObjectCache,
+  ) {
     [this.method, this.url, this.headers, this.directBody] = [method, url, new PlainHeaders(headers), body];
+    this.objects = objects;
   }
 
   /** For a request that is passed on, as to an aggregated API. */
   get body(): ClientRequest['body'] {
-    return this.directBody.length === 0 ? null : new Response(this.directBody).body;
+    const { bytes } = this.directBody;
+    return bytes.length === 0 ? null : new Response(bytes).body;
   }
 
   async arrayBuffer(): Promise<ArrayBuffer> {
-    return this.directBody.slice().buffer;
+    return this.directBody.bytes.slice().buffer;
   }
 
   async text(): Promise<string> {
-    return decoder.decode(this.directBody);
+    return decoder.decode(this.directBody.bytes);
   }
 }
 

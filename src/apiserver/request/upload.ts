@@ -19,7 +19,7 @@ export async function receiveBody(request: ClientRequest, limit = MAX_BODY_BYTES
   if (declared > limit) throw tooLarge(limit);
   if (request.directBody === undefined && !(declared >= 0 && declared <= LARGE_BYTES))
     return new Upload(request, declared > 0 ? declared : limit).read(limit);
-  const body = request.directBody ?? new Uint8Array(await request.arrayBuffer());
+  const body = request.directBody?.bytes ?? new Uint8Array(await request.arrayBuffer());
   if (body.length > limit) throw tooLarge(limit);
   await reserveForBody(request, body);
   return body;

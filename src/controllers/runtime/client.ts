@@ -46,6 +46,9 @@ const revisionOf = ([resource, { metadata }]: Cause): [string, number] => [
   Number(metadata.resourceVersion),
 ];
 
+const storedStatus = ({ apiVersion, kind, status }: KubeObject): KubeObject['status'] =>
+  arrange({ apiVersion, kind, metadata: {}, status } as KubeObject).status;
+
 /** Handles one item of a queue. No outcome means `done`. */
 export type Handler = (cluster: ControllerClient, item: string) => Promise<Outcome | undefined> | Promise<void>;
 
@@ -99,7 +102,7 @@ export class ControllerClient {
     const { records } = await this.connection.keyspace.get([keyOf(resource, namespace, name)], {
       type: 'linearizable',
     });
-    return records[0] && decodeStored(records[0]);
+    return records[0] && this.connection.run.store.objects.copyOf(records[0]);
   }
 
   /** The object that `NAMESPACE/NAME` names. */
@@ -181,7 +184,7 @@ export class ControllerClient {
   /** Replaces the status, unless it is the same. Fails with a conflict if the object changed since it was read. */
   async updateStatus(resource: Resource, object: KubeObject, status: JsonObject): Promise<void> {
     const next = { ...object, status: parseTree(stringifyJson(status)) };
-    if (deepEqual(arrange(next).status, arrange(object).status)) return;
+    if (deepEqual(storedStatus(next), storedStatus(object))) return;
     await unlessMissing(this.api.write('PUT', pathTo(resource, object, 'status'), next));
   }
 

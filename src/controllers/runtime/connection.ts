@@ -4,19 +4,22 @@ import type { LoopMetrics } from '../../apiserver/metrics/loop-metrics.ts';
 import type { Outbound } from '../../apiserver/outbound/index.ts';
 import { DELETE_CURSOR } from '../../apiserver/registry/delete-cursor.ts';
 import { DirectRequest, DirectResponse, type ServerRequest } from '../../apiserver/request/direct.ts';
+import { DirectBody } from '../../apiserver/request/direct-body.ts';
 import type { LoopHealth } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import type { LatestRevision } from '../../keyspace/shared/view.ts';
 import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
+import { at } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { PATCH_VERSIONS, releaseOf } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { parseTree, stringifyJson } from '../../machinery/codec/json.ts';
+import { parseTree } from '../../machinery/codec/json.ts';
 import { MAX_BODY_BYTES } from '../../machinery/codec/limits.ts';
 import { CAUSES_HEADER } from '../../protocol/fence.ts';
 import type { Keyspace, Outbox, Revision } from '../../protocol/keyspace.ts';
 import { errorOfResponse, failedAs } from './api-error.ts';
 import { type StepMeter, stepsOfBytes } from './step-meter.ts';
+import type { Store } from './store.ts';
 
 export interface SizeReports {
   /** Sets the size in the tenant's Cluster object. False if there is none. */
@@ -103,14 +106,14 @@ export function pathOf(
   return `${root}${scope}/${resource.resource}${object}${subresource === '' ? '' : `/${subresource}`}`;
 }
 
-const encoder = new TextEncoder();
-
-type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepMeter } };
+type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepMeter; store: Store } };
 
 /** A client of the API in this process; throws an `ApiError` for every response but 2xx. */
 export class ApiClient {
   readonly #connection: ApiAccess;
   readonly #identity: Record<string, string>;
+  /** The last body that left its object's name to the server. */
+  #template: DirectBody | undefined;
 
   constructor(connection: ApiAccess, { agent, user }: Caller = {}) {
     this.#connection = connection;
@@ -120,11 +123,14 @@ export class ApiClient {
     };
   }
 
-  async #send(method: string, path: string, body?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
-    const bytes = body && encoder.encode(stringifyJson(body));
-    const type = bytes && { 'Content-Type': 'application/json', 'Content-Length': String(bytes.length) };
+  /** `object` must not change until the call has ended. */
+  async #send(method: string, path: string, object?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
+    const { api, run } = this.#connection;
+    const body = object && DirectBody.of(object, this.#template);
+    if (method === 'POST' && at(object, 'metadata', 'name') === undefined) this.#template = body;
+    const type = body && { 'Content-Type': 'application/json', 'Content-Length': String(body.bytes.length) };
     const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
-    const response = await this.#connection.api(new DirectRequest(method, `https://loopback${path}`, headers, bytes));
+    const response = await api(new DirectRequest(method, `https://loopback${path}`, headers, body, run?.store.objects));
     if (response.ok) return response;
     throw await errorOfResponse(method, response);
   }

@@ -5,8 +5,6 @@
 import { detached } from '../../keyspace/layers/recent-records.ts';
 import { mayLeaveMain } from '../../keyspace/shared/shards.ts';
 import type { Query } from '../../keyspace/shared/single-page.ts';
-import type { KubeObject } from '../../machinery/api/object.ts';
-import { decodeStored } from '../../machinery/codec/stored.ts';
 import { byKey } from '../../protocol/key-order.ts';
 import {
   type Consistency,
@@ -20,6 +18,7 @@ import {
 } from '../../protocol/keyspace.ts';
 import { passes } from '../../protocol/selector-match.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
+import { DecodedObjects } from './decoded-objects.ts';
 import { type Change, Journal } from './journal.ts';
 import type { Snapshot } from './view-snapshot.ts';
 
@@ -30,10 +29,7 @@ const FOLLOWED = ['pods', 'replicasets', 'deployments', 'endpointslices', 'state
 /** After more changes than this, reading each view again is no dearer. */
 const MAX_UPDATE = { records: 1_024, bytes: 2 << 20 } as const;
 const MAX_RECORD_BYTES = 2 << 20;
-const MAX_DECODED_BYTES = 3 << 20;
 const ENTRY_BYTES = 600;
-/** Heap of a decoded object for each byte of its JSON. */
-const DECODED_EXPANSION = 4;
 
 /** A key's state, from `revision` up to the journal's end. */
 interface Known {
@@ -45,16 +41,12 @@ const isFollowed = (key: string): boolean => FOLLOWED.some((prefix) => key.start
 const isCovered = (path: string): boolean => path.startsWith(REGISTRY_PREFIX) && !mayLeaveMain(path);
 
 export class Store implements Pick<Keyspace, 'get' | 'list'> {
+  readonly objects: DecodedObjects = new DecodedObjects(isFollowed);
   readonly #storage: () => Pick<Keyspace, 'get' | 'list'>;
   readonly #journal = new Journal();
   readonly #known = new BudgetedCache<string, Known>(
     MAX_RECORD_BYTES,
     ({ record }, key) => ENTRY_BYTES + key.length + (record?.value.length ?? 0),
-  );
-  /** Not by record, which would keep the whole response that it came in alive. */
-  readonly #decoded = new BudgetedCache<string, { object: KubeObject; bytes: number }>(
-    MAX_DECODED_BYTES,
-    ({ bytes }) => ENTRY_BYTES + DECODED_EXPANSION * bytes,
   );
   /** Nothing that was known before it is still valid. */
   #restartedAt: Revision = 0;
@@ -105,16 +97,6 @@ export class Store implements Pick<Keyspace, 'get' | 'list'> {
       else if (record.modRevision > view.revision) records.push(record);
     }
     return { records: records.sort(byKey), removed, revision: end, policyRevision: this.#policyRevision, more: false };
-  }
-
-  /** For a record of {@link changesOf}. All views share the result, so nobody may change it. */
-  decoded(record: StoredRecord): KubeObject {
-    const id = `${record.modRevision} ${record.key}`;
-    const known = this.#decoded.get(id);
-    if (known !== undefined) return known.object;
-    const object = decodeStored(record);
-    this.#decoded.set(id, { object, bytes: record.value.length });
-    return object;
   }
 
   /** A small view of one term, such as a node's pods, does not pass over the changes of all others. */

@@ -1,10 +1,14 @@
 import type { Result } from './outcome.ts';
 
-/** Lets other items run. A handler awaits it between two pages, while it holds none, and never in parallel branches. */
-export type Pause = () => Promise<void>;
+/**
+ * Lets other items run. A handler awaits it between two pages, while it holds none, and never in parallel branches.
+ * Each pause delays the item's next run, unless that will not repeat the page.
+ */
+export type Pause = (isRepeated?: boolean) => Promise<void>;
 
 /** One run of a handler, which proceeds from pause to pause. It lives in memory: after a restart the item starts over. */
 export class Task {
+  /** Between pages that the next run will read again. */
   pauses = 0;
   #step = Promise.withResolvers<Result | 'paused'>();
   #resume: () => void;
@@ -13,7 +17,7 @@ export class Task {
   constructor(handler: (pause: Pause, progress: () => void) => Promise<Result>) {
     this.#resume = () => {
       handler(
-        () => this.#pause(),
+        (isRepeated = true) => this.#pause(isRepeated),
         () => this.#progress?.(),
       ).then(
         (outcome) => this.#step.resolve(outcome),
@@ -30,8 +34,8 @@ export class Task {
     return this.#step.promise;
   }
 
-  #pause(): Promise<void> {
-    this.pauses++;
+  #pause(isRepeated: boolean): Promise<void> {
+    if (isRepeated) this.pauses++;
     this.#step.resolve('paused');
     return new Promise((resolve) => {
       this.#resume = resolve;

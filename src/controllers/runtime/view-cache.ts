@@ -7,7 +7,10 @@ import type { StepMeter } from './step-meter.ts';
 import type { Snapshot } from './view-snapshot.ts';
 import type { ViewStore } from './view-store.ts';
 
-const MAX_BYTES = 16 << 20;
+const MAX_BYTES = 20 << 20;
+/** Entries up to this size have a cache of their own, so that a pass over many of them does not displace the large ones. */
+const SMALL_BYTES = 128 << 10;
+const MAX_SMALL_BYTES = 12 << 20;
 /** A smaller view is read again in about one page. */
 const MIN_STORED_ENTRIES = 256;
 /** Bounds the index of the store. A selector can be much longer. */
@@ -36,19 +39,49 @@ export interface DerivedState {
 interface CachedState {
   version: string;
   state: DerivedState;
+  /** Of the views that it keeps alive, and that may be evicted before it. */
+  heldBytes: number;
 }
 
 const sizeOf = (one: CachedView<unknown> | CachedState, id: string): number =>
-  id.length + one.version.length + Math.ceil('state' in one ? one.state.bytes : one.summaries.bytes);
+  id.length + one.version.length + Math.ceil('state' in one ? one.state.bytes + one.heldBytes : one.summaries.bytes);
+
+const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => total + size, 0);
+
+type Cached = CachedView<unknown> | CachedState;
+
+class SplitCache {
+  readonly #small: BudgetedCache<string, Cached>;
+  readonly #large: BudgetedCache<string, Cached>;
+
+  constructor(budget: MemoryBudget | undefined) {
+    this.#small = new BudgetedCache(MAX_SMALL_BYTES, sizeOf, budget);
+    this.#large = new BudgetedCache(MAX_BYTES, sizeOf, budget, true);
+  }
+
+  get(id: string): Cached | undefined {
+    return this.#small.get(id) ?? this.#large.get(id);
+  }
+
+  set(id: string, value: Cached, isLarge = sizeOf(value, id) > SMALL_BYTES): void {
+    this.delete(id);
+    (isLarge ? this.#large : this.#small).set(id, value);
+  }
+
+  delete(id: string): void {
+    this.#small.delete(id);
+    this.#large.delete(id);
+  }
+}
 
 export class ViewCache {
-  readonly #views: BudgetedCache<string, CachedView<unknown> | CachedState>;
+  readonly #views: SplitCache;
   readonly #store: ViewStore | undefined;
   readonly #scope: string;
 
   /** Stored views are valid within one `scope`. */
   constructor(budget?: MemoryBudget, store?: ViewStore, scope = '') {
-    this.#views = new BudgetedCache(MAX_BYTES, sizeOf, budget);
+    this.#views = new SplitCache(budget);
     [this.#store, this.#scope] = [store, scope];
   }
 
@@ -70,13 +103,14 @@ export class ViewCache {
 
   /** A state keeps the summaries of its `views` alive. So it is evicted before them, and not kept without them. */
   keepState(id: string, version: string, state: DerivedState, views: ReadonlySet<string>): void {
-    const [key, cached] = [STATE + id, { version, state }];
-    let bytes = sizeOf(cached, key);
+    const [key, cached] = [STATE + id, { version, state, heldBytes: 0 }];
+    const sizes = [sizeOf(cached, key)];
     for (const name of views) {
       const view = this.#views.get(name);
       if (view === undefined) return;
-      bytes += sizeOf(view, name);
+      sizes.push(sizeOf(view, name));
     }
+    const bytes = sum(sizes);
     if (bytes > MAX_BYTES) {
       logLimited(
         'controller cache',
@@ -85,7 +119,9 @@ export class ViewCache {
       );
       return;
     }
-    this.#views.set(key, cached);
+    const isLarge = sizes.some((size) => size > SMALL_BYTES);
+    if (isLarge) cached.heldBytes = sum(sizes.slice(1).filter((size) => size <= SMALL_BYTES));
+    this.#views.set(key, cached, isLarge);
     for (const name of views) if (this.#views.get(name) === undefined) this.#views.delete(key);
   }
 

@@ -3,7 +3,6 @@
 import { type Query, visitPage } from '../../keyspace/shared/single-page.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { decodeStored } from '../../machinery/codec/stored.ts';
 import { isBefore } from '../../protocol/key-order.ts';
 import type { Requirement, Revision, StoredRecord } from '../../protocol/keyspace.ts';
 import { holds } from '../../protocol/selector-match.ts';
@@ -19,6 +18,9 @@ const MAX_SELECTOR_SIZE = 128;
 /** For passing over cached summaries, here and in the caller. */
 const CACHED_BYTES_PER_STEP = 4;
 
+/** A pause waits for a pass of the queue, and under load a view would fall behind faster than it catches up. */
+const PAGES_PER_STEP = 16;
+
 export interface View<T> {
   /** Identifies `summarize`, together with `version`. */
   name: string;
@@ -33,7 +35,8 @@ export interface View<T> {
   summarize: (object: KubeObject) => T | undefined;
 }
 
-type Summarize<T> = (record: StoredRecord, decode: typeof decodeStored) => T | undefined;
+type Decode = (record: StoredRecord) => KubeObject;
+type Summarize<T> = (record: StoredRecord, decode: Decode) => T | undefined;
 
 /**
  * A read of the current state, by storage key and in its order. The result never changes, and is the same Map as long as no
@@ -143,7 +146,7 @@ async function refresh<T>(
   const changes: Changes<T> = new Map();
   let [revision, isLost]: [Revision | undefined, boolean] = [undefined, false];
   let latest: Entry<T> | undefined;
-  const take = async (record: StoredRecord, decode: typeof decodeStored): Promise<void> => {
+  const take = async (record: StoredRecord, decode: Decode): Promise<void> => {
     isLost ||= record.modRevision <= base.revision;
     if (isLost) return;
     if (!query.keysOnly) await cluster.meter.spend(stepsOfBytes(record.value.length + version.length));
@@ -152,22 +155,27 @@ async function refresh<T>(
     latest = entryOf(record, summarize(record, decode), like);
     changes.set(record.key, latest);
   };
-  const visit = async (records: readonly StoredRecord[], removed: string[], decode = decodeStored): Promise<void> => {
+  const visit = async (records: readonly StoredRecord[], removed: string[], decode: Decode): Promise<void> => {
     for (const key of removed) if (summaries.entryAt(key)) changes.set(key, undefined);
     for (const record of records)
       if (summaries.entryAt(record.key)?.revision !== record.modRevision) await take(record, decode);
+  };
+  let pages = 0;
+  const pause = async (): Promise<void> => {
+    if (++pages % PAGES_PER_STEP === 0) await cluster.pause(false);
   };
   const { keyspace, run } = cluster.connection;
   const recent = run.store.covers(query, base)
     ? await run.store.changesOf(query, base, (await keyspace.get([], { type: 'linearizable' })).revision)
     : undefined;
   revision = recent?.revision;
-  if (recent !== undefined) await visit(recent.records, recent.removed!, (record) => run.store.decoded(record));
+  if (recent !== undefined) await visit(recent.records, recent.removed!, (record) => run.store.objects.shared(record));
   else
-    await pageByPage(cluster.pause, (after) =>
+    await pageByPage(pause, (after) =>
       visitPage(keyspace, { ...query, after, since }, async (records, page, last) => {
         revision ??= page.revision;
-        await visit(records, page.removed ?? keysMissing(summaries.between(after, last), records));
+        const removed = page.removed ?? keysMissing(summaries.between(after, last), records);
+        await visit(records, removed, (record) => run.store.objects.peek(record));
         // The replica need not search its history again for each further page.
         if (page.removed === undefined) since.records = 0;
       }),

@@ -124,9 +124,10 @@ export async function createPods(
   const guard = specGuard(cluster, owner);
   const create = async (pod: KubeObject, i: number): Promise<void> => {
     await guard();
-    const { metadata } = await cluster.api.create(pathOf(pods, owner.metadata.namespace!), pod);
-    if (i < EVENTS_PER_RUN)
-      await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
+    const path = pathOf(pods, owner.metadata.namespace!);
+    if (i >= EVENTS_PER_RUN) return cluster.api.write('POST', path, pod);
+    const { metadata } = await cluster.api.create(path, pod);
+    await inform(cluster, owner, { component, reason: 'SuccessfulCreate', message: `Created pod: ${metadata.name}` });
   };
   const rejected = await slowStart(wanted.slice(0, BURST), create, start);
   if (rejected.some(({ error }) => error.kind === 'terminating')) return undefined;

@@ -16,6 +16,8 @@ import { claimReplicas, type Replicas, readCrowding } from './replica-state.ts';
 
 /** A deletion is conditional on this many of the pods that stay, so a stale read cannot empty the set. */
 const CHECKED_SURVIVORS = 4;
+/** So many pods stay decoded in the store until the scheduler and the simulated kubelets have had them. */
+const CREATES_PER_RUN = 64;
 const FAILURE = 'ReplicaFailure';
 
 async function scale(
@@ -33,7 +35,7 @@ async function scale(
     const ordered = own.order.first(Math.min(surplus + CHECKED_SURVIVORS, own.active), cluster.now, crowding);
     return deletePods(cluster, set, component, ordered.slice(0, surplus), ordered.slice(surplus));
   }
-  const wanted = Array(Math.min(missing, burstOf(set))).fill(podFromTemplate(set));
+  const wanted = Array(Math.min(missing, burstOf(set), CREATES_PER_RUN)).fill(podFromTemplate(set));
   const isProven = own.active > 0 && condition(at(set, 'status', 'conditions'), FAILURE) === undefined;
   return tooManyPods(cluster, component, own.owned) ?? createPods(cluster, set, component, wanted, { isProven });
 }

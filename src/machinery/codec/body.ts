@@ -4,7 +4,7 @@ import type { Release } from '../api/releases.ts';
 import { DEFAULT_RELEASE } from '../api/releases.ts';
 import { badRequest, unknownBodyFormat } from '../status/status.ts';
 import type { ParsedValue } from './json.ts';
-import { JsonSyntaxError, parseJson, REQUEST_LIMITS } from './json.ts';
+import { JsonSyntaxError, parseJson, plainValue, REQUEST_LIMITS } from './json.ts';
 import { bodyValueLimit } from './limits.ts';
 import type { ProtobufObject } from './protobuf.ts';
 import { decodeProtobuf, ProtobufError, type TypeName } from './protobuf.ts';
@@ -107,6 +107,23 @@ export function decodeObject(
   warnings.push(...findings);
   checkVersion(actual, expected);
   return decoded.object;
+}
+
+/**
+ * What {@link decodeObject} gives for the JSON of a tree, of which only raw values are shared with the result. Undefined unless
+ * it is a flawless object of the expected built-in kind, so that only that function words errors and warnings.
+ */
+export function decodeTree(tree: JsonObject, expected: Expected): KubeObject | undefined {
+  const [apiVersion, { kind }] = [groupVersionOf(expected), expected];
+  if (expected.custom || (tree.apiVersion ?? apiVersion) !== apiVersion || (tree.kind ?? kind) !== kind)
+    return undefined;
+  try {
+    const { object, strict } = decodeTyped(plainValue(tree), apiVersion, kind, expected.release);
+    return strict.length === 0 ? Object.assign(object, { kind, apiVersion }) : undefined;
+  } catch (error) {
+    if (error instanceof DecodeError) return undefined;
+    throw error;
+  }
 }
 
 /** What a body says that it is, empty where it says nothing. Throws 400 for one that cannot say it. */

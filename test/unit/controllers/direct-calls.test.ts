@@ -1,4 +1,5 @@
 /** A controller's direct calls give what the same calls give as ordinary requests. */
+
 import { afterEach, expect, test, vi } from 'vitest';
 import { Auditor } from '../../../src/apiserver/audit/index.ts';
 import { controllerUser, SCHEDULER_USER } from '../../../src/apiserver/authn/loopback.ts';
@@ -9,12 +10,18 @@ import type { Outbound } from '../../../src/apiserver/outbound/index.ts';
 import { DirectRequest, DirectResponse, type ServerRequest } from '../../../src/apiserver/request/direct.ts';
 import type { ApiError } from '../../../src/controllers/runtime/api-error.ts';
 import { ApiClient } from '../../../src/controllers/runtime/connection.ts';
+import { Slice, StepMeter } from '../../../src/controllers/runtime/step-meter.ts';
+import { Store } from '../../../src/controllers/runtime/store.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
+import { Decoder } from '../../../src/machinery/codec/decoder.ts';
+import { decodeStored } from '../../../src/machinery/codec/stored.ts';
 import { testApp } from '../../support/app.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 
 const NAMESPACE = '/api/v1/namespaces/default';
 const ADMISSION = '/apis/admissionregistration.k8s.io/v1';
+const ACCOUNT = `${NAMESPACE}/serviceaccounts/default`;
+const BINDING = `${ADMISSION}/validatingadmissionpolicybindings/images`;
 const RBAC = '/apis/rbac.authorization.k8s.io/v1';
 const EVERYTHING = { apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['pods', 'pods/*'] };
 const AUDIT = '{"apiVersion":"audit.k8s.io/v1","kind":"Policy","rules":[{"level":"RequestResponse"}]}';
@@ -83,7 +90,7 @@ function fixEntropy(): void {
 }
 
 const asOrdinary = ({ url, method, headers, directBody }: DirectRequest): Request =>
-  new Request(url, { method, headers: [...headers], ...(directBody.length > 0 && { body: directBody }) });
+  new Request(url, { method, headers: [...headers], ...(directBody.bytes.length > 0 && { body: directBody.bytes }) });
 
 async function perform(seed: number, isDirect: boolean) {
   fixEntropy();
@@ -119,13 +126,33 @@ async function perform(seed: number, isDirect: boolean) {
     return response;
   };
   const config = parseConfig(JSON.stringify({ tenant: { uid: 'test', name: 'default', replicas: [1] } }));
-  const [writer, stranger] = [WRITER, SCHEDULER_USER].map((user) => new ApiClient({ config, api }, { user }));
+  const run = { meter: new StepMeter(() => undefined, new Slice()), store: new Store(() => app.keyspace) };
+  const [writer, stranger] = [WRITER, SCHEDULER_USER].map((user) => new ApiClient({ config, api, run }, { user }));
+  const remember = vi.spyOn(run.store.objects, 'remember');
   const templates = ['web', 'web', 'web', 'banned', '', 'é<>'.repeat(9_000)].map((image) => ({
     metadata: { generateName: 'web-' },
     spec: { containers: [{ name: 'c', image }] },
   }));
+  const odd = [{ labels: { a: '\ud800' } }, { generation: 1n }, { unknown: 1 }, { labels: 1 }, { finalizers: [] }];
+  templates.push(...odd.map((more) => ({ ...templates[0]!, metadata: { generateName: 'odd-', ...more } })));
   const versions: KubeObject[] = [{ metadata: { name: 'absent' } }];
   const keep = (pod: KubeObject): KubeObject => versions[versions.push(pod) - 1]!;
+  const failure = ({ code, kind, message }: ApiError): string => `${code} ${kind} ${message}`;
+  /** What may change between two replicas of a template. */
+  const changes = [
+    () => undefined,
+    () => undefined,
+    () => vi.setSystemTime(Date.now() + 1_000),
+    () => app.call('PATCH', ACCOUNT, { automountServiceAccountToken: random() < 0.5 }, merge),
+    () => app.call('PATCH', BINDING, { spec: { validationActions: [pick(['Deny', 'Audit'])] } }, merge),
+    () => app.call('PATCH', `${NAMESPACE}/resourcequotas/pods/status`, counted, merge),
+  ];
+  const replicas = async (client: ApiClient, template: KubeObject): Promise<void> => {
+    for (let i = 0; i < 4; i++) {
+      seen.results.push(await client.create(`${NAMESPACE}/pods`, template).then(keep, failure));
+      await pick(changes)();
+    }
+  };
   for (let step = 0; step < 160; step++) {
     const [client, pod] = [random() < 0.05 ? stranger! : writer!, pick(versions.slice(-8))];
     const path = `${NAMESPACE}/pods/${pod.metadata.name}`;
@@ -133,13 +160,16 @@ async function perform(seed: number, isDirect: boolean) {
     const act = pick<() => Promise<unknown>>([
       create,
       create,
+      () => replicas(client, pick(templates.slice(0, 4))),
       () => client.update(`${path}/status`, { ...pod, status: { phase: pick(['Running', 'Failed']) } }).then(keep),
       () => client.write('POST', `${path}/binding`, { metadata: { name: pod.metadata.name }, target: { name: 'n' } }),
       () => client.patched(path, { metadata: { annotations: { step: `${step}` } } }).then(keep),
       () => client.delete(path, { preconditions: { uid: pod.metadata.uid } }),
       () => client.get(path).then(keep),
     ]);
-    seen.results.push(await act().catch(({ code, kind, message }: ApiError) => `${code} ${kind} ${message}`));
+    seen.results.push(await act().catch(failure));
+    for (const [record] of remember.mock.calls.splice(0).slice(-1))
+      expect(run.store.objects.copyOf(record)).toStrictEqual(decodeStored(record));
   }
 
   const { records, revision } = await app.keyspace.list({
@@ -175,4 +205,21 @@ test.for([1, 2])('stored bytes, watch events, audit events and webhook calls are
     expect(failures).toContain(cause);
   expect(direct.events.join()).toContain('"labels":{"n":');
   expect(direct.audit.length).toBeGreaterThan(240);
+});
+
+test('the replicas of a template are decoded once a second', async () => {
+  fixEntropy();
+  const app = await testApp(['default'], undefined, { workloadControllers: true });
+  await app.call('POST', `${NAMESPACE}/serviceaccounts`, { metadata: { name: 'default' } });
+  const config = parseConfig(JSON.stringify({ tenant: { uid: 'test', name: 'default', replicas: [1] } }));
+  const client = new ApiClient({ config, api: async (request) => app.fetch(request as Request) });
+  const struct = vi.spyOn(Decoder.prototype, 'struct');
+  const decodedAfter = async (image: string): Promise<number> => {
+    const pod = { metadata: { generateName: 'web-' }, spec: { containers: [{ name: 'c', image }] } };
+    await client.write('POST', `${NAMESPACE}/pods`, pod);
+    return struct.mock.calls.filter(([plan]) => plan.goName === 'PodSpec').length;
+  };
+  expect([await decodedAfter('a'), await decodedAfter('a'), await decodedAfter('b')]).toEqual([1, 1, 2]);
+  vi.setSystemTime(Date.now() + 1_000);
+  expect([await decodedAfter('b'), await decodedAfter('b')]).toEqual([3, 3]);
 });

@@ -16,6 +16,7 @@ import { wrap } from '../../../src/keyspace/shared/view.ts';
 import type { Resource } from '../../../src/machinery/api/resource.ts';
 import { encodeStored } from '../../../src/machinery/codec/stored.ts';
 import type { ListRequest, Operation } from '../../../src/protocol/keyspace.ts';
+import { BudgetedCache } from '../../../src/util/budgeted-cache.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { byLabels } from '../../support/counted-store.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
@@ -176,7 +177,7 @@ test('a decoded object does not keep its record alive', async () => {
   const decode = async () => {
     const { records } = await keyspace.get([keyOf(pods, 'a', 'p')], LINEARIZABLE);
     const record = { ...records[0]! };
-    return { object: store.decoded(record), record: new WeakRef(record) };
+    return { object: store.objects.shared(record), record: new WeakRef(record) };
   };
   const { object, record } = await decode();
   await new Promise((resolve) => setImmediate(resolve));
@@ -187,7 +188,7 @@ test('a decoded object does not keep its record alive', async () => {
 
 test.each([
   [5 << 20, true],
-  [10 << 20, false],
+  [11 << 20, false],
 ])('a view of 10 MiB stays cached beside a state of %i bytes', async (bytes, fits) => {
   const [cache, meter] = [new ViewCache(new MemoryBudget(48 << 20)), new StepMeter(() => undefined)];
   const summaries = Object.assign(new Summaries(), { bytes: 10 << 20 });
@@ -195,4 +196,39 @@ test.each([
   cache.keepState('state', '', { bytes }, new Set(['view']));
   expect((await cache.get('view', '', meter))?.summaries).toBe(summaries);
   expect(cache.takeState('state', '') !== undefined).toBe(fits);
+});
+
+test('neither small views nor other caches displace a large view and its state', async () => {
+  const budget = new MemoryBudget(48 << 20);
+  const [cache, meter] = [new ViewCache(budget), new StepMeter(() => undefined)];
+  const offer = (id: string, bytes: number) =>
+    cache.offer(
+      id,
+      { version: '', revision: 1, summaries: Object.assign(new Summaries(), { bytes }), unsaved: 0 },
+      meter,
+    );
+  await offer('large', 12 << 20);
+  cache.keepState('state', '', { bytes: 4 << 20 }, new Set(['large']));
+  const other = new BudgetedCache<number, object>(48 << 20, () => 1 << 20, budget);
+  for (let i = 0; i < 1_000; i++) await offer(`small ${i}`, 50 << 10);
+  for (let i = 0; i < 100; i++) other.set(i, {});
+  expect(budget.usage.cached).toBeLessThanOrEqual(32 << 20);
+  expect(await cache.get('large', '', meter)).toBeDefined();
+  expect(cache.takeState('state', '')).toBeDefined();
+  budget.charge(40 << 20);
+  expect(await cache.get('large', '', meter)).toBeUndefined();
+});
+
+test("clusters' large views leave room for other caches", async () => {
+  const budget = new MemoryBudget(48 << 20);
+  const other = new BudgetedCache<number, object>(48 << 20, () => 1 << 20, budget);
+  for (let i = 0; i < 10; i++) other.set(i, {});
+  const caches = Array.from({ length: 5 }, () => new ViewCache(budget));
+  for (const cache of caches) {
+    const summaries = Object.assign(new Summaries(), { bytes: 9 << 20 });
+    await cache.offer('view', { version: '', revision: 1, summaries, unsaved: 0 }, new StepMeter(() => undefined));
+    for (let i = 0; i < 10; i++) other.set(i, {});
+  }
+  expect(other.bytes).toBe(10 << 20);
+  expect(budget.usage.cached).toBe(10 * (1 << 20) + 2 * ((9 << 20) + 'view'.length));
 });

@@ -11,10 +11,12 @@ import { FlowMetrics } from '../../../src/apiserver/metrics/flow-metrics.ts';
 import { Metrics } from '../../../src/apiserver/metrics/metrics.ts';
 import { type Outbound, unreachable } from '../../../src/apiserver/outbound/index.ts';
 import { currentPolicy } from '../../../src/apiserver/policy/bundle.ts';
+import type { ClientRequest } from '../../../src/apiserver/request/client-request.ts';
 import type { LoopConnection } from '../../../src/controllers/runtime/connection.ts';
 import { ApiClient, unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import { STALL_MS } from '../../../src/controllers/runtime/step-pool.ts';
 import type { TenantUid, UserInfo } from '../../../src/machinery/api/identity.ts';
+import { stringifyJson } from '../../../src/machinery/codec/json.ts';
 import { management } from '../../../src/management/hooks.ts';
 import { resyncOperation } from '../../../src/protocol/controller-work.ts';
 import type { Operation } from '../../../src/protocol/keyspace.ts';
@@ -136,7 +138,11 @@ export class Cluster {
       this.#now += STALL_MS;
       await verdict;
     }
-    return this.connection.api(request);
+    const response = await this.connection.api(request);
+    const tree = (request as ClientRequest).directBody?.tree;
+    if (tree && stringifyJson(tree) !== call.body)
+      expect.soft(stringifyJson(tree), 'changed during a call').toBe(call.body);
+    return response;
   }
 
   /** `outbound` plays the world, `settings` are more of the configuration. */

@@ -56,7 +56,7 @@ async function carryOut(
     if (batch.size < BATCH) continue;
     await batch.flush();
     if (++batches >= BATCHES_PER_RUN) return true;
-    if (batches % BATCHES_PER_STEP === 0) await cluster.pause();
+    if (batches % BATCHES_PER_STEP === 0) await cluster.pause(false);
   }
   await batch.flush();
   return batch.isOutdated;
