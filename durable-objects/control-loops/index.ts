@@ -36,6 +36,8 @@ const UNHEALTHY_MS = 10_000;
 /** A run continues from an alarm after this time or this many steps: the platform limits each invocation. */
 const RUN_MS = 20_000;
 const RUN_STEPS = 500;
+/** No pass begins with fewer steps left. Pods that an exhausted pass has divided would go through a rollout apart. */
+const PASS_STEPS = 50;
 /** What a run of the Cluster controller counts as. */
 const STEPS_PER_CLUSTER = 10;
 /** The alarm that takes up work left by a turn that never ended. */
@@ -219,6 +221,10 @@ export class ControlLoopsObject {
     return this.#allowance.steps <= 0 || this.#now() >= this.#allowance.until;
   }
 
+  get #mayBeginPass(): boolean {
+    return !this.#exhausted && this.#allowance.steps >= PASS_STEPS;
+  }
+
   get #nextDue(): number {
     return Math.min(this.#queue.nextWake, this.#clusters?.nextDue ?? Infinity);
   }
@@ -283,7 +289,7 @@ export class ControlLoopsObject {
       this.#poked = false;
       return notBefore;
     }
-    while (this.#poked && !this.#exhausted) {
+    while (this.#poked && this.#mayBeginPass) {
       this.#poked = false;
       const hasWorked = await this.#pass(supervisor);
       this.#poked ||= hasWorked;
@@ -400,7 +406,7 @@ export class ControlLoopsObject {
     await this.#awaitSteps(due.length === 0 && this.#usesTimers);
     this.#pool.close();
     // Otherwise the next pass does so beside its own work, which saves a round trip.
-    if (this.#exhausted) await this.#acknowledge(supervisor);
+    if (!this.#mayBeginPass) await this.#acknowledge(supervisor);
     return true;
   }
 

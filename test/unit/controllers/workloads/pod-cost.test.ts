@@ -108,8 +108,9 @@ test('a pod costs about as much among 2,000 as among 500', async () => {
     expect(replace.entries).toBeLessThanOrEqual(6);
     expect(replace.runs).toBeLessThanOrEqual(8);
   }
-  for (const phase of ['start', 'replace'] as const) {
-    expect(few[phase].visited, phase).toBeGreaterThan(0);
-    expect(many[phase].visited, phase).toBeLessThanOrEqual(1.2 * few[phase].visited);
-  }
+  for (const phase of ['start', 'replace'] as const)
+    for (const count of ['entries', 'runs', 'visited'] as const) {
+      expect(few[phase][count], `${phase}: ${count}`).toBeGreaterThan(0);
+      expect(many[phase][count], `${phase}: ${count}`).toBeLessThanOrEqual(1.2 * few[phase][count]);
+    }
 }, 600_000);
