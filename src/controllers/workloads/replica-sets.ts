@@ -14,10 +14,10 @@ import { apps } from './adoption.ts';
 import { BURST, burstOf, createPods, deletePods, type Failure, podFromTemplate, tooManyPods } from './pods.ts';
 import { claimReplicas, type Replicas, readCrowding } from './replica-state.ts';
 
-/** A deletion is conditional on this many of the pods that stay, so a stale read cannot empty the set. */
-const CHECKED_SURVIVORS = 4;
 /** So many pods stay decoded in the store until the scheduler and the simulated kubelets have had them. */
 const CREATES_PER_RUN = 64;
+/** A deletion is conditional on this many of the pods that stay, so a stale read cannot empty the set. */
+const CHECKED_SURVIVORS = 4;
 const FAILURE = 'ReplicaFailure';
 
 async function scale(
