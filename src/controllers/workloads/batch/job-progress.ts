@@ -46,7 +46,9 @@ function tallyOf(job: KubeObject, pods: readonly JobPod[]): Tally {
   const unrecorded = pods.filter(
     ({ tracked, uid, index }) => tracked && !recorded.has(uid) && (!indexed || index >= 0),
   );
-  const successes = unrecorded.filter((pod) => pod.succeeded);
+  // Upstream has released the pods that a success policy stopped, before they can exit.
+  const isSettled = storedVerdict(job)?.reason === 'SuccessPolicy';
+  const successes = isSettled ? [] : unrecorded.filter((pod) => pod.succeeded);
   const failures = unrecorded.filter((pod) => pod.failed && !isIgnored(pod));
   const stored = (key: string): IndexSet => IndexSet.parse(text(status[key]), int(spec.completions));
   // The API rejects an index that is in both sets, so its first outcome stands.

@@ -288,6 +288,26 @@ describe('Indexed', () => {
     expect([(await status()).failed, await active()]).toEqual([undefined, []]);
   });
 
+  test('a pod that exits with 0 as soon as a successPolicy stops it does not count', async () => {
+    await create({
+      ...INDEXED,
+      ...BOUND,
+      completions: 5,
+      parallelism: 2,
+      successPolicy: { rules: [{ succeededCount: 1 }] },
+    });
+    const stopped = (await active())[1]!;
+    cluster.intercept = ({ path, body }) => {
+      if (!path.endsWith('/status') || !body.includes('SuccessCriteriaMet')) return undefined;
+      cluster.intercept = undefined;
+      return exit(cluster, stopped, 0);
+    };
+    await end(0, 'pi-0');
+    await expect.poll(conditions).toContain('Complete=True SuccessPolicy');
+    expect(cluster.intercept).toBeUndefined();
+    expect(await status()).toMatchObject({ succeeded: 1, completedIndexes: '0' });
+  });
+
   test('two billion indexes are not enumerated', () => {
     const set = IndexSet.parse('0-1999999999,2000000001', 2 ** 31).with([2000000003, 2000000004]);
     expect(String(set)).toBe('0-1999999999,2000000001,2000000003,2000000004');
