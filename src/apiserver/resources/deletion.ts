@@ -14,13 +14,17 @@ const FOREGROUND = 'foregroundDeletion';
  */
 export type Period = 'none' | 'pending' | number;
 
+/** Go's longest duration, about 292 years. Upstream overflows beyond it, and soon after it no date can be written. */
+const MAX_SECONDS = 9_223_372_036;
+const millisecondsOf = (seconds: number): number => Math.min(Number(seconds), MAX_SECONDS) * 1000;
+
 /** Whole seconds that a pod is given: as asked, else as its spec says; none while it runs nowhere or has ended. */
 function podPeriod(pod: KubeObject, asked: number | undefined): number {
   const spec = objectAt(pod, 'spec');
   const { phase } = objectAt(pod, 'status');
   if (!spec.nodeName || phase === 'Failed' || phase === 'Succeeded') return 0;
   const period = asked ?? Number(spec.terminationGracePeriodSeconds ?? 0);
-  return period < 0 ? 1 : period;
+  return period < 0 ? 1 : Math.min(period, Number.MAX_SAFE_INTEGER);
 }
 
 /** The creator chooses the generation of kinds that count none, and one beyond 2^53 is a bigint, which stays. */
@@ -36,7 +40,7 @@ export function gracefulDeletion(resource: Resource, object: KubeObject, asked: 
   const running = metadata.deletionGracePeriodSeconds;
   if (metadata.deletionTimestamp === undefined) {
     const period = podPeriod(object, wanted);
-    metadata.deletionTimestamp = formatTime(new Date(now.getTime() + period * 1000));
+    metadata.deletionTimestamp = formatTime(new Date(now.getTime() + millisecondsOf(period)));
     metadata.deletionGracePeriodSeconds = period;
     raiseGeneration(object);
     return period;
@@ -49,7 +53,7 @@ export function gracefulDeletion(resource: Resource, object: KubeObject, asked: 
 /** Brings the deadline forward: it counts from when the deletion was asked for first, but is never in the past. */
 function shorten(object: KubeObject, wanted: number, running: number, now: Date): number {
   const { metadata } = object;
-  const deadline = Date.parse(metadata.deletionTimestamp!) + (wanted - running) * 1000;
+  const deadline = Date.parse(metadata.deletionTimestamp!) + millisecondsOf(wanted) - millisecondsOf(running);
   const past = deadline < now.getTime();
   const period = past && wanted !== 0 ? 1 : wanted;
   metadata.deletionTimestamp = formatTime(new Date(past ? now.getTime() : deadline));
