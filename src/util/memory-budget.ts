@@ -24,7 +24,7 @@ const SMALL_CEILING = 0.9;
 const TENANT_SHARE = 1 / 4;
 /** Caches use what work leaves free, between these shares of the budget. Costly ones may have `extra` besides. */
 const CACHE_SHARE = { least: 1 / 12, most: 1 / 2, extra: 1 / 6 };
-/** Up to this share of the budget, costly caches are evicted only when all others are empty. */
+/** Up to this share of the budget, costly caches are evicted only when the others are down to their least. */
 const COSTLY_SHARE = 5 / 12;
 const MAX_QUEUED = 1_000;
 const WAIT_MS = 30_000;
@@ -311,19 +311,28 @@ export class MemoryBudget {
     if (this.#trimming || !this.#hasTooManyCached) return;
     this.#trimming = true;
     try {
-      this.#evict(this.limit * COSTLY_SHARE);
-      this.#evict(0);
+      if (this.#costly > 0) this.#spareCostly();
+      this.#evict(() => true);
     } finally {
       this.#trimming = false;
     }
   }
 
-  /** Spares the costly caches once they hold no more than `spared` together. */
-  #evict(spared: number): void {
+  #spareCostly(): void {
+    for (const cache of this.#caches)
+      if (cache.isCostly && cache.account.deref() === undefined) this.#setCached(cache, 0);
+    this.#evict(({ isCostly }) =>
+      isCostly
+        ? this.#costly > this.limit * COSTLY_SHARE
+        : this.#cached - this.#costly > this.limit * CACHE_SHARE.least,
+    );
+    this.#evict(({ isCostly }) => isCostly);
+  }
+
+  #evict(isEligible: (cache: Cache) => boolean): void {
     for (const cache of this.#caches) {
       if (!this.#hasTooManyCached) return;
-      const mustShrink = (): boolean =>
-        this.#hasTooManyCached && cache.bytes > 0 && (!cache.isCostly || this.#costly > spared);
+      const mustShrink = (): boolean => this.#hasTooManyCached && cache.bytes > 0 && isEligible(cache);
       for (let before = Infinity; mustShrink() && cache.bytes < before; ) {
         before = cache.bytes;
         this.#setCached(cache, cache.account.deref()?.evictOldest() ?? 0);

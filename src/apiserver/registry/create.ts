@@ -69,8 +69,8 @@ export function managedForCreate(
 }
 
 /**
- * Creates the result of {@link managedForCreate}, which stays unchanged, and returns the stored object. Throws 404 or 403 for its
- * namespace, 409 when the name is taken, 422 when it is invalid, and what admission says.
+ * Creates the result of {@link managedForCreate}, which stays unchanged, and returns the stored object. Throws 404
+ * or 403 for its namespace, 409 when the name is taken, 422 when it is invalid, and what admission says.
  */
 export async function createObject(scope: Scope, asked: KubeObject, allocate?: Allocate): Promise<Written> {
   const { ctx } = scope;

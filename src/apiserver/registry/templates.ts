@@ -5,10 +5,7 @@
 import { deepCopy, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import type { RequestContext } from '../context/context.ts';
-import type { DirectBody } from '../request/direct-body.ts';
-
-/** The memory budget does not count templates. */
-const MAX_BYTES = 16 << 10;
+import { type DirectBody, MAX_SHARED_BYTES } from '../request/direct-body.ts';
 
 /** Nobody may change these objects. */
 export interface Template {
@@ -45,7 +42,12 @@ export function manageTemplate(
   manage: (object: KubeObject) => KubeObject,
 ): KubeObject {
   const body = ctx.request.directBody;
-  if (body === undefined || body.bytes.length > MAX_BYTES || resource.custom !== undefined || object.metadata.name)
+  if (
+    body === undefined ||
+    body.bytes.length > MAX_SHARED_BYTES ||
+    resource.custom !== undefined ||
+    object.metadata.name
+  )
     return manage(object);
   const inputs = inputsOf(ctx, resource);
   const managed = manage(deepCopy(object));

@@ -5,6 +5,9 @@ const encoder = new TextEncoder();
 /** `JSON.stringify` escapes only the surrogates that stand alone, and a reader replaces those. */
 const LONE_SURROGATE = '\\ud';
 
+/** A larger body is not kept for later calls, because the memory budget does not count it. */
+export const MAX_SHARED_BYTES = 16 << 10;
+
 /** The body of calls within the process. Calls that share one also share the work of decoding it. */
 export class DirectBody {
   /** What a client would send. Limits and budgets count these, and errors quote them. */
@@ -19,11 +22,11 @@ export class DirectBody {
 
   static readonly EMPTY: DirectBody = new DirectBody('', undefined);
 
-  /** Returns `previous` if that has the same content. */
+  /** Returns `previous` if that is of the same object, which has not changed. */
   static of(object: JsonObject, previous: DirectBody = DirectBody.EMPTY): DirectBody {
     const plain = textWithoutBigints(object);
     const text = plain ?? jsonText(object);
-    if (text === previous.#text) return previous;
+    if (object === previous.tree && text === previous.#text) return previous;
     return new DirectBody(text, plain === undefined || text.includes(LONE_SURROGATE) ? undefined : object);
   }
 }

@@ -4,7 +4,7 @@ import type { LoopMetrics } from '../../apiserver/metrics/loop-metrics.ts';
 import type { Outbound } from '../../apiserver/outbound/index.ts';
 import { DELETE_CURSOR } from '../../apiserver/registry/delete-cursor.ts';
 import { DirectRequest, DirectResponse, type ServerRequest } from '../../apiserver/request/direct.ts';
-import { DirectBody } from '../../apiserver/request/direct-body.ts';
+import { DirectBody, MAX_SHARED_BYTES } from '../../apiserver/request/direct-body.ts';
 import type { LoopHealth } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import type { LatestRevision } from '../../keyspace/shared/view.ts';
@@ -127,7 +127,8 @@ export class ApiClient {
   async #send(method: string, path: string, object?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
     const { api, run } = this.#connection;
     const body = object && DirectBody.of(object, this.#template);
-    if (method === 'POST' && at(object, 'metadata', 'name') === undefined) this.#template = body;
+    const isUnnamed = method === 'POST' && at(object, 'metadata', 'name') === undefined;
+    if (isUnnamed && body!.bytes.length <= MAX_SHARED_BYTES) this.#template = body;
     const type = body && { 'Content-Type': 'application/json', 'Content-Length': String(body.bytes.length) };
     const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
     const response = await api(new DirectRequest(method, `https://loopback${path}`, headers, body, run?.store.objects));

@@ -214,8 +214,9 @@ test('the replicas of a template are decoded once a second', async () => {
   const config = parseConfig(JSON.stringify({ tenant: { uid: 'test', name: 'default', replicas: [1] } }));
   const client = new ApiClient({ config, api: async (request) => app.fetch(request as Request) });
   const struct = vi.spyOn(Decoder.prototype, 'struct');
+  const pod = { metadata: { generateName: 'web-' }, spec: { containers: [{ name: 'c', image: '' }] } };
   const decodedAfter = async (image: string): Promise<number> => {
-    const pod = { metadata: { generateName: 'web-' }, spec: { containers: [{ name: 'c', image }] } };
+    pod.spec.containers[0]!.image = image;
     await client.write('POST', `${NAMESPACE}/pods`, pod);
     return struct.mock.calls.filter(([plan]) => plan.goName === 'PodSpec').length;
   };

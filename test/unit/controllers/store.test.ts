@@ -232,3 +232,23 @@ test("clusters' large views leave room for other caches", async () => {
   expect(other.bytes).toBe(10 << 20);
   expect(budget.usage.cached).toBe(10 * (1 << 20) + 2 * ((9 << 20) + 'view'.length));
 });
+
+test('large views take nothing from other caches once they are collected, and never all', async () => {
+  setFlagsFromString('--expose-gc');
+  const budget = new MemoryBudget(48 << 20);
+  const other = new BudgetedCache<number, object>(48 << 20, () => 1 << 20, budget);
+  const fill = (): number => {
+    for (let i = 0; i < 48; i++) other.set(i, {});
+    return other.bytes >> 20;
+  };
+  const caches = Array.from({ length: 19 }, () => new ViewCache(budget));
+  const view = { version: '', revision: 1, summaries: Object.assign(new Summaries(), { bytes: 1 << 20 }), unsaved: 0 };
+  await Promise.all(caches.map((cache) => cache.offer('', view, new StepMeter(() => undefined))));
+  const work = budget.charge(29 << 20);
+  expect(fill()).toBe(4);
+  work.release();
+  caches.length = 0;
+  await new Promise((resolve) => setImmediate(resolve));
+  runInNewContext('gc')();
+  expect(fill()).toBe(24);
+});
