@@ -118,12 +118,12 @@ describe('namespace deletion in pages', () => {
     expect(accounts).toEqual(['default']);
   });
 
-  test('continues from an alarm after 500 steps', async () => {
+  test('continues from an alarm once fewer than 50 of its 500 steps are left', async () => {
     await fill(SECRETS, {}, {}, 520);
     const reads = useTinyPages(cluster.keyspace);
     await remove(NAMESPACE);
     // One step is for the deleted service account.
-    expect(reads.count(SECRET_KEYS)).toBe(499);
+    expect(reads.count(SECRET_KEYS)).toBe(450);
     await cluster.ring();
     expect(reads.count(SECRET_KEYS)).toBe(520);
     expect(await find(NAMESPACE)).toBeUndefined();

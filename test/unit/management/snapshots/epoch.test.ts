@@ -5,7 +5,7 @@ import { MeteredConnection } from '../../../../durable-objects/control-loops/run
 import { ConnectionQueue } from '../../../../src/apiserver/outbound/connection-queue.ts';
 import { currentPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import { ApiClient } from '../../../../src/controllers/runtime/connection.ts';
-import { Store } from '../../../../src/controllers/runtime/store.ts';
+import { Store as ControllerStore } from '../../../../src/controllers/runtime/store.ts';
 import { loopConnection } from '../../../../src/deployment/objects.ts';
 import { ShardedKeyspace } from '../../../../src/keyspace/layers/sharded.ts';
 import { unknownFloor } from '../../../../src/keyspace/layers/side-shard.ts';
@@ -250,7 +250,7 @@ describe('with two shards', () => {
       account: { charge: () => undefined, allowsWrite: () => true },
       notes: () => undefined,
       peers: new ConnectionQueue(),
-      shared: { store: new Store(() => connection.keyspace) },
+      shared: { store: new ControllerStore(() => connection.keyspace) },
     } as never);
     const key = shard === SIDE ? '/registry/leases/team/late' : '/late';
     const operations = [{ type: 'put', key, value: new Uint8Array(), meta: PLAIN_META } as const];
