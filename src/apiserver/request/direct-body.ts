@@ -1,9 +1,7 @@
 import type { JsonObject } from '../../machinery/api/object.ts';
-import { escapeHtml, jsonText } from '../../machinery/codec/json.ts';
+import { escapeHtml, jsonText, SURROGATE } from '../../machinery/codec/json.ts';
 
 const encoder = new TextEncoder();
-/** `JSON.stringify` escapes only the surrogates that stand alone, and a reader replaces those. */
-const LONE_SURROGATE = '\\ud';
 
 /** A larger body is not kept for later calls, because the memory budget does not count it. */
 export const MAX_SHARED_BYTES = 16 << 10;
@@ -27,7 +25,7 @@ export class DirectBody {
     const plain = textWithoutBigints(object);
     const text = plain ?? jsonText(object);
     if (object === previous.tree && text === previous.#text) return previous;
-    return new DirectBody(text, plain === undefined || text.includes(LONE_SURROGATE) ? undefined : object);
+    return new DirectBody(text, plain === undefined || SURROGATE.test(text) ? undefined : object);
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { logLimited, logPlatformError } from '../../protocol/platform-errors.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
+import { sum } from '../../util/counts.ts';
 import type { MemoryBudget } from '../../util/memory-budget.ts';
 import type { StepMeter } from './step-meter.ts';
 import type { Snapshot } from './view-snapshot.ts';
@@ -45,8 +46,6 @@ interface CachedState {
 
 const sizeOf = (one: CachedView<unknown> | CachedState, id: string): number =>
   id.length + one.version.length + Math.ceil('state' in one ? one.state.bytes + one.heldBytes : one.summaries.bytes);
-
-const sum = (sizes: readonly number[]): number => sizes.reduce((total, size) => total + size, 0);
 
 type Cached = CachedView<unknown> | CachedState;
 

@@ -116,7 +116,7 @@ function isOmitted(value: JsonValue | undefined): boolean {
 export function omitEmpty<T extends JsonValue>(value: T): T {
   if (typeof value !== 'object' || value === null) return value;
   // `for…in` would make a string of each index.
-  if (Array.isArray(value)) return omitEmptyInItems(value) as T;
+  if (Array.isArray(value)) return mapSharing(value, omitEmpty) as T;
   let out: JsonObject | undefined;
   const members = value as JsonObject;
   for (const key in members) {
@@ -131,13 +131,14 @@ export function omitEmpty<T extends JsonValue>(value: T): T {
   return (out ?? value) as T;
 }
 
-function omitEmptyInItems(items: JsonValue[]): JsonValue[] {
+/** As `map`, but returns the list itself if no item changes. */
+export function mapSharing(items: JsonValue[], change: (item: JsonValue) => JsonValue): JsonValue[] {
   let out: JsonValue[] | undefined;
   for (let i = 0; i < items.length; i++) {
-    const left = omitEmpty(items[i]!);
-    if (left === items[i]) continue;
+    const item = change(items[i]!);
+    if (item === items[i]) continue;
     out ??= [...items];
-    out[i] = left;
+    out[i] = item;
   }
   return out ?? items;
 }

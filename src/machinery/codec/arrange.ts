@@ -5,6 +5,7 @@ import {
   type JsonObject,
   type JsonValue,
   type KubeObject,
+  mapSharing,
   membersInOrder,
   omitEmpty,
   setKey,
@@ -54,17 +55,6 @@ function membersBefore(plan: Message, value: JsonObject, end: string): (JsonValu
   return members;
 }
 
-function arrangeList(f: Field, items: JsonValue[]): JsonValue[] {
-  let out = items instanceof EmptyList ? [...items] : undefined;
-  for (let i = 0; i < items.length; i++) {
-    const item = arrangeElement(f, items[i]!);
-    if (item === items[i]) continue;
-    out ??= [...items];
-    out[i] = item;
-  }
-  return out ?? items;
-}
-
 function arrangeMember(plan: Message, f: Field, member: JsonValue): JsonValue | undefined {
   if (f.label === 'one' || size(member) > 0) return arrangeField(f, member);
   if (!f.always) return undefined;
@@ -82,7 +72,8 @@ function arrangeField(f: Field, value: JsonValue): JsonValue {
     return out;
   }
   if (f.scalar !== undefined) return value;
-  return Array.isArray(value) ? arrangeList(f, value) : arrangeElement(f, value);
+  if (!Array.isArray(value)) return arrangeElement(f, value);
+  return mapSharing(value instanceof EmptyList ? [...value] : value, (item) => arrangeElement(f, item));
 }
 
 function arrangeElement(f: Field, value: JsonValue): JsonValue {

@@ -80,7 +80,7 @@ const LONG_DIGITS = /\d{16}/;
 /** Slower, but passes over most digits in strings, such as those of a resourceVersion or a digest. */
 const LONG_NUMBER = /(?<!["\w])\d{16}/;
 /** A surrogate written as an escape may stand alone, which Go replaces. */
-const SURROGATE = /\\u[dD]/;
+export const SURROGATE: RegExp = /\\u[dD]/;
 
 /** The tree of JSON text whose numbers are to be given back as they were written. Throws {@link JsonSyntaxError}. */
 export function parseRawJson(text: string, limits: Limits = STORED_LIMITS): JsonValue {

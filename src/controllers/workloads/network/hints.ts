@@ -7,6 +7,7 @@
 
 import { at } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { sum } from '../../../util/counts.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 
 /** How much more than its share of traffic an endpoint may get. */
@@ -34,8 +35,6 @@ export function hintNearby(service: KubeObject, ready: readonly Hintable[]): voi
       endpoint.hints = { ...(zone && { forZones: [{ name: zone }] }), ...(node && { forNodes: [{ name: node }] }) };
   }
 }
-
-const sum = (values: Iterable<number>): number => [...values].reduce((a, b) => a + b, 0);
 
 /** Sets the hints of ready endpoints, so that each zone gets its share. Returns the reason if that is not possible. */
 export function* hintByCapacity(ready: readonly Hintable[], capacity: ZoneCapacity): Sliced<string | undefined> {

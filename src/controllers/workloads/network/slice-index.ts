@@ -8,6 +8,7 @@
 import { familyOf } from '../../../apiserver/registry/services/ranges.ts';
 import { mapOf, objects, size, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
+import { increase, sum } from '../../../util/counts.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import type { Difference } from '../../runtime/view-snapshot.ts';
 import type { StoredMember } from './members.ts';
@@ -39,8 +40,8 @@ export class SliceIndex {
   #unsettledSlices = new Set<KubeObject>();
 
   get bytes(): number {
-    const held = [...this.#holders.values()].reduce((sum, { size }) => sum + size, 0);
-    const slices = [...this.#sliceCounts.values()].reduce((sum, count) => sum + count, 0);
+    const held = sum(this.#holders.values().map(({ size }) => size));
+    const slices = sum(this.#sliceCounts.values());
     return BYTES.index + BYTES.slice * slices + BYTES.pod * (held + this.#duplicates + this.#unsettledPods.size);
   }
 
@@ -81,7 +82,7 @@ export class SliceIndex {
   /** The address types of the slices outside the scope. */
   typesOutside({ slices }: Scope): Set<string> {
     const counts = new Map(this.#sliceCounts);
-    for (const slice of slices) this.#count(slice, -1, counts);
+    for (const slice of slices) increase(counts, text(slice.addressType), -1);
     return new Set(counts.keys());
   }
 
@@ -113,7 +114,7 @@ export class SliceIndex {
       holders.set(pod, others ? [...others, slice] : alone);
     }
     this.#unsettledSlices.add(slice);
-    this.#count(slice, 1);
+    increase(this.#sliceCounts, text(slice.addressType), 1);
   }
 
   *#remove(slice: KubeObject, staying: ReadonlySet<string> | undefined): Sliced<void> {
@@ -129,13 +130,7 @@ export class SliceIndex {
       if (!staying?.has(pod)) this.unsettle(pod);
     }
     this.#unsettledSlices.delete(slice);
-    this.#count(slice, -1);
-  }
-
-  #count({ addressType }: KubeObject, change: number, counts = this.#sliceCounts): void {
-    const count = (counts.get(text(addressType)) ?? 0) + change;
-    if (count === 0) counts.delete(text(addressType));
-    else counts.set(text(addressType), count);
+    increase(this.#sliceCounts, text(slice.addressType), -1);
   }
 
   #holdersFor(slice: KubeObject): Map<string, readonly KubeObject[]> {
