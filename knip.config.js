@@ -16,6 +16,7 @@ export default ({ production }) => ({
     'test/{bench,faults}/*.ts',
     'test/clients/node/quiet.ts',
     'test/conformance/{as-admin.ts,replay.mjs,cases/**}',
+    'test/containers/chat/server.mjs',
     'test/e2e/auth/exec-credential.ts',
     'test/edge/{probe-worker,runtime/index,runtime/isolate-clock,acceptance/install-helm,acceptance/transcripts}.ts',
     'test/faults/growth/{sensitivity,child/controllers,child/planted,child/server,child/watchdog}.ts',
@@ -40,5 +41,5 @@ export default ({ production }) => ({
     ...(production ? ['core-js'] : []),
   ],
   ignoreExportsUsedInFile: production === true,
-  ignoreBinaries: ['ctr', 'go', 'icacls', 'ip', 'kubectl', 'prometheus', 'promtool', 'script', 'taskset'],
+  ignoreBinaries: ['ctr', 'go', 'icacls', 'ip', 'kubectl', 'nginx', 'prometheus', 'promtool', 'script', 'taskset'],
 });

@@ -1,6 +1,7 @@
 /** An agent's WebSocket, with the calls that are in progress on it. */
 import { Multiplexer, ProtocolError, type Stream } from '../../src/protocol/multiplexer.ts';
-import { type CallHead, SILENCE_MS } from '../../src/protocol/tunnel.ts';
+import { type CallHead, MAX_APPLICATION_CALLS, MAX_CALLS, SILENCE_MS, seatOf } from '../../src/protocol/tunnel.ts';
+import { SharedSeats } from '../../src/util/shared-seats.ts';
 
 const CHECK_MS = 1_000;
 /** An agent acknowledges a call within a second. Counting checks keeps a stall of this object from being blamed on it. */
@@ -15,6 +16,7 @@ export class AgentConnection {
   readonly connectedAt: number;
   readonly #lastPing: () => number;
   readonly #multiplexer: Multiplexer;
+  readonly #seats = new SharedSeats(MAX_APPLICATION_CALLS);
   /** Calls that were sent after the agent's last message, with the checks that they have seen. */
   readonly #unacknowledged = new Map<Stream, number>();
   #lastMessage = 0;
@@ -46,8 +48,11 @@ export class AgentConnection {
     return Math.max(this.connectedAt, this.#lastMessage, this.#lastPing());
   }
 
-  open(head: CallHead): Stream {
-    const stream = this.#multiplexer.open(head);
+  /** Undefined if too many calls are in progress. */
+  open(head: CallHead): Stream | undefined {
+    const seat = head.application && seatOf(head);
+    if (seat ? !this.#seats.take(...seat) : this.calls >= MAX_CALLS) return undefined;
+    const stream = this.#multiplexer.open(head, seat && (() => this.#seats.release(...seat)));
     this.#unacknowledged.set(stream, 0);
     this.#timer ??= setTimeout(() => this.#check(), CHECK_MS);
     return stream;

@@ -7,7 +7,6 @@ import type { Stream } from '../../src/protocol/multiplexer.ts';
 import {
   type CallHead,
   callOptionsOf,
-  MAX_CALLS,
   PING,
   PONG,
   TOO_MANY_CALLS,
@@ -99,11 +98,11 @@ export class Tunnel extends DurableObject<unknown> {
   async #call(request: Request, query: URLSearchParams): Promise<Response> {
     const connection = this.#live;
     if (connection === undefined) return notConnected();
-    if (connection.calls >= MAX_CALLS) return broken(TOO_MANY_CALLS);
     const { method, headers, body, signal } = request;
     const ticket = headers.has('upgrade') ? crypto.randomUUID() : undefined;
     const head: CallHead = { ...callOptionsOf(query), method, headers: [...headers], hasBody: body !== null, ticket };
     const stream = connection.open(head);
+    if (stream === undefined) return broken(TOO_MANY_CALLS);
     signal.addEventListener('abort', () => stream.reset('context canceled'));
     void stream.sendBody(body);
     const socket = ticket === undefined ? undefined : this.#awaitSocket(ticket, stream);

@@ -9,6 +9,7 @@ import { declareCreate } from './cluster/create.ts';
 import { declareCredentials } from './cluster/credentials.ts';
 import { declareDelete } from './cluster/delete.ts';
 import { declareEncrypt } from './cluster/encrypt.ts';
+import { declareHostname } from './cluster/hostname.ts';
 import { declareKubeconfig } from './cluster/kubeconfig.ts';
 import { declareLink } from './cluster/link.ts';
 import { declareRevoke } from './cluster/revoke.ts';
@@ -50,6 +51,7 @@ const managementCommands: Declare[] = [
     declareList,
     declareGet,
     declareCheck,
+    declareHostname,
     declareLink,
     declareUpdate,
     declareSuspend,

@@ -1,12 +1,14 @@
 /**
- * Publishes the host names of the Ingresses that the edge serves. Routing does not depend on it. Items are `NAMESPACE/NAME`,
- * or empty for the class and all Ingresses.
+ * Publishes the host names and the problems of the Ingresses that the edge serves. Routing does not depend on it. Items are
+ * `NAMESPACE/NAME`, `NAMESPACE/` after a change of a Service, or empty for the class and all Ingresses.
  */
 
-import { builtinRow } from '../apiserver/admission/lookup.ts';
-import { isEdgeClass, labelOf, servedDomain } from '../apiserver/config/ingress-names.ts';
+import { builtinRow, namedAs } from '../apiserver/admission/lookup.ts';
+import { isEdgeClass, servedDomain, servedLabelOf } from '../apiserver/config/ingress-names.ts';
 import { originalUidOf } from '../apiserver/config/original-uid.ts';
 import { isServed } from '../apiserver/config/served-apis.ts';
+import { reviewIngress } from '../apiserver/ingress/review.ts';
+import { endpointSlicesOf } from '../apiserver/outbound/service.ts';
 import { hasEdgeNames, ingressWork } from '../apiserver/resources/workload-triggers/ingresses.ts';
 import { mapOf } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
@@ -18,6 +20,7 @@ import { retryLater, tryWrite } from './runtime/write.ts';
 
 const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
 const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');
+const services = builtinRow('v1', 'services');
 const COMPONENT = 'gunwale-ingress-controller';
 
 async function hasEdgeClass(cluster: ControllerClient, ingress: KubeObject): Promise<boolean> {
@@ -46,16 +49,33 @@ async function createClass(cluster: ControllerClient): Promise<void> {
 function addressesOf(uid: string, ingress: KubeObject, authority: string): JsonObject[] {
   const [domain, port = '443'] = authority.split(':');
   return ruleHostsOf(ingress).map((host) => ({
-    hostname: `${labelOf(uid, ingress, host)}.${domain}`,
+    hostname: `${servedLabelOf(uid, ingress, host)}.${domain}`,
     ports: [{ port: Number(port), protocol: 'TCP' }],
   }));
 }
 
+async function reportProblems(cluster: ControllerClient, ingress: KubeObject): Promise<void> {
+  const problems = await reviewIngress(ingress, {
+    ingressClass: (name) => cluster.get(classes, '', name),
+    async services(namespace, names) {
+      const found: KubeObject[] = [];
+      await cluster.each(services, { namespace, selector: namedAs(names) }, (one) => found.push(one));
+      return found;
+    },
+    slices: (namespace, name) =>
+      endpointSlicesOf(cluster.connection.keyspace, { namespace, name }, { type: 'linearizable' }),
+  });
+  for (const problem of problems) await warn(cluster, ingress, { ...problem, component: COMPONENT, once: true });
+}
+
 export async function publishIngress(cluster: ControllerClient, item: string): Promise<void> {
   if (item === '') return syncAll(cluster);
+  if (item.endsWith('/'))
+    return cluster.enqueueFor(ingresses, { namespace: item.slice(0, -1) }, (one) => [ingressWork(one)]);
   const { config } = cluster.connection;
   const ingress = await cluster.getItem(ingresses, item);
   if (ingress === undefined) return;
+  if (config.ingress !== 'off') await reportProblems(cluster, ingress);
   const isOwn = await hasEdgeClass(cluster, ingress);
   if (isOwn && config.ingressDomain === undefined) {
     const message =

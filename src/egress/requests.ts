@@ -1,5 +1,11 @@
 /** Requests of the egress service to a peer. */
-import { type ClientRequest, request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
+import {
+  type ClientRequest,
+  request as httpRequest,
+  type IncomingHttpHeaders,
+  type IncomingMessage,
+  type RequestOptions,
+} from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { destinationOf } from '../apiserver/outbound/destinations.ts';
@@ -30,6 +36,7 @@ export interface PeerRequest {
   path?: string;
   /** The protocol to upgrade to. */
   upgrade?: string | undefined;
+  parser?: Pick<RequestOptions, 'maxHeaderSize' | 'insecureHTTPParser'>;
 }
 
 /** Node.js writes each character of a header as one byte. */
@@ -41,7 +48,7 @@ export function openPeer(request: PeerRequest, target: EgressTarget, agents: Egr
   const secure = url.protocol === 'https:';
   const named = destinationOf(url);
   const { host, port } = target.dial ?? named;
-  const headers: Record<string, string | string[]> = { host: url.host };
+  const headers: Record<string, string | string[]> = Object.assign(Object.create(null), { host: url.host });
   for (const [name, value] of Object.entries(request.headers))
     if (value !== undefined && !OWN_HEADERS.has(name) && !target.call?.omit.includes(name)) headers[name] = value;
   for (const [name, values] of Object.entries(target.repeated ?? {})) headers[name] = values.map(utf8Bytes);
@@ -52,6 +59,7 @@ export function openPeer(request: PeerRequest, target: EgressTarget, agents: Egr
     ...(target.policy && guardedConnection(target.policy, { host, port })),
     path: request.path ?? `${url.pathname}${url.search}`,
     method: request.method,
+    ...request.parser,
     headers,
     agent: secure ? agents.secure(target, target.serverName ?? named.host) : agents.plain(target),
   });
@@ -63,16 +71,18 @@ export interface Reply {
   peer?: Duplex;
 }
 
-/** Sends a request for an upgrade. */
-export const replyTo = (out: ClientRequest): Promise<Reply> =>
+export const replyOf = (out: ClientRequest): Promise<Reply> =>
   new Promise((resolve, reject) => {
     out.on('upgrade', (answer, peer, first) => {
       peer.on('error', () => peer.destroy()).unshift(first);
       resolve({ answer, peer });
     });
     out.on('response', (answer) => resolve({ answer }));
-    out.on('error', reject).end();
+    out.on('error', reject);
   });
+
+/** Sends a request for an upgrade. */
+export const replyTo = (out: ClientRequest): Promise<Reply> => replyOf(out.end());
 
 /** Whether a request failed because the peer had closed the idle connection that it was sent on. */
 export const isStale = (request: ClientRequest, error: NodeJS.ErrnoException): boolean =>

@@ -165,6 +165,7 @@ export class Stream {
   }
 
   #finish(): void {
+    if (this.#finished) return;
     this.#finished = true;
     growth -= this.#window - INITIAL_WINDOW;
     this.#onFinish();
@@ -190,9 +191,9 @@ export class Multiplexer {
     return this.#streams.size;
   }
 
-  open(head: object): Stream {
+  open(head: object, onFinish?: () => void): Stream {
     this.#nextId = (this.#nextId + 1) >>> 0;
-    const stream = this.#add(this.#nextId, head);
+    const stream = this.#add(this.#nextId, head, onFinish);
     this.#send(this.#nextId, 'open', jsonBytes(head));
     return stream;
   }
@@ -215,10 +216,13 @@ export class Multiplexer {
     for (const stream of [...this.#streams.values()]) stream.fail(reason);
   }
 
-  #add(id: number, head: unknown): Stream {
+  #add(id: number, head: unknown, onFinish?: () => void): Stream {
     const stream = new Stream(
       (type, payload) => this.#send(id, type, payload),
-      () => this.#remove(id),
+      () => {
+        this.#remove(id);
+        onFinish?.();
+      },
       (head as CallOptions | null)?.application ? APPLICATION_GROWTH : MAX_GROWTH,
     );
     this.#streams.set(id, stream);

@@ -26,8 +26,15 @@ export type AgentIdentity = 'kubelet' | 'front-proxy';
 
 /** Calls in progress on one tunnel. Each may hold a window of unread data. */
 export const MAX_CALLS = 250;
-/** The reason of a call beyond that, which no agent has received either. */
+/** Of an application tunnel. An Ingress gets at most half of what the others leave, so `MAX_CALLS` if it is alone. */
+export const MAX_APPLICATION_CALLS: number = 2 * MAX_CALLS;
+/** The reason of a call beyond either, which no agent has received either. */
 export const TOO_MANY_CALLS: string = `its tunnel has the maximum of ${MAX_CALLS} calls in progress`;
+
+/** The agent's reason for refusing an application's WebSocket. */
+export const TOO_MANY_SOCKETS = 'its node has too many open WebSockets';
+/** Begins the agent's reason if a pod has responded, but not in a way that can be passed on. */
+export const INVALID_RESPONSE = 'invalid response: ';
 
 /** A query parameter of the agent's routes: the connection belongs to its application tunnel. */
 export const APPLICATIONS_PARAMETER = 'applications';
@@ -51,8 +58,15 @@ export interface CallOptions {
   opensApplications?: string;
   /** The request is a visitor's of an Ingress. */
   application?: true;
+  /** `NAMESPACE/NAME` of that Ingress. */
+  ingress?: string;
+  /** The request has failed once, perhaps on an idle connection that the pod had closed. */
+  isRepeat?: true;
   upload?: Upload | undefined;
 }
+
+/** The holder and the group among which an application's call shares a node's limits. */
+export const seatOf = ({ ingress = '' }: CallOptions): [string, string] => [ingress, ingress.split('/')[0]!];
 
 /** Of the Tunnel object. `identity` stands apart, where the previous release reads it. */
 export function callPath({ identity, ...options }: CallOptions): string {

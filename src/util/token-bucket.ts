@@ -9,11 +9,12 @@ export class TokenBucket {
     this.#intervalMs = intervalMs;
   }
 
-  take(now: number): boolean {
+  /** Fails unless `reserve` tokens remain. */
+  take(now: number, reserve = 0): boolean {
     // The clock may have stepped back.
     this.#emptyAt = Math.min(this.#emptyAt, now);
     const next = Math.max(this.#emptyAt, now - this.#burst * this.#intervalMs) + this.#intervalMs;
-    if (next > now) return false;
+    if (next + reserve * this.#intervalMs > now) return false;
     this.#emptyAt = next;
     return true;
   }

@@ -21,6 +21,7 @@ export const containersShort = (): Suite => files('containers', 'manual');
 
 export const containersFull = (): Suite[] => [
   files('containers-lifecycle', 'lifecycle'),
+  files('containers-ingress', 'ingress.containers'),
   files('containers-host', 'host.containers'),
   {
     ...files('containers-cgroup-v2', 'cgroup-v2'),

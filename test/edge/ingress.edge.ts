@@ -169,6 +169,7 @@ describe('a request', () => {
     ['PUT', 8 * MB],
     ['PATCH', 100_000],
     ['DELETE', 10],
+    ['GET', 10],
   ])('%s keeps its body of %d bytes and its length', async (method, length) => {
     const body = payload.subarray(0, length);
     const seen = await echo(webUrl, { method, body, headers: { 'content-length': String(length) } });
@@ -197,6 +198,13 @@ describe('a request', () => {
       "502 The application's pod did not respond: EOF.",
     );
     expect(web.requests.length - before).toBe(1);
+  });
+
+  test('that makes the pod drop its connection arrives twice at most', async () => {
+    await Promise.all([echo(webUrl), echo(webUrl), echo(webUrl)]);
+    const before = web.requests.length;
+    expect(await visitor.page(`${webUrl}crash`)).toBe("502 The application's pod did not respond: EOF.");
+    expect(web.requests.length - before).toBe(2);
   });
 
   test('for a WebSocket keeps its query, cookies and subprotocol', async () => {
@@ -320,8 +328,10 @@ describe('endpoints', () => {
     ];
     await createSlice(shop, 'forged', 'forged', secret.port, endpoints);
     await createService(shop, 'external', { type: 'ExternalName', externalName: 'localhost' });
-    for (const name of ['forged', 'external'])
-      expect(await visitor.page((await serving(name))[0])).toBe(`503 The Service "${name}" has no ready pod.`);
+    expect(await visitor.page((await serving('forged'))[0])).toMatch(
+      /^503 The Service "forged" has endpoints that are not pods/,
+    );
+    expect(await visitor.page((await serving('external'))[0])).toMatch(/^503 .* has the type ExternalName/);
     expect(secret.requests).toHaveLength(before);
   });
 });
@@ -336,7 +346,8 @@ describe('a short page', () => {
     expect(await visitor.page(`${url}a`)).toBe('503 The Service "absent" does not exist.');
     expect(await visitor.page(`${url}b`)).toBe('503 The Service "web" has no TCP port 81.');
     expect(await visitor.page(`${url}c`)).toBe('404 No rule of the Ingress matches this path.');
-    expect(await visitor.page(url, { path: '/c/..%2Fa' })).toMatch(/"absent"/);
+    expect(await visitor.page(url, { path: '/c/%2e%2e/a' })).toMatch(/"absent"/);
+    expect(await visitor.page(url, { path: '/c/..%2Fa' })).toMatch(/^400 /);
   });
 
   test('names a disconnected node, until it is back; pods elsewhere serve meanwhile', async () => {
@@ -519,12 +530,14 @@ describe('cost', () => {
 });
 
 describe('under strain', () => {
-  test('a node that is full of visitors still serves logs', async () => {
+  test('an Ingress that is full of visitors leaves room for logs and for other Ingresses', async () => {
     const streams = Array.from({ length: MAX_CALLS }, () => visitor.open(`${webUrl}quiet`).end());
     onTestFinished(() => streams.forEach((each) => void each.destroy()));
     await Promise.all(streams.map((each) => once(each, 'response')));
     expect(flood.open).toBe(MAX_CALLS);
-    expect(await visitor.page(webUrl)).toMatch(/^503 The node "one".* maximum of 250 calls/);
+    expect(await visitor.page(webUrl)).toBe('503 This Ingress has too many requests in progress on the node "one".');
+    const [neighbor] = await serving('neighbor', 'web');
+    expect((await echo(neighbor)).pod).toBe('web');
     expect(await (await shop.fetch('/api/v1/namespaces/default/pods/one/log')).text()).toBe('log of one');
     for (const each of streams) each.destroy();
     await expect.poll(() => flood.open, SOON).toBe(0);

@@ -60,6 +60,7 @@ const FEATURES = [
   'deleted-cluster',
   'encryption',
   'ingress',
+  'ingress-routes',
   'lifecycle',
   'limit-rules',
   'limits',
@@ -84,6 +85,7 @@ const FEATURES = [
 const ISOLATION = 'test/edge/isolation.edge.ts';
 const ISOLATED = '--isolate-clusters';
 const AGENT = 'test/edge/agent.edge.ts';
+const NGINX = 'test/edge/nginx.edge.ts';
 const QUIET_CLIENTS = 'test/edge/quiet-clients.edge.ts';
 
 export function edgeTests(filters: readonly string[] = []): Suite {
@@ -103,7 +105,7 @@ export function edgeShort(): Suite[] {
   return [
     mostlyWaiting(
       edgeTests(
-        [SMOKE, DEPLOY, DELETION, AGENT, QUIET_CLIENTS, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`),
+        [SMOKE, DEPLOY, DELETION, AGENT, NGINX, QUIET_CLIENTS, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`),
       ),
     ),
     {
@@ -125,6 +127,7 @@ export function edgeFull(): Suite[] {
     { ...edgeTests([DELETION]), name: 'edge-deletion' },
     isolated('edge-isolated', [ISOLATION]),
     { ...edgeTests([AGENT]), name: 'edge-agent' },
+    { ...edgeTests([NGINX]), name: 'edge-nginx', requires: [networkNamespace, program('nginx')] },
     {
       ...edgeTests([QUIET_CLIENTS]),
       name: 'edge-quiet-clients',
@@ -147,6 +150,7 @@ export function edgeFull(): Suite[] {
       AGENT,
       'credentials.edge',
       'ingress.edge',
+      'ingress-routes.edge',
       'quiet-streams.edge',
       'revocation.edge',
       'shards.edge',

@@ -86,6 +86,27 @@ interface PodOptions {
   handlers?: Record<string, RequestListener>;
 }
 
+export async function createPod(cluster: Client, name: string, nodeName: string): Promise<void> {
+  const spec = { nodeName, containers: [{ name: 'main', image: 'none' }] };
+  await cluster.json(PODS, { body: { metadata: { name }, spec } });
+  await cluster.json(`${PODS}/${name}/status`, { method: 'PATCH', body: { status: { podIP: POD_ADDRESS } } });
+}
+
+export const endpointOf = (name: string, ready = true) => ({
+  addresses: [POD_ADDRESS],
+  conditions: { ready },
+  targetRef: { kind: 'Pod', namespace: 'default', name },
+});
+
+/** A name without a prefix is ingress-nginx's. */
+export const nginxAnnotations = (given: Record<string, string>): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(given).map(([key, value]) => [
+      key.includes('/') ? key : `nginx.ingress.kubernetes.io/${key}`,
+      value,
+    ]),
+  );
+
 /** A pod with an EndpointSlice of its own, which stands in for the workload controllers. */
 export async function startPod(resources: AsyncDisposableStack, cluster: Client, options: PodOptions) {
   const { name, node, service = name, ready = true, handlers = {} } = options;
@@ -106,20 +127,11 @@ export async function startPod(resources: AsyncDisposableStack, cluster: Client,
   resources.defer(() => server.close().closeAllConnections());
   await once(server.listen(0, POD_ADDRESS), 'listening');
   const { port } = server.address() as AddressInfo;
-  const spec = { nodeName: node, containers: [{ name: 'main', image: 'none' }] };
-  await cluster.json(PODS, { body: { metadata: { name }, spec } });
-  await cluster.json(`${PODS}/${name}/status`, { method: 'PATCH', body: { status: { podIP: POD_ADDRESS } } });
+  await createPod(cluster, name, node);
   if (service === name) await createService(cluster, service);
-  const endpoints = (isReady: boolean) => [
-    {
-      addresses: [POD_ADDRESS],
-      conditions: { ready: isReady },
-      targetRef: { kind: 'Pod', namespace: 'default', name },
-    },
-  ];
-  await createSlice(cluster, name, service, port, endpoints(ready));
+  await createSlice(cluster, name, service, port, [endpointOf(name, ready)]);
   const setReady = (isReady: boolean) =>
-    cluster.json(`${SLICES}/${name}`, { method: 'PATCH', body: { endpoints: endpoints(isReady) } });
+    cluster.json(`${SLICES}/${name}`, { method: 'PATCH', body: { endpoints: [endpointOf(name, isReady)] } });
   return { server, port, requests, setReady };
 }
 
@@ -148,7 +160,13 @@ export async function urlsOf(cluster: Client, name: string): Promise<string[]> {
 }
 
 /** Returns the URLs in its status. */
-export async function createIngress(cluster: Client, name: string, spec: object): Promise<[string, ...string[]]> {
-  await cluster.json(INGRESSES, { body: { metadata: { name }, spec: { ingressClassName: 'gunwale', ...spec } } });
+export async function createIngress(
+  cluster: Client,
+  name: string,
+  spec: object,
+  annotations = {},
+): Promise<[string, ...string[]]> {
+  const metadata = { name, annotations: nginxAnnotations(annotations) };
+  await cluster.json(INGRESSES, { body: { metadata, spec: { ingressClassName: 'gunwale', ...spec } } });
   return (await urlsOf(cluster, name)) as [string];
 }

@@ -42,6 +42,11 @@ function readAtLeader(ctx: RequestContext, key: string): Read {
   );
 }
 
+export const namedAs = (values: string[]): Selector => ({
+  labels: [],
+  fields: [{ op: 'in', key: 'metadata.name', values }],
+});
+
 const isKeyName = (name: string): boolean => name !== '' && !name.includes('/') && name !== '.' && name !== '..';
 
 /** Starts at once the reads that the plugins make for a new pod, each of which would be a round trip to the leader. */

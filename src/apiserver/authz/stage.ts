@@ -1,6 +1,6 @@
 import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
 import { ANONYMOUS, type RequestInfo, type UserInfo } from '../../machinery/api/identity.ts';
-import { INGRESS_LINKS_PATH } from '../../machinery/meta/ingress.ts';
+import { INGRESS_LINKS_PATH, INGRESS_NAMES_PATH, INGRESS_STATE_PATH } from '../../machinery/meta/ingress.ts';
 import { forbiddenPath } from '../../machinery/status/status.ts';
 import { causesOf, fenceOf } from '../../protocol/fence.ts';
 import { isHostPath } from '../../protocol/node-host.ts';
@@ -76,8 +76,12 @@ export const authorization: Filter<{ deployment?: Deployment }> =
       told({ decision: 'allow', reason: 'an issued credential may sign in to the console' });
       return next();
     }
-    if (info.route === INGRESS_LINKS_PATH && user.name !== ANONYMOUS) {
-      told({ decision: 'allow', reason: 'the handler authorizes it, by the namespace in its body' });
+    if (info.route === INGRESS_STATE_PATH && user.name !== ANONYMOUS) {
+      told({ decision: 'allow', reason: 'any user may ask whether the cluster serves Ingresses' });
+      return next();
+    }
+    if ((info.route === INGRESS_LINKS_PATH || info.route === INGRESS_NAMES_PATH) && user.name !== ANONYMOUS) {
+      told({ decision: 'allow', reason: 'the handler authorizes it, by the namespace that it names' });
       return next();
     }
     const authorize = deployment !== undefined && isClusterRequest(info) ? authorizeClusterRequest : requireAllowed;

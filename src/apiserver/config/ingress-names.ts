@@ -60,9 +60,26 @@ export function labelOf(uid: string, { metadata: { namespace = '', name = '' } }
   return `${readable}-${hash}-${clusterIdOf(uid)}`;
 }
 
+/** As {@link labelOf}, but a rule whose host is a name that was generated for this Ingress keeps it. */
+export function servedLabelOf(uid: string, ingress: KubeObject, host: string): string {
+  const [derived, [given = '']] = [labelOf(uid, ingress, host), host.split('.')];
+  const end = derived.lastIndexOf('-');
+  // The rule's part of the hash came from a host that is no longer known.
+  const withoutRule = (label: string): string => label.slice(0, end - RULE_LENGTH) + label.slice(end);
+  return isGeneratedHost(host) && withoutRule(given) === withoutRule(derived) ? given : derived;
+}
+
 /** `DOMAIN[:PORT]`. Undefined unless the cluster serves Ingresses. `system` runs no workloads. */
 export const servedDomain = ({ ingress, offline, ingressDomain, tenant }: Config): string | undefined =>
   ingress === 'off' || offline || tenant.name === 'system' ? undefined : ingressDomain;
+
+export function whyNotServed(config: Config): string | undefined {
+  if (servedDomain(config) !== undefined) return undefined;
+  if (config.ingress === 'off') return 'ingress is off in this cluster: give it --ingress private';
+  return config.offline
+    ? 'the cluster is offline'
+    : 'the deployment has no ingress domain: see "gunwale deploy --ingress-domain"';
+}
 
 /** Whether a class belongs to the edge. `object`: the IngressClass of that name, if there is one. */
 export const isEdgeClass = (name: string, object: KubeObject | undefined): boolean =>

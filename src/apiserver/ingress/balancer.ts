@@ -7,12 +7,12 @@ import { isAuthorized } from '../nodes/outbound.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
 import { isGlobalUnicast } from '../proxy/target.ts';
+import type { Affinity } from './affinity.ts';
 import { DeliveryError, mayReconnect, nodeUnreachable, wasUnreachable } from './delivery.ts';
 import { Page } from './page.ts';
 import { podOf } from './pods.ts';
 import type { NamespaceRoutes, Routes } from './routes.ts';
-import type { Backend } from './rules.ts';
-import { type Endpoint, endpointsOf, noReadyPod } from './services.ts';
+import { type Backend, type Endpoint, endpointsOf, noReadyPod } from './services.ts';
 
 /**
  * The pause before each round of attempts. Later rounds read the endpoints again, because a pod can stop before its
@@ -33,9 +33,16 @@ export interface Exchange {
   bundle: PolicyBundle;
   routes: Routes;
   backend: Backend;
+  affinity?: Affinity | undefined;
   /** Whether a request that a pod may have seen can go to another. */
   isRepeatable: boolean;
-  send(agent: NodeAgent, endpoint: Endpoint): Promise<Response>;
+  /** `isRepeat`: a pod may have seen the request. */
+  send(agent: NodeAgent, endpoint: Endpoint, isRepeat: boolean): Promise<Response>;
+}
+
+export interface Delivered {
+  response: Response;
+  endpoint: Endpoint;
 }
 
 const simulated = ({ service }: Backend): Page =>
@@ -52,6 +59,14 @@ function sample<T>(items: readonly T[], count: number): T[] {
   const chosen = new Set<T>();
   while (chosen.size < Math.min(count, items.length)) chosen.add(items[Math.floor(Math.random() * items.length)]!);
   return [...chosen];
+}
+
+function ordered(endpoints: readonly Endpoint[], affinity: Affinity | undefined): Endpoint[] {
+  if (affinity === undefined) return sample(endpoints, CANDIDATES_PER_ROUND);
+  const ranked = endpoints
+    .map((endpoint) => ({ endpoint, rank: affinity.rank(endpoint) }))
+    .sort((a, b) => b.rank - a.rank);
+  return ranked.slice(0, CANDIDATES_PER_ROUND).map(({ endpoint }) => endpoint);
 }
 
 /** Only a node's own agent is used, never the egress service, so no address leads out of the cluster's nodes. */
@@ -73,7 +88,7 @@ async function* candidates(exchange: Exchange, routes: NamespaceRoutes): AsyncGe
   const endpoints = endpointsOf(routes.services, exchange.backend);
   if (endpoints instanceof Page) return yield endpoints;
   const doubtful: [NodeAgent, Endpoint][] = [];
-  for (const endpoint of sample(endpoints, CANDIDATES_PER_ROUND)) {
+  for (const endpoint of ordered(endpoints, exchange.affinity)) {
     const agent = await agentFor(exchange, routes, endpoint);
     if (agent instanceof Page) yield agent;
     else if (wasUnreachable(agent)) doubtful.push([agent, endpoint]);
@@ -83,10 +98,23 @@ async function* candidates(exchange: Exchange, routes: NamespaceRoutes): AsyncGe
 }
 
 /** Throws the page of the last failure. */
-export async function balance(exchange: Exchange, cached: NamespaceRoutes): Promise<Response> {
+export async function balance(exchange: Exchange, cached: NamespaceRoutes): Promise<Delivered> {
   const deadline = Date.now() + DEADLINE_MS;
   let [deliveries, failure] = [0, noReadyPod(exchange.backend.service)];
   const failedAgents: NodeAgent[] = [];
+  const attempt = async (agent: NodeAgent, endpoint: Endpoint): Promise<Delivered | undefined> => {
+    try {
+      return { response: await exchange.send(agent, endpoint, deliveries > 0), endpoint };
+    } catch (error) {
+      if (!(error instanceof DeliveryError)) throw error;
+      const isFinal = error.mayHaveArrived && (!exchange.isRepeatable || ++deliveries >= MAX_DELIVERIES);
+      if (isFinal || Date.now() > deadline) throw error;
+      failure = error;
+      failedAgents.push(agent);
+      // The pod may only have closed an idle connection, which must not end a session.
+      return error.mayHaveArrived && exchange.affinity ? attempt(agent, endpoint) : undefined;
+    }
+  };
   for (const [round, pauseMs] of [...ROUNDS_MS, ...RECONNECT_ROUNDS_MS].entries()) {
     if (round >= ROUNDS_MS.length && !failedAgents.some(mayReconnect)) break;
     if (pauseMs > 0 && !(failure instanceof DeliveryError)) break;
@@ -98,15 +126,8 @@ export async function balance(exchange: Exchange, cached: NamespaceRoutes): Prom
         if (attempts === 0) failure = candidate;
         continue;
       }
-      try {
-        return await exchange.send(...candidate);
-      } catch (error) {
-        if (!(error instanceof DeliveryError)) throw error;
-        const isFinal = error.mayHaveArrived && (!exchange.isRepeatable || ++deliveries >= MAX_DELIVERIES);
-        if (isFinal || Date.now() > deadline) throw error;
-        failure = error;
-        failedAgents.push(candidate[0]);
-      }
+      const delivered = await attempt(...candidate);
+      if (delivered !== undefined) return delivered;
       if (++attempts === ATTEMPTS_PER_ROUND) break;
     }
   }

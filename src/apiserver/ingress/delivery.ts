@@ -1,6 +1,13 @@
 /** Sends one request to one pod, through the application tunnel of its node. */
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { NOT_CONNECTED, TOO_MANY_CALLS, type Upload } from '../../protocol/tunnel.ts';
+import {
+  type CallOptions,
+  INVALID_RESPONSE,
+  NOT_CONNECTED,
+  TOO_MANY_CALLS,
+  TOO_MANY_SOCKETS,
+  type Upload,
+} from '../../protocol/tunnel.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { TunnelError, throughAgent } from '../nodes/outbound.ts';
 import { AGENT_TOO_OLD, applicationTunnelOf, type Tunnels } from '../nodes/tunnel.ts';
@@ -59,8 +66,17 @@ const disconnected = (node: string, why: string, mayHaveArrived = false): Delive
 function deliveryError(error: unknown, node: string, hasBegun: boolean): unknown {
   if (!(error instanceof OutboundError)) return error;
   const { reason } = error;
-  if (error instanceof TunnelError)
-    return disconnected(node, reason, hasBegun || ![NOT_CONNECTED, TOO_MANY_CALLS].includes(reason));
+  if (reason === TOO_MANY_CALLS || reason === TOO_MANY_SOCKETS) {
+    const what = reason === TOO_MANY_CALLS ? 'requests in progress' : 'open WebSockets';
+    return new DeliveryError(503, `This Ingress has too many ${what} on the node "${node}".`, hasBegun);
+  }
+  if (error instanceof TunnelError) return disconnected(node, reason, hasBegun || reason !== NOT_CONNECTED);
+  // Another attempt would get the same response.
+  if (reason.startsWith(INVALID_RESPONSE))
+    return new Page(
+      502,
+      `The response of the application's pod cannot be passed on: ${reason.slice(INVALID_RESPONSE.length)}.`,
+    );
   // Only the end of the reason is without the pod's address.
   const message = `The application's pod did not respond: ${reason.split(': ').at(-1)}.`;
   return new DeliveryError(502, message, hasBegun || !reason.startsWith('dial tcp'));
@@ -85,13 +101,16 @@ export async function deliver(
   tunnels: Tunnels,
   agent: NodeAgent,
   request: OutboundRequest,
+  options: Pick<CallOptions, 'ingress' | 'isRepeat'>,
   length: number | undefined,
 ): Promise<Response> {
   const send = (sent: OutboundRequest, upload?: Upload): Promise<Response> =>
-    throughAgent(tunnels, applicationTunnelOf(agent), sent, { application: true, upload }).catch((error: unknown) => {
-      if (error instanceof TunnelError && error.reason !== TOO_MANY_CALLS) markUnreachable(agent, error.reason);
-      throw deliveryError(error, agent.name, upload?.part === 'body');
-    });
+    throughAgent(tunnels, applicationTunnelOf(agent), sent, { ...options, application: true, upload }).catch(
+      (error: unknown) => {
+        if (error instanceof TunnelError && error.reason !== TOO_MANY_CALLS) markUnreachable(agent, error.reason);
+        throw deliveryError(error, agent.name, upload?.part === 'body');
+      },
+    );
   const begin = async (sent: OutboundRequest, upload?: Upload): Promise<Response> => {
     const isOpen = (): boolean => states.get(agent.tunnel, Date.now()) === 'open';
     if (isOpen())
@@ -111,5 +130,6 @@ export async function deliver(
     // Without its body, no application has acted on it.
     throw error instanceof DeliveryError ? new DeliveryError(error.status, error.message) : error;
   });
-  return send(request, { id, part: 'body' });
+  // The head has given the method.
+  return send(request.method === 'GET' ? { ...request, method: 'POST' } : request, { id, part: 'body' });
 }

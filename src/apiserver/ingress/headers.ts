@@ -1,25 +1,45 @@
 /** The headers between a visitor and an application. */
-import { cookiesWithoutGateway, forwardedHeaders } from '../proxy/headers.ts';
+import { LINK_COOKIE, LINK_PARAMETER } from '../../machinery/meta/ingress.ts';
+import { cookiesWithoutGateway } from '../proxy/headers.ts';
 import type { ClientRequest } from '../request/client-request.ts';
+import { acceptEncodingOf } from '../request/compression.ts';
+import { cookieName } from './cookies.ts';
 
-export const LINK_PARAMETER = 'gunwale-link';
-/** With this prefix, a browser lets no other host set it. */
-export const LINK_COOKIE = '__Host-gunwale-link';
+/** A copy of the link's cookie that a browser also sends when another site's form leads back here. */
+export const RETURN_COOKIE: string = `${LINK_COOKIE}-return`;
+/** Marks a request that has cookies only for the sake of the link. */
+export const ANONYMOUS_HEADER = 'gunwale-anonymous';
 
-/** Applications believe these, so a visitor must not set them. */
-const FORWARDING = /^(forwarded|expect|x-real-ip|x-forwarded[-_].*|x-original-(url|forwarded-for))$/;
+/** Those of one hop, those that the edge sets anew, and the credentials of Cloudflare Access. */
+const REPLACED =
+  /^(?:accept-encoding|connection|content-length|cookie|expect|host|http2-settings|keep-alive|proxy-(?:authorization|connection)|te|trailer|transfer-encoding|upgrade|sec-websocket-.*|cf-access-.*)$/;
+/** Applications believe these, so a visitor must not set them. CGI turns `Proxy` into `HTTP_PROXY`. */
+const FORWARDING =
+  /^(?:forwarded|proxy|x-real-ip|x-scheme|x-forwarded-.*|x-rewrite-url|x-original-(?:url|uri|forwarded-.*))$/;
 
-const isLinkCookie = (pair: string): boolean => pair.split('=', 1)[0]!.trim() === LINK_COOKIE;
+const isLinkCookie = (pair: string): boolean => [LINK_COOKIE, RETURN_COOKIE].includes(cookieName(pair));
+
+function isWithheld(name: string, value: string): boolean {
+  // CGI-style servers read an underscore as a hyphen.
+  const folded = name.replaceAll('_', '-');
+  if (REPLACED.test(folded) || FORWARDING.test(folded) || folded === ANONYMOUS_HEADER) return true;
+  return name === 'referer' ? value.includes(`${LINK_PARAMETER}=`) : folded !== name && folded.startsWith('cf-');
+}
 
 export function requestHeaders(request: ClientRequest, url: URL): Record<string, string> {
-  const passed = Object.entries(forwardedHeaders(request)).filter(
-    ([name, value]) => !FORWARDING.test(name) && !(name === 'referer' && value.includes(`${LINK_PARAMETER}=`)),
-  );
-  const cookies = cookiesWithoutGateway(request).filter((pair) => !isLinkCookie(pair));
-  const [cookie, address] = [cookies.join(';').trim(), request.headers.get('cf-connecting-ip')];
+  const { headers } = request;
+  const ofHop = new Set((headers.get('connection') ?? '').split(',').map((name) => name.trim().toLowerCase()));
+  const passed = [...headers].filter(([name, value]) => !ofHop.has(name) && !isWithheld(name, value));
+  const cookies = headers.get(ANONYMOUS_HEADER) === null ? cookiesWithoutGateway(request) : [];
+  const cookie = cookies
+    .filter((pair) => !isLinkCookie(pair))
+    .join(';')
+    .trim();
+  const [address, encodings] = [headers.get('cf-connecting-ip'), acceptEncodingOf(request)];
   return {
     ...Object.fromEntries(passed),
     ...(cookie !== '' && { cookie }),
+    ...(encodings !== null && { 'accept-encoding': encodings }),
     ...(address !== null && { 'x-forwarded-for': address, 'x-real-ip': address }),
     'x-forwarded-host': url.host,
     'x-forwarded-port': url.port || '443',
@@ -27,16 +47,8 @@ export function requestHeaders(request: ClientRequest, url: URL): Record<string,
   };
 }
 
-/** Redirects to the chart's own host, to plain HTTP or to the pod's port stay on the generated name. */
-export function keepRedirect(headers: Headers, url: URL, ruleHost: string): void {
-  const target = URL.parse(headers.get('location') ?? '');
-  if (target === null || !/^https?:$/.test(target.protocol) || ![url.hostname, ruleHost].includes(target.hostname))
-    return;
-  headers.set('location', `https://${url.host}${target.pathname}${target.search}${target.hash}`);
-}
-
 /** An application must not replace the visitor's link. */
-export function dropLinkCookie(headers: Headers): void {
+export function dropLinkCookies(headers: Headers): void {
   const cookies = headers.getSetCookie();
   headers.delete('set-cookie');
   for (const cookie of cookies) if (!isLinkCookie(cookie)) headers.append('set-cookie', cookie);

@@ -1,16 +1,25 @@
-/** The links that open a private Ingress. A link is a signed token for one host name; the browser keeps it as a cookie. */
+/** The links that open a private Ingress. A link is a signed token, which the browser keeps in cookies of each host. */
 
 import { createHash } from 'node:crypto';
 import { jwtVerify, SignJWT } from 'jose';
-import { labelBelow } from '../../machinery/meta/ingress.ts';
+import { LINK_COOKIE, LINK_PARAMETER } from '../../machinery/meta/ingress.ts';
 import { serviceUnavailable } from '../../machinery/status/status.ts';
 import type { Config } from '../config/index.ts';
-import { clusterIdIn } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import type { ClientRequest } from '../request/client-request.ts';
-import { LINK_COOKIE, LINK_PARAMETER } from './headers.ts';
+import { cookieValues } from './cookies.ts';
+import { RETURN_COOKIE } from './headers.ts';
 import { Page } from './page.ts';
+import { isNavigation } from './private.ts';
+import type { Found } from './routes.ts';
+import { installerPage } from './service-worker.ts';
+
+/** While a link visits the other hosts of its Ingress: the label at which it began, and will end. */
+const START_PARAMETER = `${LINK_PARAMETER}-start`;
+
+/** For this long, a link's credential may be newer than the isolate's policy. */
+const NEW_LINK_SECONDS = 10;
 
 const keys = new WeakMap<Config, Uint8Array>();
 
@@ -27,69 +36,112 @@ function keyOf(config: Config): Uint8Array {
   return key;
 }
 
-/** `credential`: the id of the issued credential that the link is revoked with. */
-export async function linkUrl(
-  config: Config,
-  label: string,
-  expiresAt: Date,
-  credential: string | undefined,
-): Promise<string> {
-  const claims = new SignJWT({ credential }).setProtectedHeader({ alg: 'HS256' }).setAudience(label);
-  const token = await claims.setExpirationTime(expiresAt).sign(keyOf(config));
-  return new URL(`https://${label}.${config.ingressDomain}/?${LINK_PARAMETER}=${token}`).href;
+/** A link of 0.3.0 names no Ingress, and opens only the label that is its audience. */
+export interface LinkClaims {
+  ingress?: string;
+  /** The uid, because a namespace's name can be used again. */
+  namespace?: string | undefined;
+  /** The id of the issued credential that the link is revoked with. */
+  credential?: string | undefined;
 }
+
+interface Grant extends LinkClaims {
+  aud?: unknown;
+  exp?: number;
+  iat?: number;
+}
+
+export const signLink = (config: Config, label: string, claims: LinkClaims, expiresAt: Date): Promise<string> =>
+  new SignJWT({ ...claims })
+    .setProtectedHeader({ alg: 'HS256' })
+    .setAudience(label)
+    .setIssuedAt()
+    .setExpirationTime(expiresAt)
+    .sign(keyOf(config));
 
 export interface Visit {
   config: Config;
   credentials: PolicyBundle['credentials'];
+  /** From a read that begins now. */
+  currentCredentials(): Promise<PolicyBundle['credentials']>;
   request: ClientRequest;
   url: URL;
   label: string;
+  /** Reads storage, so a private cluster calls it only for a token that it has signed. */
+  find(): Promise<Found | undefined>;
 }
 
-/** 0 for a token that is not valid here. */
-async function secondsLeft({ config, credentials, label }: Visit, token: string): Promise<number> {
-  const verifying = jwtVerify<{ credential?: string }>(token, keyOf(config), {
-    algorithms: ['HS256'],
-    audience: label,
-  });
-  const { exp = 0, credential } = (await verifying.catch(() => undefined))?.payload ?? {};
-  return credential === undefined || credentials.has(credential) ? Math.max(0, Math.ceil(exp - Date.now() / 1000)) : 0;
+async function isRevoked({ credentials, currentCredentials }: Visit, { credential, iat = 0 }: Grant): Promise<boolean> {
+  if (credential === undefined || credentials.has(credential)) return false;
+  return Date.now() / 1000 > iat + NEW_LINK_SECONDS || !(await currentCredentials()).has(credential);
 }
 
-/** Moves a link's token from the URL into a cookie. Undefined if the URL is not a link. */
+/** Undefined for a token that is not valid for this host. */
+async function grantOf(visit: Visit, token: string): Promise<Grant | undefined> {
+  const { config, label, find } = visit;
+  const verifying = jwtVerify<LinkClaims>(token, keyOf(config), { algorithms: ['HS256'] });
+  const grant: Grant | undefined = (await verifying.catch(() => undefined))?.payload;
+  if (grant === undefined || (await isRevoked(visit, grant))) return undefined;
+  const found = grant.ingress === undefined ? undefined : await find();
+  if (found === undefined) return grant.aud === label ? grant : undefined;
+  return found.site.ingress === grant.ingress && found.routes.uid === grant.namespace ? grant : undefined;
+}
+
+/** The link visits each host of its Ingress, since only a host can set its cookie. Then it leaves the token behind. */
+function nextUrl({ config, url, label }: Visit, token: string, labels: readonly string[]): string {
+  const given = url.searchParams.get(START_PARAMETER) ?? '';
+  const start = labels.includes(given) ? given : label;
+  const tour = [start, ...labels.filter((one) => one !== start)];
+  const next = labels.includes(label) ? tour[tour.indexOf(label) + 1] : undefined;
+  const isOwn = (pair: string): boolean =>
+    [LINK_PARAMETER, START_PARAMETER].some((name) => new URLSearchParams(pair).has(name));
+  const kept = url.search
+    .slice(1)
+    .split('&')
+    .filter((pair) => !isOwn(pair));
+  const query = (next ? [...kept, `${LINK_PARAMETER}=${token}`, `${START_PARAMETER}=${start}`] : kept).join('&');
+  const host = (next ?? start) === label ? url.host : `${next ?? start}.${config.ingressDomain}`;
+  return `https://${host}${url.pathname}${query && `?${query}`}`;
+}
+
+function invalidLink(token: string): Page {
+  // git appends its own path to the URL that it is given.
+  const advice = token.includes('/')
+    ? 'Pass it as a header, from "gunwale cluster link --header".'
+    : 'Ask for a new one.';
+  return new Page(403, `This link has expired or is not valid. ${advice}`);
+}
+
+/** Moves a link's token from the URL into cookies. Undefined if the URL is not a link. */
 export async function openLink(visit: Visit): Promise<Response | undefined> {
-  const { search, searchParams, host, pathname } = visit.url;
-  const token = search === '' ? null : searchParams.get(LINK_PARAMETER);
+  const { config, request, url } = visit;
+  const token = url.search === '' ? null : url.searchParams.get(LINK_PARAMETER);
   if (token === null) return undefined;
-  const seconds = await secondsLeft(visit, token);
-  if (seconds === 0 && visit.config.ingress === 'private')
-    throw new Page(403, 'This link has expired or is not valid. Ask for a new one.');
-  const kept = search.slice(1).split('&');
-  const query = kept.filter((pair) => !new URLSearchParams(pair).has(LINK_PARAMETER)).join('&');
-  const headers = new Headers({
-    location: `https://${host}${pathname}${query && `?${query}`}`,
-    'cache-control': 'no-store',
-  });
-  if (seconds > 0)
-    headers.set('set-cookie', `${LINK_COOKIE}=${token}; Max-Age=${seconds}; Path=/; Secure; HttpOnly; SameSite=Lax`);
-  return new Response(null, { status: 307, headers });
-}
-
-/** All applications are one site to a browser, so SameSite does not keep another cluster's page from using the cookie. */
-function isFromOtherCluster({ config, request: { headers }, label }: Visit): boolean {
-  const origin = headers.get('origin');
-  if (origin === null || headers.get('sec-fetch-site') === 'same-origin') return false;
-  const sender = labelBelow(URL.parse(origin)?.host ?? '', config.ingressDomain);
-  return clusterIdIn(sender ?? '') !== clusterIdIn(label);
+  const grant = await grantOf(visit, token);
+  if (grant === undefined && config.ingress === 'private') throw invalidLink(token);
+  const { routes } = (grant?.ingress !== undefined && config.ingress === 'private' && (await visit.find())) || {};
+  const location = nextUrl(visit, token, [...(routes?.labels.get(grant!.ingress!)?.values() ?? [])]);
+  const callsOtherHosts =
+    routes !== undefined && [...routes.labels.values()].reduce((sum, { size }) => sum + size, 0) > 1;
+  const response =
+    callsOtherHosts && request.headers.get('sec-fetch-dest') === 'document' && request.method === 'GET'
+      ? installerPage(location)
+      : new Response(null, { status: 307, headers: { location } });
+  response.headers.set('cache-control', 'no-store');
+  if (grant === undefined) return response;
+  const value = `${token}; Max-Age=${Math.ceil(grant.exp! - Date.now() / 1000)}; Path=/; Secure; HttpOnly`;
+  response.headers.append('set-cookie', `${LINK_COOKIE}=${value}; SameSite=Lax`);
+  response.headers.append('set-cookie', `${RETURN_COOKIE}=${value}; SameSite=None; Partitioned`);
+  return response;
 }
 
 /** Throws the same page whether or not the name is in use. */
 export async function requireLink(visit: Visit): Promise<void> {
-  const cookies = (visit.request.headers.get('cookie') ?? '').split(';').map((each) => each.trim());
-  const token = cookies.find((each) => each.startsWith(`${LINK_COOKIE}=`))?.slice(LINK_COOKIE.length + 1);
-  if (token === undefined || (await secondsLeft(visit, token)) === 0)
+  const { headers } = visit.request;
+  const [token = isNavigation(headers) ? cookieValues(headers, RETURN_COOKIE)[0] : undefined] = cookieValues(
+    headers,
+    LINK_COOKIE,
+  );
+  if (token === undefined || (await grantOf(visit, token)) === undefined)
     throw new Page(403, 'This application is private. Open it with a link from "gunwale cluster link" or the console.');
-  if (isFromOtherCluster(visit))
-    throw new Page(403, 'This application is private, and refuses requests of other sites.');
 }

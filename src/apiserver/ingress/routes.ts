@@ -7,14 +7,16 @@ import { ingressClassOf } from '../../machinery/meta/ingress.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
 import type { Keyspace, ListRequest, Revision, Selector, StoredRecord } from '../../protocol/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
+import { namedAs } from '../admission/lookup.ts';
 import type { Config } from '../config/index.ts';
 import { isEdgeClass, namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import { SERVICE_LABEL } from '../outbound/service.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
+import { planIngress, serviceNamesOf } from './plan.ts';
 import { type PodSummary, summarizePod } from './pods.ts';
-import { addIngress, type Rules, type Site, servicesOf } from './rules.ts';
-import { portsOf, type Services } from './services.ts';
+import { addIngress, emptyRules, type Rules, type Site } from './rules.ts';
+import { type ServicePort, type Services, summarizeService } from './services.ts';
 
 const INGRESSES = '/registry/ingress/';
 const PODS = '/registry/pods/';
@@ -24,9 +26,19 @@ const [ENTRY_BYTES, ITEM_BYTES] = [2_000, 250];
 
 export interface NamespaceRoutes extends Rules {
   namespace: string;
+  /** Of the namespace. */
+  uid: string | undefined;
+  createdAt: string;
+  /** The Services that the Ingresses name, whether or not they exist. */
+  named: string[];
   services: Services;
   /** Those that the endpoints name. */
   pods: Map<string, PodSummary>;
+}
+
+export interface Found {
+  routes: NamespaceRoutes;
+  site: Site;
 }
 
 export interface RouteDeps {
@@ -39,9 +51,11 @@ export interface RouteDeps {
 /** The namespaces that have Ingresses, by their hash. */
 type Namespaces = Map<string, string[]>;
 
+const portsIn = (services: Services): ServicePort[] => [...services.values()].flatMap(({ ports }) => ports);
+
 function itemsIn(value: NamespaceRoutes | Namespaces | undefined): number {
   if (value === undefined || value instanceof Map) return value?.size ?? 0;
-  const ports = [...value.services.values()].flat();
+  const ports = portsIn(value.services);
   const paths = [...value.paths.values()].reduce((sum, { length }) => sum + length, 0);
   return ports.reduce((sum, { endpoints }) => sum + 1 + endpoints.length, value.sites.size + paths + value.pods.size);
 }
@@ -60,13 +74,15 @@ export class Routes {
   }
 
   /** A miss is checked with a fresh read, so a name works as soon as it is in the status. */
-  async find(label: string): Promise<{ routes: NamespaceRoutes; site: Site } | undefined> {
+  async find(label: string): Promise<Found | undefined> {
     const hash = namespaceHashIn(label);
     const known = (cache.get(this.#keyOf(''))?.last as Namespaces | undefined)?.get(hash) ?? [];
     const found = await this.#findIn(known, label);
-    if (found !== undefined) return found;
-    const all = await this.#recent('', () => this.#readNamespaces(), 'fresh');
-    return this.#findIn(all.get(hash) ?? [], label, 'fresh');
+    if (found?.site.isClaimed === false) return found;
+    // A claim counts only after every namespace with this hash has been seen.
+    const freshness = found ? undefined : 'fresh';
+    const all = await this.#recent('', () => this.#readNamespaces(), freshness);
+    return this.#findIn(all.get(hash) ?? [], label, freshness);
   }
 
   of(namespace: string, freshness?: 'fresh'): Promise<NamespaceRoutes> {
@@ -78,13 +94,17 @@ export class Routes {
     return node !== undefined && isSimulated(node);
   }
 
-  async #findIn(namespaces: string[], label: string, freshness?: 'fresh'): ReturnType<Routes['find']> {
+  /** Anyone can find a namespace's name with another's hash. So a derived name beats a claim, and an older claim a newer. */
+  async #findIn(namespaces: string[], label: string, freshness?: 'fresh'): Promise<Found | undefined> {
+    let claim: Found | undefined;
     for (const namespace of namespaces) {
       const routes = await this.of(namespace, freshness);
       const site = routes.sites.get(label);
-      if (site !== undefined) return { routes, site };
+      if (site?.isClaimed === false) return { routes, site };
+      if (site !== undefined && (claim === undefined || routes.createdAt < claim.routes.createdAt))
+        claim = { routes, site };
     }
-    return undefined;
+    return claim;
   }
 
   #keyOf(name: string): string {
@@ -114,16 +134,29 @@ export class Routes {
 
   /** The Services of the previous read are read beside the rules, so that all lists share one call. */
   async #readRoutes(namespace: string, previous: NamespaceRoutes | undefined): Promise<NamespaceRoutes> {
-    const expected = new Set(previous ? servicesOf(previous) : []);
-    const [rules, early, revisions] = await Promise.all([
-      this.#readRules(namespace),
+    const expected = new Set(previous?.named);
+    const [ingresses, [own], early, revisions] = await Promise.all([
+      this.#readIngresses(namespace),
+      // As a list of one key, which shares that call.
+      this.#objects(`/registry/namespaces/${namespace}`),
       this.#readServices(namespace, [...expected]),
       previous?.pods.size ? this.#podRevisions(namespace) : undefined,
     ]);
-    const named = servicesOf(rules);
+    const named = [...new Set(ingresses.flatMap(serviceNamesOf))];
     const services = named.every((name) => expected.has(name)) ? early : await this.#readServices(namespace, named);
+    const rules = emptyRules();
+    for (const one of ingresses) addIngress(rules, originalUidOf(this.#deps.config), one, planIngress(one, services));
     const unchanged = [...(previous?.pods ?? [])].filter(([name, { revision }]) => revisions?.get(name) === revision);
-    return { ...rules, namespace, services, pods: await this.#readPods(namespace, services, new Map(unchanged)) };
+    const pods = await this.#readPods(namespace, services, new Map(unchanged));
+    return {
+      ...rules,
+      namespace,
+      uid: own?.metadata.uid,
+      createdAt: own?.metadata.creationTimestamp ?? '',
+      named,
+      services,
+      pods,
+    };
   }
 
   async #podRevisions(namespace: string): Promise<Map<string, Revision>> {
@@ -139,41 +172,39 @@ export class Routes {
     services: Services,
     unchanged: NamespaceRoutes['pods'],
   ): Promise<NamespaceRoutes['pods']> {
-    const names = new Set([...services.values()].flat().flatMap(({ endpoints }) => endpoints.map(({ pod }) => pod)));
+    const names = new Set(portsIn(services).flatMap(({ endpoints }) => endpoints.map(({ pod }) => pod)));
     const pods = new Map([...unchanged].filter(([name]) => names.has(name)));
     const values = [...names].filter((name) => !pods.has(name));
     if (values.length === 0) return pods;
-    const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'metadata.name', values }] };
-    for await (const record of this.#records(`${PODS}${namespace}/`, { selector })) {
+    for await (const record of this.#records(`${PODS}${namespace}/`, { selector: namedAs(values) })) {
       const pod = decodeStored(record);
       pods.set(pod.metadata.name!, summarizePod(pod, record.modRevision));
     }
     return pods;
   }
 
-  async #readRules(namespace: string): Promise<Rules> {
-    const rules: Rules = { sites: new Map(), paths: new Map() };
-    const classes = this.#objects('/registry/ingressclasses/').then(
-      (all) => new Map(all.map((each) => [each.metadata.name, each])),
-    );
-    const addAll = async (): Promise<void> => {
-      for await (const record of this.#records(`${INGRESSES}${namespace}/`)) {
-        const ingress = decodeStored(record);
-        const name = ingressClassOf(ingress);
-        if (isEdgeClass(name, (await classes).get(name))) addIngress(rules, originalUidOf(this.#deps.config), ingress);
-      }
+  /** Those of the edge's classes, with only the parts that routes depend on. */
+  async #readIngresses(namespace: string): Promise<KubeObject[]> {
+    const trimmed = (record: StoredRecord): KubeObject => {
+      const { metadata, spec } = decodeStored(record);
+      const annotations = Object.entries(metadata.annotations ?? {}).filter(([key]) => !key.startsWith('kubectl.'));
+      return {
+        metadata: { namespace, name: metadata.name!, annotations: Object.fromEntries(annotations) },
+        spec: spec!,
+      };
     };
-    await Promise.all([classes, addAll()]);
-    return rules;
+    const [classes, ingresses] = await Promise.all([
+      this.#objects('/registry/ingressclasses/'),
+      Array.fromAsync(this.#records(`${INGRESSES}${namespace}/`), trimmed),
+    ]);
+    const byName = new Map(classes.map((each) => [each.metadata.name, each]));
+    return ingresses.filter((one) => isEdgeClass(ingressClassOf(one), byName.get(ingressClassOf(one))));
   }
 
   async #readServices(namespace: string, values: string[]): Promise<Services> {
     if (values.length === 0) return new Map();
     const [services, slices] = await Promise.all([
-      this.#objects(`/registry/services/specs/${namespace}/`, {
-        labels: [],
-        fields: [{ op: 'in', key: 'metadata.name', values }],
-      }),
+      this.#objects(`/registry/services/specs/${namespace}/`, namedAs(values)),
       this.#objects(`/registry/endpointslices/${namespace}/`, {
         labels: [{ op: 'in', key: SERVICE_LABEL, values }],
         fields: [],
@@ -182,7 +213,10 @@ export class Routes {
     const slicesOf = Map.groupBy(slices, ({ metadata }) => metadata.labels?.[SERVICE_LABEL]);
     const range = this.#deps.config.serviceClusterIPRange;
     return new Map(
-      services.map((each) => [each.metadata.name!, portsOf(each, slicesOf.get(each.metadata.name) ?? [], range)]),
+      services.map((each) => [
+        each.metadata.name!,
+        summarizeService(each, slicesOf.get(each.metadata.name) ?? [], range),
+      ]),
     );
   }
 

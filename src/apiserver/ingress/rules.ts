@@ -1,31 +1,22 @@
-/** Chooses the backend of a request, as the Ingress specification says. */
-import { at, int, objects, text } from '../../machinery/api/fields.ts';
-import type { JsonValue, KubeObject } from '../../machinery/api/object.ts';
+/** Chooses the route of a request among the Ingresses of a namespace. */
+import type { KubeObject } from '../../machinery/api/object.ts';
 import { ruleHostsOf } from '../../machinery/meta/ingress.ts';
 import { trimRight } from '../../util/go-strings.ts';
-import { labelOf } from '../config/ingress-names.ts';
+import { labelOf, servedLabelOf } from '../config/ingress-names.ts';
+import { Page } from './page.ts';
+import { capturesOf, exampleOf, meterPatterns } from './patterns.ts';
+import type { Plan, Route } from './plan.ts';
+import { escapePath } from './target.ts';
 
-export interface Backend {
-  /** Empty for a resource backend. */
-  service: string;
-  /** A number or a name. */
-  port: number | string;
-}
-
-interface Path {
-  ingress: string;
-  /** A prefix has no trailing slash. */
-  path: string;
-  isExact: boolean;
-  backend: Backend;
-}
+const MAX_ENTRY_CANDIDATES = 8;
 
 /** What one generated name stands for. */
-export interface Site {
+export interface Site extends Pick<Plan, 'defaultRoute' | 'protection'> {
   ingress: string;
   /** Of the rule, or empty. */
   host: string;
-  defaultBackend: Backend | undefined;
+  /** The name is the rule's host, so no hash proves that it belongs to this Ingress. */
+  isClaimed: boolean;
 }
 
 /** The Ingresses of one namespace. Keys are names that users choose, so these are maps. */
@@ -33,63 +24,87 @@ export interface Rules {
   /** By label. */
   sites: Map<string, Site>;
   /** By the host of their rule. */
-  paths: Map<string, Path[]>;
+  paths: Map<string, Route[]>;
+  /** By the name of an Ingress and the host of a rule. */
+  labels: Map<string, Map<string, string>>;
+  /** By host: a protection that holds for all its paths. */
+  protections: Map<string, string>;
 }
 
-const backendOf = (backend: JsonValue | undefined): Backend => ({
-  service: text(at(backend, 'service', 'name')),
-  port: text(at(backend, 'service', 'port', 'name')) || int(at(backend, 'service', 'port', 'number')),
+export interface Match {
+  route: Route;
+  captures: string[];
+}
+
+export const emptyRules = (): Rules => ({
+  sites: new Map(),
+  paths: new Map(),
+  labels: new Map(),
+  protections: new Map(),
 });
 
-/** `ImplementationSpecific` is a prefix. */
-export function addIngress({ sites, paths }: Rules, uid: string, object: KubeObject): void {
-  const [ingress, fallback] = [object.metadata.name!, at(object, 'spec', 'defaultBackend')];
-  const defaultBackend = fallback === undefined ? undefined : backendOf(fallback);
-  for (const host of ruleHostsOf(object)) sites.set(labelOf(uid, object, host), { ingress, host, defaultBackend });
-  for (const rule of objects(at(object, 'spec', 'rules'))) {
-    const ofHost = paths.get(text(rule.host)) ?? [];
-    paths.set(text(rule.host), ofHost);
-    for (const { path, pathType, backend } of objects(at(rule, 'http', 'paths'))) {
-      const isExact = pathType === 'Exact';
-      ofHost.push({
-        ingress,
-        path: isExact ? text(path) : trimRight(text(path), '/'),
-        isExact,
-        backend: backendOf(backend),
-      });
-    }
+export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: Plan): void {
+  const [ingress, { defaultRoute, protection }] = [object.metadata.name!, plan];
+  const labels = new Map(ruleHostsOf(object).map((host) => [host, servedLabelOf(uid, object, host)]));
+  rules.labels.set(ingress, labels);
+  for (const [host, label] of labels) {
+    const site = { ingress, host, defaultRoute, protection, isClaimed: false };
+    if (!rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed: true });
+    // Replaces a claim, and keeps the name that a rule with a generated host had in 0.3.0.
+    rules.sites.set(labelOf(uid, object, host), site);
+    if (plan.protectsHosts && host !== '') rules.protections.set(host, protection!);
+  }
+  for (const route of plan.routes) {
+    if (!rules.paths.has(route.host)) rules.paths.set(route.host, []);
+    rules.paths.get(route.host)!.push(route);
   }
 }
 
-export function servicesOf({ sites, paths }: Rules): string[] {
-  const backends = [
-    ...[...sites.values()].flatMap(({ defaultBackend }) => defaultBackend ?? []),
-    ...[...paths.values()].flat().map(({ backend }) => backend),
-  ];
-  return [...new Set(backends.map(({ service }) => service))].filter((name) => name !== '');
+const literalOf = ({ path, isExact }: Route): string => (isExact ? path : trimRight(path, '/'));
+
+/** `ImplementationSpecific` is a prefix. */
+function literalCaptures(route: Route, requested: string): [] | undefined {
+  const path = literalOf(route);
+  return requested === path || (!route.isExact && requested.startsWith(`${path}/`)) ? [] : undefined;
 }
 
 /** The longest path wins, then an exact one, then that of the site's own Ingress. */
-function bestMatch(paths: readonly Path[], { ingress }: Site, requested: string): Backend | undefined {
-  const rankOf = (one: Path): number => 4 * one.path.length + 2 * Number(one.isExact) + Number(one.ingress === ingress);
-  let best: Path | undefined;
-  for (const one of paths) {
-    const matches = requested === one.path || (!one.isExact && requested.startsWith(`${one.path}/`));
-    if (matches && (best === undefined || rankOf(one) > rankOf(best))) best = one;
+function bestMatch(routes: readonly Route[], { ingress }: Site, requested: string): Match | undefined {
+  const usesRegex = routes.some((route) => route.usesRegex);
+  let [best, bestRank] = [undefined as Match | undefined, -1];
+  for (const route of routes) {
+    const { length } = usesRegex ? route.path : literalOf(route);
+    const rank = 4 * length + 2 * Number(route.isExact) + Number(route.ingress === ingress);
+    if (rank <= bestRank) continue;
+    const captures = usesRegex ? capturesOf(route.path, requested) : literalCaptures(route, requested);
+    if (captures !== undefined) [best, bestRank] = [{ route, captures }, rank];
   }
-  return best?.backend;
+  return best;
+}
+
+function tooCostly(): never {
+  throw new Page(503, 'The regular expressions of this Ingress are too costly for this path.');
 }
 
 /**
  * Charts split one host's paths over several Ingresses, so those of a namespace are merged by host. Rules without a host
- * belong to their Ingress alone. `path` is unescaped and has no dot segments.
+ * belong to their Ingress alone. `path`: as `Target.matched`. `hostname`: the generated name, which rules may have too.
  */
-export function backendFor({ paths }: Rules, site: Site, path: string): Backend | undefined {
-  const hosts = site.host === '' ? [] : [site.host, site.host.replace(/^[^.]*/, '*')];
-  for (const host of hosts) {
-    const backend = bestMatch(paths.get(host) ?? [], site, path);
-    if (backend !== undefined) return backend;
-  }
+export function routeFor({ paths }: Rules, site: Site, path: string, hostname = site.host): Match | undefined {
+  const named = [...new Set([site.host, hostname])].flatMap((host) => (host ? (paths.get(host) ?? []) : []));
+  const wildcard = site.host ? (paths.get(site.host.replace(/^[^.]*/, '*')) ?? []) : [];
   const anyHost = (paths.get('') ?? []).filter(({ ingress }) => ingress === site.ingress);
-  return bestMatch(anyHost, site, path) ?? site.defaultBackend;
+  const match = (): Match | undefined =>
+    bestMatch(named, site, path) ?? bestMatch(wildcard, site, path) ?? bestMatch(anyHost, site, path);
+  return meterPatterns(match, tooCostly) ?? (site.defaultRoute && { route: site.defaultRoute, captures: [] });
+}
+
+/** Where a visitor should begin: the root, or else the shortest path that is served. Escaped. */
+export function entryPathOf(rules: Rules, site: Site): string {
+  const own = [...new Set([site.host, ''])].flatMap((host) => rules.paths.get(host) ?? []);
+  const examples = own.map(({ path, usesRegex }) => (usesRegex ? exampleOf(path) : path));
+  const candidates = ['/', ...examples.sort((a, b) => a.length - b.length).slice(0, MAX_ENTRY_CANDIDATES)];
+  const isRootServed = own.some(({ options }) => options.appRoot !== undefined);
+  const served = candidates.find((path) => path.startsWith('/') && (isRootServed || routeFor(rules, site, path)));
+  return escapePath(served ?? '/');
 }

@@ -2,8 +2,19 @@
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { readyBackends } from '../proxy/service-backends.ts';
+import type { Problem } from '../resources/pod-warnings.ts';
 import { Page } from './page.ts';
-import type { Backend } from './rules.ts';
+import { addUnhonored, isForController, type Unhonored } from './protections.ts';
+
+/** Values of `appProtocol` that need HTTP/2. */
+const HTTP2 = /^(?:kubernetes\.io\/h2c|h2c?|http2|grpcs?)$/i;
+
+export interface Backend {
+  /** Empty for a resource backend. */
+  service: string;
+  /** A number or a name. */
+  port: number | string;
+}
 
 export interface Endpoint {
   address: string;
@@ -18,20 +29,36 @@ export interface ServicePort {
   name: string;
   number: number;
   endpoints: Endpoint[];
+  problems?: Problem[];
+}
+
+export interface ServiceSummary {
+  isExternalName: boolean;
+  hasClientAffinity: boolean;
+  annotations: Unhonored;
+  ports: ServicePort[];
 }
 
 /** By name. */
-export type Services = Map<string, ServicePort[]>;
+export type Services = Map<string, ServiceSummary>;
 
-/** As in the Service proxy, only pods of the Service's namespace count. An ExternalName has none. */
+const unsupported = (message: string): Problem => ({ reason: 'UnsupportedBackend', message });
+
+/** As in the Service proxy, only pods of the Service's namespace count. */
 export function portsOf(service: KubeObject, slices: readonly KubeObject[], serviceRange: string): ServicePort[] {
   return objects(at(service, 'spec', 'ports'))
     .filter(({ protocol = 'TCP' }) => protocol === 'TCP')
     .map((one) => {
-      const scheme = one.appProtocol === 'https' || one.appProtocol === 'kubernetes.io/wss' ? 'https' : 'http';
-      const ready = readyBackends(slices, text(one.name), serviceRange).filter(
-        ({ target }) => target.kind === 'Pod' && target.namespace === service.metadata.namespace,
-      );
+      const [protocol, { name, namespace }] = [text(one.appProtocol), service.metadata];
+      const scheme = /^(?:https|kubernetes\.io\/wss)$/i.test(protocol) ? 'https' : 'http';
+      const all = readyBackends(slices, text(one.name), serviceRange);
+      const ready = all.filter(({ target }) => target.kind === 'Pod' && target.namespace === namespace);
+      const problems = [
+        ready.length < all.length &&
+          `the Service "${name}" has endpoints that are not pods of its namespace, which get no requests`,
+        HTTP2.test(protocol) &&
+          `the Service "${name}" asks for "${protocol}" on port ${one.port}, but pods get only HTTP/1.1`,
+      ].flatMap((message) => (message ? unsupported(message) : []));
       // A dual-stack pod is in a slice of each family, and the primary one comes first.
       const endpoints = new Map<string, Endpoint>();
       for (const { address, port, target } of ready.toReversed())
@@ -42,18 +69,53 @@ export function portsOf(service: KubeObject, slices: readonly KubeObject[], serv
           pod: text(target.name),
           uid: text(target.uid) || undefined,
         });
-      return { name: text(one.name), number: int(one.port), endpoints: [...endpoints.values()] };
+      return {
+        name: text(one.name),
+        number: int(one.port),
+        endpoints: [...endpoints.values()],
+        ...(problems.length > 0 && { problems }),
+      };
     });
 }
 
+export function summarizeService(
+  service: KubeObject,
+  slices: readonly KubeObject[],
+  serviceRange = '',
+): ServiceSummary {
+  const annotations: Unhonored = { problems: [], protections: [] };
+  for (const entry of Object.entries(service.metadata.annotations ?? {}))
+    if (isForController(entry[0])) addUnhonored(annotations, entry, '', ` of the Service "${service.metadata.name}"`);
+  return {
+    isExternalName: at(service, 'spec', 'type') === 'ExternalName',
+    hasClientAffinity: at(service, 'spec', 'sessionAffinity') === 'ClientIP',
+    annotations,
+    ports: portsOf(service, slices, serviceRange),
+  };
+}
+
+export function portFor(services: Services, { service, port }: Backend): ServicePort | Problem {
+  if (service === '') return unsupported('a backend is a resource, but only Services are supported');
+  const found = services.get(service);
+  if (found === undefined) return { reason: 'ServiceNotFound', message: `the Service "${service}" does not exist` };
+  if (found.isExternalName)
+    return unsupported(`the Service "${service}" has the type ExternalName, which is not supported`);
+  return (
+    found.ports.find(({ name, number }) => name === port || number === port) ?? {
+      reason: 'PortNotFound',
+      message: `the Service "${service}" has no TCP port ${port}`,
+    }
+  );
+}
+
+const pageOf = ({ message }: Problem): Page => new Page(503, `${message[0]!.toUpperCase()}${message.slice(1)}.`);
+
 /** The page if there is none. */
-export function endpointsOf(services: Services, { service, port }: Backend): readonly Endpoint[] | Page {
-  if (service === '') return new Page(503, 'The backend of this path is a resource. Only Services are supported.');
-  const ports = services.get(service);
-  if (ports === undefined) return new Page(503, `The Service "${service}" does not exist.`);
-  const found = ports.find(({ name, number }) => name === port || number === port);
-  if (found === undefined) return new Page(503, `The Service "${service}" has no TCP port ${port}.`);
-  return found.endpoints.length > 0 ? found.endpoints : noReadyPod(service);
+export function endpointsOf(services: Services, backend: Backend): readonly Endpoint[] | Page {
+  const found = portFor(services, backend);
+  if ('reason' in found) return pageOf(found);
+  if (found.endpoints.length > 0) return found.endpoints;
+  return found.problems ? pageOf(found.problems[0]!) : noReadyPod(backend.service);
 }
 
 export const noReadyPod = (service: string): Page => new Page(503, `The Service "${service}" has no ready pod.`);

@@ -105,7 +105,7 @@ const kinds = {
 const isProxied = (resource: string): resource is keyof typeof kinds => Object.hasOwn(kinds, resource);
 
 /** Go's `path.Join`, keeping a trailing slash. */
-export function cleanPath(path: string): string {
+function cleanPath(path: string): string {
   if (path === '') return '';
   const segments: string[] = [];
   for (const segment of path.split('/')) {

@@ -39,6 +39,7 @@ import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
 import { dropVersion } from './resource-version.ts';
 import { warningsAbout } from './warnings/index.ts';
+import { ingressWarnings, isReviewed } from './warnings/ingresses.ts';
 
 /** Names that are tried before the client is told that none was free. */
 const NAME_ATTEMPTS = 8;
@@ -151,6 +152,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   const faults = own.length > 0 ? own : await paramAccessFaults(ctx, resource, object, undefined);
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, '', object)));
+  if (isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, object)));
   await validate(
     ctx.plugins,
     attributesOf({ ...scope, name: object.metadata.name ?? '' }, 'CREATE', object, undefined),

@@ -46,6 +46,7 @@ import { toObject } from './present.ts';
 import { sentVersion } from './resource-version.ts';
 import { storageConflict } from './storage-conflict.ts';
 import { warningsAbout } from './warnings/index.ts';
+import { ingressWarnings, isReviewed } from './warnings/ingresses.ts';
 
 /** Milliseconds for which a write that names no version goes on trying against concurrent ones, as upstream's requests. */
 const RETRY_MS = 34_000;
@@ -324,6 +325,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   if (!update.internal) await checkPodCertificateSigner(scope, object, old);
   const next = keepTimesOfNoop(old, object);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, subresource, next, old)));
+  if (isChecked && isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, next)));
   const { shows = (shown: KubeObject) => shown } = update;
   if (!update.internal) await validate(ctx.plugins, attributesOf(scope, 'UPDATE', shows(next), shows(old)));
   return next;

@@ -13,6 +13,8 @@ const EXACT = [
   '/openapi/v3',
   '/gunwale/overview',
   '/gunwale/nodes',
+  '/gunwale/ingress',
+  '/gunwale/ingress/names',
   '/gunwale/ingress/links',
   '/gunwale/console/links',
   '/gunwale/console/session',

@@ -30,7 +30,7 @@ const lazy =
 
 const agent = lazy(({ management }) => management.agent());
 const host = lazy(({ management }) => management.host());
-const ingressLinks = lazy(() => import('./ingress-links.ts'));
+const ingress = lazy(() => import('./ingress.ts'));
 const signIn = lazy(({ management }) => management.signIn());
 const serveMetrics: PathHandler = async (...args) => (await import('./metrics.ts')).serveMetrics(...args);
 const serveOverview: PathHandler = async (ctx, _policy, deps) =>
@@ -81,7 +81,9 @@ const ROUTES: Readonly<Record<NonResourceRoute, Route>> = {
   '/gunwale/overview': { confirm: passively, serve: { GET: serveOverview } },
   '/gunwale/nodes': { confirm: passively, serve: { GET: agent('serveNodes') } },
   '/gunwale/shards/{shard}/replicas': { confirm: passively, serve: { GET: showReplicas, POST: changeReplicas } },
-  '/gunwale/ingress/links': { serve: { POST: ingressLinks('serveIngressLinks') } },
+  '/gunwale/ingress': { confirm: passively, serve: { GET: ingress('serveIngressState') } },
+  '/gunwale/ingress/names': { confirm: byQuorum, serve: { GET: ingress('serveIngressNames') } },
+  '/gunwale/ingress/links': { serve: { POST: ingress('serveIngressLinks') } },
   '/gunwale/console/links': { serve: { POST: signIn('serveLink') } },
   '/gunwale/console/session': { serve: { POST: signIn('serveSignIn'), DELETE: signIn('serveSignOut') } },
   '/gunwale/v1/agent/join': { serve: { POST: agent('serveJoin') } },

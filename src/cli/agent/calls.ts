@@ -31,8 +31,6 @@ import { joinWebSockets } from './websockets.ts';
 const ACK_AFTER_MS = 1_000;
 /** The egress service closes a connection that was idle for 5 s. */
 const IDLE_MS = 3_000;
-/** Each takes four file descriptors, which the kubelet's requests and exec need too. */
-const MAX_APPLICATION_SOCKETS = 2_000;
 const PER_HOP =
   /^(connection|keep-alive|transfer-encoding|upgrade|host|sec-websocket-(key|accept|version|extensions))$/;
 
@@ -54,7 +52,6 @@ export class Calls {
   readonly #key = randomUUID();
   readonly #agent = new Agent({ keepAlive: true });
   readonly #applications = new Applications();
-  #applicationSockets = 0;
   #egress: Egress | undefined;
 
   constructor(identity: NodeIdentity, upstream: Upstream) {
@@ -70,9 +67,11 @@ export class Calls {
   async serve(stream: Stream, head: CallHead): Promise<void> {
     const acknowledgement = setTimeout(() => stream.acknowledge(), ACK_AFTER_MS);
     try {
-      if (head.application && head.ticket === undefined) return await this.#applications.serve(stream, head);
-      if (head.application && this.#applicationSockets >= MAX_APPLICATION_SOCKETS)
-        throw new Error('its node has too many open WebSockets');
+      if (head.application) {
+        const socket = await this.#applications.serve(stream, head);
+        if (socket !== undefined) void this.#dialBack(stream, head, socket);
+        return;
+      }
       const headers = await this.#headersOf(head);
       const { answer, peer } = await (head.ticket === undefined
         ? this.#request(stream, head, headers)
@@ -136,10 +135,6 @@ export class Calls {
 
   /** A WebSocket gets a connection of its own, because only then can the server apply backpressure to it. */
   async #dialBack(stream: Stream, { ticket = '', application }: CallHead, peer: Duplex): Promise<void> {
-    if (application) {
-      this.#applicationSockets++;
-      peer.once('close', () => this.#applicationSockets--);
-    }
     const query = new URLSearchParams({ ticket, ...(application && { [APPLICATIONS_PARAMETER]: '' }) });
     const path = `${this.#upstream.prefix}${AGENT_PATH}/stream?${query}`;
     const headers = { ...credentialHeaders(this.#identity.state.credential.token), ...handshakeHeaders() };

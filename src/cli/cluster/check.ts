@@ -7,6 +7,7 @@ import type { TargetFlags } from '../target.ts';
 import { accessCluster } from './access.ts';
 
 const THROTTLED_MS = 60_000;
+const ABOUT_ROUTING = /^\/gunwale\/ingress$|\/(?:ingressclasses|services|endpointslices|httproutes|grpcroutes)\?/;
 
 interface Flags extends TargetFlags {
   output?: 'json';
@@ -41,8 +42,9 @@ async function check(name: string, flags: Flags): Promise<void> {
   const { INGRESSES_PATH } = await import('../../local/check/ingresses.ts');
   const { client, issued } = await accessCluster({ ...flags, cluster: clusterName(name) }, 'gunwale-check');
   // A user who may not list these still gets the rest.
-  const optional = flags.urls ? '/api/v1/events' : INGRESSES_PATH;
-  const get = (path: string): Promise<unknown> => read(client, path, path.startsWith(optional));
+  const isOptional = (path: string): boolean =>
+    path.startsWith(INGRESSES_PATH) ? !flags.urls : ABOUT_ROUTING.test(path);
+  const get = (path: string): Promise<unknown> => read(client, path, isOptional(path));
   // A credential that is not revoked expires.
   const report = await settledReport(get, flags.urls ? 'ingresses' : 'all').finally(() =>
     issued?.revoke().catch(() => {}),

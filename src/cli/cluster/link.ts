@@ -9,6 +9,8 @@ import {
   INGRESS_LINKS_PATH,
   type IngressLinkRequest,
   type IngressLinks,
+  LINK_COOKIE,
+  LINK_PARAMETER,
   MAX_LINK_SECONDS,
 } from '../../machinery/meta/ingress.ts';
 import { clusterName, managementCommand } from '../management.ts';
@@ -23,12 +25,18 @@ const MARGIN_SECONDS = 60;
 interface Flags extends TargetFlags {
   namespace: string;
   expires: string;
+  header?: true;
 }
 
 export function declareLink(parent: Command): void {
-  managementCommand(parent, 'link <name> <ingress>', 'print a secret link to each host of a private Ingress')
+  managementCommand(
+    parent,
+    'link <name> <ingress>',
+    'print secret links to the hosts of a private Ingress; each opens them all',
+  )
     .option('-n, --namespace <name>', 'namespace of the Ingress', 'default')
     .option('--expires <duration>', `how long it is valid, at most ${MAX_HOURS}h`, `${DEFAULT_LINK_SECONDS / 3600}h`)
+    .option('--header', 'print a header for git, curl and other clients instead')
     .action(printLinks);
 }
 
@@ -46,8 +54,10 @@ async function printLinks(name: string, ingress: string, flags: Flags): Promise<
       await issued?.revoke().catch(() => {});
       throw error;
     });
-  process.stdout.write(links.map(({ url }) => `${oneLine(url)}\n`).join(''));
-  if (links.length > 1) say(`In this order, for the hosts: ${links.map(({ host }) => host || '*').join(', ')}.`);
+  const urls = links.map(({ url }) => url);
+  const lines = flags.header ? [`Cookie: ${LINK_COOKIE}=${new URL(urls[0]!).searchParams.get(LINK_PARAMETER)}`] : urls;
+  process.stdout.write(lines.map((line) => `${oneLine(line)}\n`).join(''));
+  if (lines.length > 1) say(`In this order, for the hosts: ${links.map(({ host }) => host || '*').join(', ')}.`);
   const isCapped = !issued && Date.parse(expiresAt) < wantedUntil - 1000 * MARGIN_SECONDS;
   say(`Anyone with a link can open it until ${expiresAt}${isCapped ? ', when your own credential expires' : ''}.`);
   if (issued) say(`To end that sooner: gunwale cluster revoke ${name} --id ${issued.id}`);

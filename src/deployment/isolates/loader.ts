@@ -63,13 +63,20 @@ export class ClusterIsolates implements Isolates {
     if (environment.rootKey !== undefined) await replaceOperatorToken(headers, environment.rootKey, grant);
     // With the local proxy's offer, a response could claim the events of another cluster's watch.
     const cf = request.cf && { ...request.cf, fanOut: undefined };
-    const props: CallProps = { ref, grant, access, url: request.url, cf };
+    const props: CallProps = { ref, grant, access, url: request.url, cf, method: request.method };
     // An application's paths are not the API's, and its streams have no end.
     const info = access === 'ingress' ? undefined : peekRequestInfo(request);
     const cpuMs = access === 'ingress' ? undefined : cpuLimitOf(request.method, info);
     const stop = new AbortController();
     const signal = AbortSignal.any([request.signal, stop.signal]);
-    const init = { method: request.method, headers, body: await bodyOf(call), signal };
+    const sent = await bodyOf(call);
+    // `fetch` refuses a GET with a body, which an application may take.
+    const init = {
+      method: access === 'ingress' && sent !== null ? 'POST' : request.method,
+      headers,
+      body: sent,
+      signal,
+    };
     const number = this.#replacements.numberOf(ref.uid);
     const isolate = await this.#entrypoint(ref, { props, ...(cpuMs && { limits: { cpuMs } }) });
     const response = await isolate
@@ -167,8 +174,8 @@ const targetsOf = (env: Bindings): IsolateBindings['TARGETS'] =>
 
 /** A small body is read here, as the API would, so that the router can send it again. */
 async function bodyOf({ access, request }: Call): Promise<BodyInit | null> {
-  if (request.method === 'GET' || request.method === 'HEAD') return null;
   if (access === 'ingress') return request.body;
+  if (request.method === 'GET' || request.method === 'HEAD') return null;
   const declared = Number(request.headers.get('content-length') ?? Number.NaN);
   return isServerAccess(access) || declared <= LARGE_BYTES ? request.arrayBuffer() : request.body;
 }

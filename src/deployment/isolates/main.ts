@@ -74,10 +74,10 @@ function runtimeOf({ ref, grant }: CallProps): TenantRuntime {
   return runtime;
 }
 
-function callOf(request: Request, { ref, access, url, cf }: CallProps): Call {
+function callOf(request: Request, { ref, access, url, cf, method }: CallProps): Call {
   running?.note(ref.name);
   if (isServerAccess(access)) return { access, request: new Request(url, request) };
-  const { method, headers, signal } = request;
+  const { headers, signal } = request;
   const original = {
     method,
     url,

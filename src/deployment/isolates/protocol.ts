@@ -24,6 +24,7 @@ export interface CallProps {
   access: Call['access'];
   /** As the client wrote it: a subrequest would resolve `..`. */
   url: string;
+  method: string;
   cf: ClientRequest['cf'];
 }
 

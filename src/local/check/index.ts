@@ -15,7 +15,7 @@ const MAX_WAIT_MS = 60_000;
 export type Scope = 'all' | 'ingresses';
 
 const isExplained = ({ notReady, warnings }: Report): boolean =>
-  notReady.every(({ causes }) => causes.length > 0) && warnings.every(({ reason }) => reason !== NO_ADDRESS.reason);
+  notReady.every(({ causes }) => causes.length > 0) && warnings.every(({ message }) => message !== NO_ADDRESS.message);
 
 /** A command may end before the controllers have caught up with it. Once `hurry` is aborted, the last report counts. */
 export async function settledReport(get: Get, scope: Scope, hurry?: AbortSignal): Promise<Report> {
@@ -32,6 +32,10 @@ export async function settledReport(get: Get, scope: Scope, hurry?: AbortSignal)
   }
 }
 
+/** A GitHub runner obeys a line that begins with `::`, even after spaces, or that has `##[` anywhere. */
+const withoutCommands = (line: string): string =>
+  line.replace(/^(\s*):(?=:)/, '$1\\u003a').replaceAll('##[', '##\\u005b');
+
 const labelOf = ({ kind, namespace, name }: Subject): string => `${kind} ${namespace}/${name}`;
 
 /** Empty if all is well and no Ingress is served. The action's summary finds the lines of Ingresses by their form. */
@@ -47,5 +51,5 @@ export function formatReport({ notReady, warnings, ingresses }: Report): string 
     ]),
     ...ingresses.map(({ namespace, name, host, url }) => `Ingress ${namespace}/${name}${host && ` (${host})`}: ${url}`),
   ];
-  return lines.map((line) => `${oneLine(line)}\n`).join('');
+  return lines.map((line) => `${withoutCommands(oneLine(line))}\n`).join('');
 }

@@ -1,18 +1,38 @@
-/** Finds the URLs of the Ingresses that the edge serves, and the Ingresses that still wait for theirs. */
+/** Finds the URLs of the Ingresses that the edge serves, what it cannot honor in them, and the routes that nothing serves. */
 
+import { isEdgeClass } from '../../apiserver/config/ingress-names.ts';
+import {
+  hasOtherController,
+  type IngressSource,
+  otherClassProblem,
+  servingProblems,
+} from '../../apiserver/ingress/review.ts';
+import { SERVICE_LABEL } from '../../apiserver/outbound/service.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
 import type { Problem } from '../../apiserver/resources/pod-warnings.ts';
-import { at, text } from '../../machinery/api/fields.ts';
-import { INGRESS_CLASS, ingressClassOf, ingressUrls, ruleHostsOf } from '../../machinery/meta/ingress.ts';
+import { at, objects, size, text } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import {
+  INGRESS_STATE_PATH,
+  type IngressState,
+  ingressClassOf,
+  ingressUrls,
+  ruleHostsOf,
+} from '../../machinery/meta/ingress.ts';
 import { type Get, listAll } from './read.ts';
 
 export const INGRESSES_PATH = '/apis/networking.k8s.io/v1/ingresses';
+const GATEWAY_ROUTES = { HTTPRoute: 'httproutes', GRPCRoute: 'grpcroutes' };
 
-/** For an Ingress without an event, which may only be new. */
+/** For an Ingress that may only be new. A server of 0.3.0 does not say whether it serves any. */
 export const NO_ADDRESS: Problem = {
   reason: 'NoAddress',
-  message: 'it has no URL, probably because ingress is off in this cluster (see --ingress)',
+  message: 'it has no URL. Its controller may be behind, or ingress is off in this cluster (see --ingress)',
+};
+const NO_GATEWAY: Problem = {
+  reason: 'NotAccepted',
+  message: 'no gateway has accepted it. Gunwale serves only Ingresses, not the Gateway API',
 };
 
 interface Named {
@@ -26,31 +46,96 @@ export interface IngressReport {
   warnings: (Named & { kind: string } & Problem)[];
 }
 
-/** By the uid of the Ingress. */
-async function latestWarnings(get: Get): Promise<Map<string, Problem>> {
-  const events = await Array.fromAsync(listAll(get, '/api/v1/events', 'type=Warning,involvedObject.kind=Ingress'));
-  events.sort((a, b) => text(a.lastTimestamp).localeCompare(text(b.lastTimestamp)));
-  return new Map(
-    events.map((event) => [
-      text(at(event, 'involvedObject', 'uid')),
-      { reason: text(event.reason), message: text(event.message) },
-    ]),
-  );
+/** What is forbidden or not served is undefined. */
+interface Context {
+  get: Get;
+  state: Partial<IngressState> | undefined;
+  classes: Map<string, KubeObject>;
+  /** By namespace, as far as they have been read. */
+  services: Map<string, KubeObject[] | undefined>;
+}
+
+const namedOf = (object: KubeObject): Named => ({ namespace: text(object.metadata.namespace), name: nameOf(object) });
+
+async function servicesIn({ get, services }: Context, namespace: string): Promise<KubeObject[] | undefined> {
+  if (services.has(namespace)) return services.get(namespace);
+  let isReadable = true;
+  const noting: Get = async (path) => {
+    const page = await get(path);
+    isReadable &&= page !== undefined;
+    return page;
+  };
+  const found = await Array.fromAsync(listAll(noting, `/api/v1/namespaces/${namespace}/services`));
+  // Ingresses come in the order of their namespaces.
+  services.clear();
+  return services.set(namespace, isReadable ? found : undefined).get(namespace);
+}
+
+async function problemsOfServed(context: Context, ingress: KubeObject): Promise<Problem[]> {
+  const services = await servicesIn(context, text(ingress.metadata.namespace));
+  const source: Omit<IngressSource, 'ingressClass'> = {
+    services: async () => services ?? [],
+    slices: (namespace, name) =>
+      Array.fromAsync(
+        listAll(
+          context.get,
+          `/apis/discovery.k8s.io/v1/namespaces/${namespace}/endpointslices`,
+          '',
+          `${SERVICE_LABEL}=${name}`,
+        ),
+      ),
+  };
+  const problems = await servingProblems(ingress, source);
+  return problems.filter(({ reason }) => services !== undefined || reason !== 'ServiceNotFound');
+}
+
+async function problemsOf(context: Context, ingress: KubeObject, isListed: boolean): Promise<Problem[]> {
+  const { state, classes } = context;
+  const className = ingressClassOf(ingress);
+  if (isListed) return problemsOfServed(context, ingress);
+  if (isEdgeClass(className, classes.get(className)))
+    return [
+      state?.whyNotServed ? { ...NO_ADDRESS, message: `it has no URL, because ${state.whyNotServed}` } : NO_ADDRESS,
+    ];
+  // Without `--ingress`, a simulated address is all that was asked for.
+  const isContent =
+    (state?.mode ?? 'off') === 'off'
+      ? size(at(ingress, 'status', 'loadBalancer', 'ingress')) > 0
+      : hasOtherController(ingress);
+  return isContent ? [] : [otherClassProblem(ingress)];
+}
+
+async function unservedRoutes(get: Get): Promise<IngressReport['warnings']> {
+  const warnings: IngressReport['warnings'] = [];
+  for (const [kind, resource] of Object.entries(GATEWAY_ROUTES))
+    for await (const route of listAll(get, `/apis/gateway.networking.k8s.io/v1/${resource}`)) {
+      const conditions = objects(at(route, 'status', 'parents')).flatMap((parent) => objects(parent.conditions));
+      if (!isDeleting(route) && !conditions.some(({ type, status }) => type === 'Accepted' && status === 'True'))
+        warnings.push({ kind, ...namedOf(route), ...NO_GATEWAY });
+    }
+  return warnings;
+}
+
+async function readContext(get: Get): Promise<Context> {
+  const [state, classes] = await Promise.all([
+    get(INGRESS_STATE_PATH) as Promise<Context['state']>,
+    Array.fromAsync(listAll(get, '/apis/networking.k8s.io/v1/ingressclasses')),
+  ]);
+  return { get, state, classes: new Map(classes.map((one) => [nameOf(one), one])), services: new Map() };
 }
 
 export async function readIngresses(get: Get): Promise<IngressReport> {
   const { ingresses, warnings }: IngressReport = { ingresses: [], warnings: [] };
-  let events: Map<string, Problem> | undefined;
+  let context: Context | undefined;
   for await (const ingress of listAll(get, INGRESSES_PATH)) {
     if (isDeleting(ingress)) continue;
-    const named = { namespace: text(ingress.metadata.namespace), name: nameOf(ingress) };
-    const [hosts, urls] = [ruleHostsOf(ingress), ingressUrls(ingress)];
+    context ??= await readContext(get);
+    const [named, hosts, urls] = [namedOf(ingress), ruleHostsOf(ingress), ingressUrls(ingress)];
     // Otherwise the status is behind the rules, and would pair a host with another's URL.
-    if (urls.length === hosts.length) ingresses.push(...hosts.map((host, i) => ({ ...named, host, url: urls[i]! })));
-    else if (ingressClassOf(ingress) === INGRESS_CLASS) {
-      events ??= await latestWarnings(get);
-      warnings.push({ kind: 'Ingress', ...named, ...(events.get(ingress.metadata.uid!) ?? NO_ADDRESS) });
-    }
+    const isListed = urls.length === hosts.length;
+    if (isListed) ingresses.push(...hosts.map((host, i) => ({ ...named, host, url: urls[i]! })));
+    for (const problem of await problemsOf(context, ingress, isListed))
+      warnings.push({ kind: 'Ingress', ...named, ...problem });
   }
-  return { ingresses, warnings };
+  return { ingresses, warnings: [...warnings, ...(await unservedRoutes(get))] };
 }

@@ -26,8 +26,20 @@ export class ClientResponse implements ResponseSink {
     this.#headSent = true;
     try {
       this.#writeHead(head);
+    } catch (error) {
+      this.#refuseHead(error as NodeJS.ErrnoException);
+    }
+  }
+
+  /** The client is gone, or a proxied backend sent a header that the protocol forbids. */
+  #refuseHead({ code }: NodeJS.ErrnoException): void {
+    const message = `The response has a header that cannot be passed on (${code}).`;
+    const { head, body } = localAnswer({ status: 502, reason: 'BadGateway', message, plainText: true });
+    try {
+      this.#writeHead(head);
+      this.#output.end(body);
+      this.exchange?.abort();
     } catch {
-      // The client is gone, or a proxied backend sent a header that the protocol forbids.
       this.fail(undefined);
     }
   }

@@ -20,6 +20,7 @@ import {
   type IncomingHead,
   isApplicationHost,
   isHost,
+  lengthLast,
   MAX_HEADER_BYTES,
   passedHead,
   passedTarget,
@@ -139,10 +140,11 @@ function forward(request: IncomingMessage, response: ServerResponse, pool: Upstr
     if (connection.closing) response.shouldKeepAlive = false;
     response.writeHead(
       status,
-      fields.flatMap(({ name, value }) => [name, value]),
+      lengthLast(fields).flatMap(({ name, value }) => [name, value]),
     );
-    // An answer without a length streams: its head must not wait for the first event.
-    if (!fields.some(({ name }) => name === 'content-length')) response.flushHeaders();
+    // An answer without a length streams: its head must not wait for the first event. `flushHeaders` would encode
+    // its bytes as UTF-8 again.
+    if (!fields.some(({ name }) => name === 'content-length')) response.write('', 'latin1');
   });
   const refused = connection.admit(head, response) ?? refusal(head);
   if (refused) sink.fail(refused);

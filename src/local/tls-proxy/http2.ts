@@ -25,6 +25,8 @@ const OPTIONS = {
   // Every cancelled watch is a reset.
   streamResetBurst: 2000,
   streamResetRate: 500,
+  // An application may repeat any header.
+  strictSingleValueFields: false,
   // Strict validation drops such a header silently: `kubectl --as "bob "` would run with the caller's own rights.
   strictFieldWhitespaceValidation: false,
 };
@@ -98,5 +100,13 @@ function forward(
 function respond(stream: ServerHttp2Stream, { status, fields }: ResponseHead): void {
   const headers: Record<string, string[]> = Object.create(null);
   for (const { name, value } of fields) headers[name] = [...(headers[name] ?? []), value];
-  stream.respond({ ...headers, ':status': status });
+  try {
+    stream.respond({ ...headers, ':status': status });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ERR_HTTP2_HEADER_SINGLE_VALUE') throw error;
+    // This version of Node.js ignores `strictSingleValueFields`.
+    for (const [name, values] of Object.entries(headers))
+      if (name !== 'set-cookie') headers[name] = [[...new Set(values)].join(', ')];
+    stream.respond({ ...headers, ':status': status });
+  }
 }

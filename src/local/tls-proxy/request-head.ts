@@ -75,6 +75,10 @@ export function fieldsOf(raw: readonly string[]): Field[] {
   return fields;
 }
 
+/** Node.js rejects a `Content-Disposition` in UTF-8 that follows `Content-Length`. */
+export const lengthLast = (fields: readonly Field[]): Field[] =>
+  fields.toSorted((a, b) => Number(a.name === 'content-length') - Number(b.name === 'content-length'));
+
 export const headerLines = (fields: readonly Field[]): string =>
   fields.map(({ name, value }) => `${name}: ${value}\r\n`).join('');
 
@@ -94,6 +98,10 @@ export const withoutServer = (target: string): string => {
   return rest.startsWith('/') ? rest : ABSOLUTE.test(target) ? `/${rest}` : target;
 };
 
+/** workerd rejects these characters. Browsers escape them anyway, but scripts do not. */
+const escapedForWorkerd = (target: string): string =>
+  target.replace(/["<>]/g, encodeURIComponent).replace(/^[^?]*/, (path) => path.replaceAll('`', '%60'));
+
 /** The request as the Worker gets it. `client`: see {@link clientFields}; a host among them replaces the request's. */
 export function passedHead({ method, path, host, fields }: IncomingHead, client: readonly Field[]): RequestHead {
   const passed: Field[] = client.some(({ name }) => name === 'host')
@@ -112,7 +120,7 @@ export function passedHead({ method, path, host, fields }: IncomingHead, client:
   if (cookies.length > 0) passed.push({ name: 'cookie', value: cookies.join('; ') });
   return {
     method: forApplication ? method : passedMethod(method),
-    path,
+    path: forApplication ? escapedForWorkerd(path) : path,
     fields: [...passed, ...client],
     forApplication,
   };

@@ -11,8 +11,26 @@ export const LOCAL_INGRESS_DOMAIN = 'ingress.localhost';
 
 /** Relative to a cluster. Takes a POST of an {@link IngressLinkRequest}. */
 export const INGRESS_LINKS_PATH = '/gunwale/ingress/links';
+/** Gives an {@link IngressState}. */
+export const INGRESS_STATE_PATH = '/gunwale/ingress';
+/** Takes `namespace`, `name` and any number of `host` in its query, and gives {@link IngressNames}. */
+export const INGRESS_NAMES_PATH = '/gunwale/ingress/names';
+export const LINK_PARAMETER = 'gunwale-link';
+/** With this prefix, a browser lets no other host set it. */
+export const LINK_COOKIE = '__Host-gunwale-link';
 export const DEFAULT_LINK_SECONDS: number = 24 * 3600;
 export const MAX_LINK_SECONDS: number = 30 * 24 * 3600;
+
+export interface IngressState {
+  mode: (typeof INGRESS_MODES)[number];
+  /** Absent if the cluster serves Ingresses. */
+  whyNotServed?: string | undefined;
+}
+
+export interface IngressNames {
+  /** `host` is the rule's, or empty. `origin` has the port. */
+  names: { host: string; hostname: string; origin: string }[];
+}
 
 export interface IngressLinkRequest {
   namespace: string;
@@ -21,7 +39,7 @@ export interface IngressLinkRequest {
 }
 
 export interface IngressLinks {
-  /** One for each name of the Ingress. `host` is the rule's, or empty. */
+  /** One for each name of the Ingress, and each opens them all. `host` is the rule's, or empty. */
   links: { host: string; url: string }[];
   /** Sooner than requested if the caller's credential expires first. */
   expiresAt: string;

@@ -43,7 +43,10 @@ export function forwardedHeaders(rawHeaders: string[], rules: Rules): OutgoingHt
 }
 
 export function responseHeaders({ headers }: IncomingMessage): OutgoingHttpHeaders {
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !HOP_BY_HOP.test(name)));
+  // Node.js rejects a `Content-Disposition` in UTF-8 that follows the length.
+  const { 'content-length': length, ...rest } = headers;
+  const kept = Object.entries(rest).filter(([name]) => !HOP_BY_HOP.test(name));
+  return { ...Object.fromEntries(kept), ...(length !== undefined && { 'content-length': length }) };
 }
 
 export function cfOf(request: Http2ServerRequest, worker: Party, rules: Rules): object {

@@ -69,15 +69,24 @@ test('check waits for the address of a new Ingress, and reads no more once it ha
   expect(requests.filter(({ call }) => call === `GET ${LIST}`)).toHaveLength(2);
 });
 
+test('check does not call a Service missing that its user may not list', async () => {
+  const items = [
+    { ...served, spec: { ...served.spec, defaultBackend: { service: { name: 'web', port: { number: 80 } } } } },
+  ];
+  const script = { [LIST]: [{ items }], '/clusters/shop/api/v1/namespaces/default/services': [403] };
+  expect(await run('shop', 'check shop', script)).toMatchObject({
+    stdout: `Ingress default/web: https://${HOST}/\n`,
+    error: '',
+  });
+});
+
 test.each([403, 404])('check does without Ingresses that give %i', async (status) => {
   expect(await run('shop', 'check shop', { [LIST]: [status] })).toMatchObject({ stdout: '', error: '' });
 });
 
-test('check --urls reads and prints nothing else, and does not hide a denial', async () => {
-  expect(await run('shop', 'check shop --urls', { [LIST]: [{ items: [served] }] })).toMatchObject({
-    stdout: `https://${HOST}/\n`,
-    requests: [{ call: `GET ${LIST}` }],
-  });
+test('check --urls reads no workloads, prints only URLs, and does not hide a denial', async () => {
+  const { stdout, requests } = await run('shop', 'check shop --urls', { [LIST]: [{ items: [served] }] });
+  expect([stdout, requests.filter(({ call }) => /pods|deployments/.test(call))]).toEqual([`https://${HOST}/\n`, []]);
   expect((await run('shop', 'check shop --urls', { [LIST]: [403] })).error).toContain('403');
 });
 

@@ -65,7 +65,23 @@ test("another controller's address stays, and simulated nodes give none to an In
 test('without a domain, an event says how to set one', async () => {
   const cluster = await Cluster.make('all', undefined, { ingress: 'public' });
   expect(await create(cluster, 'web')).toEqual([]);
-  expect(await cluster.events()).toEqual([expect.stringMatching(/NoIngressDomain.*--ingress-domain/)]);
+  expect(await cluster.events()).toContainEqual(expect.stringMatching(/NoIngressDomain.*--ingress-domain/));
+});
+
+test('a problem is an event once, also if a Service causes it later', async () => {
+  const cluster = await servingCluster();
+  const services = '/api/v1/namespaces/default/services';
+  await cluster.api.create(services, { metadata: { name: 'web' }, spec: { ports: [{ port: 80 }] } });
+  await create(cluster, 'web');
+  expect(await cluster.events()).toEqual([]);
+  await cluster.api.delete(`${services}/web`, {});
+  await create(cluster, 'other', { ingressClassName: 'nginx' });
+  await cluster.restart();
+  await cluster.settle();
+  expect((await cluster.events()).sort()).toEqual([
+    expect.stringMatching(/OtherClass.*"nginx"/),
+    expect.stringMatching(/ServiceNotFound/),
+  ]);
 });
 
 test('while it is off, an Ingress makes no work and there is no class', async () => {

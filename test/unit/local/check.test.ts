@@ -129,7 +129,12 @@ test("a pod's text cannot add a line or control the terminal", async () => {
   expect(await report()).toBe('Not ready: Pod default/p (failed)\n  A: b ::error::\\u001b[2J\n');
 });
 
-test('Ingresses are listed by host, and those of class gunwale without a URL by their cause', async () => {
+test("a reason cannot become a command of GitHub's runner", () => {
+  const notReady = [{ kind: 'Pod', namespace: 'a', name: 'b', status: 'failed', causes: ['::error::a ##[error]b'] }];
+  expect(formatReport({ notReady, warnings: [], ingresses: [] })).toContain('\n  \\u003a:error::a ##\\u005berror]b\n');
+});
+
+test('Ingresses are listed by host, and those that nothing serves by their cause', async () => {
   const hostname = (label: string) => ({ hostname: `${label}-0123456789ab-default.apps.example` });
   const ingress = (name: string, ingressClassName: string, hosts: string[], addresses: JsonObject[] = []) => ({
     metadata: { namespace: 'default', name, uid: name },
@@ -142,20 +147,22 @@ test('Ingresses are listed by host, and those of class gunwale without a URL by 
     ingress('simulated', 'gunwale', [], [{ ip: '198.18.0.1' }]),
     ingress('edited', 'gunwale', ['new.example', 'a.example'], [hostname('a')]),
   ];
-  await cluster.api.create('/api/v1/namespaces/default/events', {
-    metadata: { name: 'edited' },
-    involvedObject: { kind: 'Ingress', ...items[3]!.metadata },
-    type: 'Warning',
-    reason: 'NoIngressDomain',
-    message: 'no domain\nIngress forged\u001b[2J',
+  const route = (name: string, status: string) => ({
+    metadata: { namespace: 'default', name },
+    status: { parents: [{ conditions: [{ type: 'Accepted', status }] }] },
   });
-  const found = await readReport(async (path) => (path.startsWith(INGRESSES_PATH) ? { items } : cluster.find(path)));
+  const found = await readReport(async (path) => {
+    if (path.includes('/httproutes')) return { items: [route('waiting', 'Unknown'), route('accepted', 'True')] };
+    return path.startsWith(INGRESSES_PATH) ? { items } : cluster.find(path);
+  });
   expect(found.notReady).toEqual([]);
   expect(formatReport(found).split('\n')).toEqual([
     'Warning: Ingress default/simulated',
     expect.stringMatching(/^ {2}NoAddress: .*ingress is off/),
     'Warning: Ingress default/edited',
-    '  NoIngressDomain: no domain Ingress forged\\u001b[2J',
+    expect.stringMatching(/^ {2}NoAddress: /),
+    'Warning: HTTPRoute default/waiting',
+    expect.stringMatching(/^ {2}NotAccepted: .*Gateway API/),
     'Ingress default/web (a.example): https://a-0123456789ab-default.apps.example/',
     'Ingress default/web: https://b-0123456789ab-default.apps.example/',
     '',

@@ -1,4 +1,4 @@
-/** Wakes the controller that publishes the host names of Ingresses. It does not depend on `--workload-controllers`. */
+/** Wakes the controller that publishes the names and problems of Ingresses. It does not depend on `--workload-controllers`. */
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { ingressUrls } from '../../../machinery/meta/ingress.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
@@ -10,15 +10,24 @@ export const ingressWork = (ingress: KubeObject): WorkItem => controllerWork('in
 
 export const hasEdgeNames = (ingress: KubeObject): boolean => ingressUrls(ingress).length > 0;
 
+const isEdited = (change: Change): boolean => edited(change, 'spec') || edited(change, 'metadata', 'annotations');
+
 export function ingressTrigger(change: Change, { ingress }: Config): WorkItem[] {
   const { object, old } = change;
   const groupKind = groupKindOf(object);
   if (groupKind === 'networking.k8s.io/IngressClass')
     return ingress !== 'off' && old === undefined ? [controllerWork('ingress')] : [];
+  // A copied Service needs none, because its Ingresses are copied too.
+  if (
+    groupKind === '/Service' &&
+    ingress !== 'off' &&
+    change.now !== undefined &&
+    (old === undefined || isEdited(change))
+  )
+    return [controllerWork('ingress', inNamespace(object, ''))];
   if (groupKind !== 'networking.k8s.io/Ingress') return [];
   // A restored object may have the names of another cluster.
   if (ingress === 'off') return isNew(change) && hasEdgeNames(object) ? [ingressWork(object)] : [];
-  const isEdited = edited(change, 'spec') || edited(change, 'metadata', 'annotations');
   const lostNames = old !== undefined && hasEdgeNames(old) && edited(change, 'status');
-  return isNew(change) || isEdited || lostNames ? [ingressWork(object)] : [];
+  return isNew(change) || isEdited(change) || lostNames ? [ingressWork(object)] : [];
 }

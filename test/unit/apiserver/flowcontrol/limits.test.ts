@@ -1,6 +1,5 @@
 import { describe, expect, it, vi } from 'vitest';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
-import { SharedSeats } from '../../../../src/apiserver/flowcontrol/limits/seats.ts';
 import { GroupedMemoryShare } from '../../../../src/apiserver/flowcontrol/limits/shares.ts';
 import { Throttle } from '../../../../src/apiserver/flowcontrol/limits/throttle.ts';
 import { leaseWatch } from '../../../../src/apiserver/flowcontrol/limits/watches.ts';
@@ -10,6 +9,7 @@ import { makeServiceAccountKey } from '../../../../src/apiserver/tenants/pki.ts'
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { MemoryShare } from '../../../../src/util/memory-share.ts';
+import { SharedSeats } from '../../../../src/util/shared-seats.ts';
 import { WatchLease, WatchQuota, watchQuota } from '../../../../src/util/watch-quota.ts';
 import { testApp } from '../../../support/app.ts';
 

@@ -1,7 +1,6 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { Allowance } from '../../../../src/apiserver/audit/allowance.ts';
 import type { Restrictions } from '../../../../src/apiserver/config/restrictions.ts';
-import { SharedSeats } from '../../../../src/apiserver/flowcontrol/limits/seats.ts';
 import { ClassMemoryShare } from '../../../../src/apiserver/flowcontrol/limits/shares.ts';
 import { Throttle, type Ticket } from '../../../../src/apiserver/flowcontrol/limits/throttle.ts';
 import { leaseWatch } from '../../../../src/apiserver/flowcontrol/limits/watches.ts';
@@ -10,6 +9,7 @@ import { DEFAULTS } from '../../../../src/apiserver/tenants/limits.ts';
 import type { TenantUid, UserInfo } from '../../../../src/machinery/api/identity.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { MemoryShare } from '../../../../src/util/memory-share.ts';
+import { SharedSeats } from '../../../../src/util/shared-seats.ts';
 import { type WatchLease, watchQuota } from '../../../../src/util/watch-quota.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 

@@ -65,7 +65,7 @@ beforeEach(async () => {
       { ...exchange, send: async (_, { address, port }) => new Response(`${address}:${port}`) },
       await routes.of('default'),
     ).then(
-      (response) => response.text(),
+      ({ response }) => response.text(),
       ({ message }: Error) => message,
     );
   };
@@ -90,7 +90,7 @@ test.each<[string, () => Promise<unknown>]>([
 test.each([
   [{}, DELIVERED],
   [{ name: 'other' }, NO_POD],
-  [undefined, NO_POD],
+  [undefined, 'The Service "web" has endpoints that are not pods of its namespace, which get no requests.'],
 ])('an endpoint that is written by hand with the target %j: %s', async (target, outcome) => {
   await createPod();
   await createSlice(target);

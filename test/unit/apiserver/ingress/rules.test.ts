@@ -1,7 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { labelOf } from '../../../../src/apiserver/config/ingress-names.ts';
-import { addIngress, backendFor, type Rules, servicesOf } from '../../../../src/apiserver/ingress/rules.ts';
+import { planIngress } from '../../../../src/apiserver/ingress/plan.ts';
+import { appRootOf, destinationOf } from '../../../../src/apiserver/ingress/rewrites.ts';
+import { addIngress, emptyRules, entryPathOf, routeFor } from '../../../../src/apiserver/ingress/rules.ts';
+import { parseTarget } from '../../../../src/apiserver/ingress/target.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
+import { nginxAnnotations } from '../../../support/ingress.ts';
 
 const to = (name: string) => ({ service: { name, port: { number: 80 } } });
 
@@ -16,13 +20,19 @@ const rule = (host: string, ...paths: string[]) => ({
 });
 
 /** Returns the Service that a path of an Ingress's name leads to. */
-function router(specs: Record<string, object>) {
-  const rules: Rules = { sites: new Map(), paths: new Map() };
-  const objectOf = (name: string) => ({ metadata: { namespace: 'default', name }, spec: specs[name] }) as KubeObject;
-  for (const name of Object.keys(specs)) addIngress(rules, 'default', objectOf(name));
+function router(specs: Record<string, { annotations?: Record<string, string>; [field: string]: unknown }>) {
+  const rules = emptyRules();
+  const objectOf = (name: string) =>
+    ({
+      metadata: { namespace: 'default', name, annotations: nginxAnnotations(specs[name]!.annotations ?? {}) },
+      spec: specs[name],
+    }) as KubeObject;
+  for (const name of Object.keys(specs))
+    addIngress(rules, 'default', objectOf(name), planIngress(objectOf(name), new Map()));
+  const siteOf = (name: string, host: string) => rules.sites.get(labelOf('default', objectOf(name), host))!;
   const route = (name: string, host: string, path: string) =>
-    backendFor(rules, rules.sites.get(labelOf('default', objectOf(name), host))!, path)?.service;
-  return Object.assign(route, { rules });
+    routeFor(rules, siteOf(name, host), path)?.route.backend.service;
+  return Object.assign(route, { rules, siteOf });
 }
 
 describe('paths', () => {
@@ -78,5 +88,77 @@ test('Ingresses share the paths of a host, but each keeps its own in a tie, and 
   expect(['/', '/api/1'].map((path) => route('first', 'example.com', path))).toEqual(['first', 'api']);
   expect(['/', '/api/1'].map((path) => route('second', 'example.com', path))).toEqual(['second', 'api']);
   expect(route('second', 'other.com', '/x')).toBeUndefined();
-  expect(servicesOf(route.rules).sort()).toEqual(['api', 'first', 'hostless', 'other', 'second']);
+});
+
+test('one regular expression makes all paths of its host ignore case and match at their start, the longest first', () => {
+  const route = router({
+    plain: { rules: [rule('a.com', 'Prefix /foo/bar short'), rule('b.com', 'Prefix /foo/bar literal')] },
+    regex: {
+      annotations: { 'use-regex': 'true' },
+      rules: [rule('a.com', 'Prefix /foo/bar/(.+) long', 'Prefix /(?!x)y+ invalid')],
+    },
+  });
+  const paths = ['/foo/bar/1', '/FOO/bar/', '/foo/barn', '/x/foo/bar', '/y'];
+  expect(paths.map((path) => route('plain', 'a.com', path))).toEqual(['long', 'short', 'short', undefined, undefined]);
+  expect(paths.map((path) => route('plain', 'b.com', path))).toEqual(['literal', ...Array(4).fill(undefined)]);
+});
+
+test('costly patterns are stopped', () => {
+  const paths = Array.from({ length: 50 }, (_, i) => `Prefix /(.*a){100}b${i} a`);
+  const route = router({ web: { annotations: { 'use-regex': 'true' }, rules: [rule('', ...paths)] } });
+  expect(() => route('web', '', `/${'a'.repeat(10_000)}`)).toThrow('too costly');
+});
+
+test.each<[Record<string, string>, string, string, unknown]>([
+  [{ 'rewrite-target': '/$2' }, '/api(/|$)(.*)', '/api/orders?a=1', '/orders?a=1'],
+  [{ 'rewrite-target': '/$2' }, '/api(/|$)(.*)', '/api', '/'],
+  [{ 'rewrite-target': '/$1' }, '/café/(.*)', '/caf%C3%A9/%E9%3F%252e', '/%E9%3F%252e'],
+  [{ 'rewrite-target': '/' }, '/', '/kept', '/kept'],
+  [{ 'rewrite-target': '/' }, '/app', '/app/lost', '/'],
+  [{ 'rewrite-target': '/find?q=$1' }, '/s/(.*)', '/s/a&b?c', '/find?q=a%26b&c'],
+  [{ 'rewrite-target': '/find?' }, '/s', '/s?dropped', '/find'],
+  [{ 'rewrite-target': 'https://b.example/$1' }, '/(.*)', '/x?y', { status: 302, location: 'https://b.example/x?y' }],
+  [{ 'rewrite-target': '/public/$1' }, '/static(.*)', '/static../secret', 'refused'],
+  [
+    { 'permanent-redirect': 'https://b.example$request_uri' },
+    '/',
+    '/x?y',
+    { status: 301, location: 'https://b.example/x?y' },
+  ],
+  [{ 'permanent-redirect': '/new', 'permanent-redirect-code': '308' }, '/', '/', { status: 308, location: '/new' }],
+  [
+    { 'temporal-redirect': '$scheme://$host/$arg_to' },
+    '/',
+    '/?to=%0D%0Ax',
+    { status: 302, location: 'https://h/%0D%0Ax' },
+  ],
+  [{}, '/', '/a/./b/../c//%2F/..', '/a/c//'],
+  [{}, '/', '/a/%2e%2e%2fb', 'refused'],
+])('%j on %s turns %s into %j', (annotations, path, requested, expected) => {
+  const { rules, siteOf } = router({ web: { annotations, rules: [rule('', `Prefix ${path} a`)] } });
+  const destination = () => {
+    const target = parseTarget(`https://h${requested}`);
+    return destinationOf(routeFor(rules, siteOf('web', ''), target.matched)!, {
+      host: 'h',
+      target,
+      headers: new Headers(),
+    });
+  };
+  if (expected === 'refused') expect(destination).toThrow('read in different ways');
+  else expect(destination()).toEqual(expected);
+});
+
+test.each<[string[], Record<string, string>, string]>([
+  [['Prefix /auth/ a'], {}, '/auth/'],
+  [['Prefix /long/path a', 'Exact /café a'], {}, '/caf%C3%A9'],
+  [['Prefix /api a', 'Prefix / a'], {}, '/'],
+  [['Prefix /api(/|$)(.*) a'], { 'rewrite-target': '/$2' }, '/api/'],
+  [['Prefix /(v1|v2)/shop/?[^/]* a'], { 'use-regex': 'true' }, '/v1/shop'],
+  [['Prefix /app a'], { 'app-root': '/app/start' }, '/'],
+])('a link to %j with %j opens %s', (paths, annotations, expected) => {
+  const { rules, siteOf } = router({ web: { annotations, rules: [rule('', ...paths)] } });
+  expect([entryPathOf(rules, siteOf('web', '')), appRootOf(rules, siteOf('web', ''))]).toEqual([
+    expected,
+    annotations['app-root'],
+  ]);
 });

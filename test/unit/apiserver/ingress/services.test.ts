@@ -22,7 +22,7 @@ test.each([
   ['fd00::/112,10.0.0.0/16', 'fd01::1'],
 ])('with the Service ranges %s, a pod of the namespace counts once for each TCP port, as %s', (range, address) => {
   const slices = [slice('IPv6', 'fd01::1'), slice('IPv4', '10.1.0.1'), slice('IPv4', '10.1.0.2', 'other')];
-  expect(portsOf(service, slices, range)).toEqual([
+  expect(portsOf(service, slices, range)).toMatchObject([
     { name: 'web', number: 80, endpoints: [{ address, port: 8001, scheme: 'http', pod: 'in-shop' }] },
     { name: 'secure', number: 443, endpoints: [{ address, port: 8002, scheme: 'https', pod: 'in-shop' }] },
   ]);

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { encodeTarget, TARGET_HEADER } from '../../../../src/apiserver/outbound/egress-protocol.ts';
 import { Applications } from '../../../../src/cli/agent/applications.ts';
 import { Multiplexer } from '../../../../src/protocol/multiplexer.ts';
-import type { CallHead } from '../../../../src/protocol/tunnel.ts';
+import { type CallHead, type CallOptions, MAX_CALLS } from '../../../../src/protocol/tunnel.ts';
 import { authority } from '../../../support/authority.ts';
 
 /** The server's end of a tunnel to a pod. */
@@ -24,14 +24,14 @@ async function tunnelTo(handle: RequestListener, { idleMs, tls }: { idleMs?: num
     (stream, head) => applications.serve(stream, head as CallHead).catch((error) => stream.reset(error.message)),
   );
   const dial = { host: '127.0.0.1', port: (pod.address() as AddressInfo).port };
-  function call(method: string, headers: [string, string][] = []) {
+  function call(method: string, headers: [string, string][] = [], options: CallOptions = {}) {
     const target = encodeTarget({ url: `${tls ? 'https' : 'http'}://web.example.net/`, dial, insecure: true });
-    const stream = server.open({ method, headers: [[TARGET_HEADER, target], ...headers], hasBody: false });
+    const stream = server.open({ ...options, method, headers: [[TARGET_HEADER, target], ...headers], hasBody: false });
     void stream.sendBody(null);
     return stream;
   }
-  const fetch = async (method: string) => {
-    const stream = call(method);
+  const fetch = async (method: string, options?: CallOptions) => {
+    const stream = call(method, [], options);
     await stream.head;
     return new Response(stream.body as ReadableStream).text();
   };
@@ -51,7 +51,7 @@ test('a pod that hangs and a visitor who does not read lose their places', async
   await vi.waitUntil(() => server.size === 0, 5_000);
 });
 
-test('a GET is repeated if its idle connection was closed, and a POST never uses one', async () => {
+test('only the first delivery of a GET uses an idle connection, and the agent repeats nothing', async () => {
   const used = new Set<unknown>();
   const seen: string[] = [];
   const { fetch } = await tunnelTo(({ socket, method }, response) => {
@@ -60,8 +60,20 @@ test('a GET is repeated if its idle connection was closed, and a POST never uses
     else response.end('served');
     used.add(socket);
   });
-  for (const method of ['GET', 'POST', 'GET']) expect(await fetch(method)).toBe('served');
-  expect(seen).toEqual(['GET new', 'POST new', 'GET reused', 'GET new']);
+  expect([await fetch('GET'), await fetch('POST'), await fetch('GET', { isRepeat: true })]).toEqual(
+    Array(3).fill('served'),
+  );
+  await expect(fetch('GET')).rejects.toThrow('EOF');
+  expect(seen).toEqual(['GET new', 'POST new', 'GET new', 'GET reused']);
+});
+
+test('abandoned uploads of one Ingress leave room for those of another', async () => {
+  const { call } = await tunnelTo(() => undefined);
+  const begin = (ingress: string) =>
+    call('POST', [], { ingress, upload: { id: crypto.randomUUID(), part: 'head' } }).head;
+  for (let i = 0; i < MAX_CALLS; i++) await begin('default/busy');
+  await expect(begin('default/busy')).rejects.toThrow('too many uploads');
+  expect(await begin('default/other')).toMatchObject({ status: 204 });
 });
 
 test('header values keep their UTF-8', async () => {

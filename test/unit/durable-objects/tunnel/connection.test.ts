@@ -21,7 +21,7 @@ function connect() {
 
 test('no timer keeps the object awake once the last call has ended', async () => {
   const { connection, calls } = connect();
-  const [completed, cancelled] = [connection.open(HEAD), connection.open(HEAD)];
+  const [completed, cancelled] = [connection.open(HEAD)!, connection.open(HEAD)!];
   await Promise.all([completed.sendBody(null), calls[0]!.sendBody(null)]);
   await completed.body.getReader().read();
   expect([connection.calls, vi.getTimerCount()]).toEqual([1, 1]);
@@ -31,8 +31,8 @@ test('no timer keeps the object awake once the last call has ended', async () =>
 
 test('a call after an idle time still fails if the agent does not acknowledge it', async () => {
   const { connection } = connect();
-  connection.open(HEAD).reset('context canceled');
-  const { head } = connection.open(HEAD);
+  connection.open(HEAD)!.reset('context canceled');
+  const { head } = connection.open(HEAD)!;
   vi.advanceTimersByTime(6_000);
   await expect(head).rejects.toThrow('its agent does not respond');
   expect(vi.getTimerCount()).toBe(0);

@@ -1,0 +1,55 @@
+/** Keeps a visitor's requests on one pod. It stores nothing, so every isolate makes the same choice. */
+import { crc32 } from 'node:zlib';
+import { cookieValues } from './cookies.ts';
+import type { Route } from './plan.ts';
+import type { Endpoint, Services } from './services.ts';
+import { expand, type Variables } from './variables.ts';
+
+/** Services behind one host may share a cookie, so it lists several pods, the latest first. */
+const MAX_PODS_IN_COOKIE = 8;
+
+export interface Affinity {
+  /** The endpoint with the highest rank is tried first. */
+  rank(endpoint: Endpoint): number;
+  /** The `Set-Cookie` for a response of this endpoint, if it needs one. */
+  cookieFor?(endpoint: Endpoint): string | undefined;
+}
+
+const idOf = ({ pod }: Endpoint): string => crc32(pod).toString(36);
+
+/** A CRC is linear, so it would rank two pods alike for most keys. */
+function mixed(value: number): number {
+  const spread = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
+  return Math.imul(spread ^ (spread >>> 13), 0xc2b2ae35) >>> 0;
+}
+
+function byCookie({ name, attributes }: { name: string; attributes: string }, { headers }: Variables): Affinity {
+  const ids = cookieValues(headers, name)
+    .flatMap((value) => value.split('.'))
+    .filter((id) => /^[a-z0-9]{1,7}$/.test(id))
+    .slice(0, MAX_PODS_IN_COOKIE);
+  return {
+    rank(endpoint) {
+      const position = ids.indexOf(idOf(endpoint));
+      return position < 0 ? Math.random() : 1 + MAX_PODS_IN_COOKIE - position;
+    },
+    cookieFor(endpoint) {
+      const id = idOf(endpoint);
+      if (ids.includes(id)) return undefined;
+      return `${name}=${[id, ...ids].slice(0, MAX_PODS_IN_COOKIE).join('.')}; ${attributes}`;
+    },
+  };
+}
+
+export function affinityOf(
+  { options, backend }: Route,
+  services: Services,
+  variables: Variables,
+): Affinity | undefined {
+  if (options.affinityCookie !== undefined) return byCookie(options.affinityCookie, variables);
+  const template = options.hashBy ?? (services.get(backend.service)?.hasClientAffinity ? '$remote_addr' : undefined);
+  if (template === undefined) return undefined;
+  // Rendezvous hashing: a change of the endpoints moves only the keys of those that came or went.
+  const key = crc32(expand(template, variables));
+  return { rank: ({ pod }) => mixed(crc32(pod, key)) };
+}

@@ -1,0 +1,169 @@
+/** The annotations of ingress-nginx that the edge honors, with the meaning that its manual gives them. */
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { ownValue } from '../../util/own.ts';
+import { addUnhonored, isForController, SERVE_UNPROTECTED, type Unhonored } from './protections.ts';
+import { isKnownVariable, variablesIn } from './variables.ts';
+
+const NGINX = 'nginx.ingress.kubernetes.io/';
+const MAX_VALUE_LENGTH = 2_048;
+
+export interface Options {
+  usesRegex: boolean;
+  rewriteTarget: string | undefined;
+  forwardedPrefix: string | undefined;
+  appRoot: string | undefined;
+  redirect: { status: number; location: string } | undefined;
+  /** Replaces the start of a response's `Location`. */
+  proxyRedirect: { from: string; to: string } | undefined;
+  /** Overrides the `appProtocol` of the Service. */
+  scheme: 'http' | 'https' | undefined;
+  affinityCookie: { name: string; attributes: string } | undefined;
+  /** Requests for which this template gives the same text go to the same pod. */
+  hashBy: string | undefined;
+  servesUnprotected: boolean;
+}
+
+/** Returns what is wrong with a value. */
+type Check = (value: string) => string | undefined;
+
+const matching =
+  (pattern: RegExp, expected: string): Check =>
+  (value) =>
+    pattern.test(value) ? undefined : `it must be ${expected}`;
+
+const template =
+  (start: RegExp, expected: string): Check =>
+  (value) => {
+    const unknown = variablesIn(value).find((name) => !isKnownVariable(name));
+    if (unknown !== undefined) return `the variable $${unknown} is not supported`;
+    return start.test(value) && !/[\s\p{Cc}]/u.test(value) ? undefined : `it must be ${expected}`;
+  };
+
+/** As Go's `strconv.ParseBool`. */
+const TRUE = /^(?:1|t|true)$/i;
+const FALSE = /^(?:0|f|false)$/i;
+const isBoolean = matching(/^(?:[01tf]|true|false)$/i, '"true" or "false"');
+const isSeconds = matching(/^\d{1,9}$/, 'a number of seconds');
+const isPath = matching(/^\/[\x21-\x3a\x3c-\x7e]*$/, 'a path');
+const isStatus = matching(/^30[0-8]$/, 'a status from 300 to 308');
+const isLocation = template(/^(?:\/|https?:\/\/|\$)/, 'a URL or a path');
+
+const ANY = /^/;
+const HTTPS_ONLY = 'the edge always redirects HTTP to HTTPS';
+const STREAMS = 'the edge streams bodies';
+const TIMEOUT = 'the edge ends a request that is silent for 2 minutes';
+
+/** Annotations that need no work, if they have a value that describes what the edge does anyway. */
+const FIXED: Readonly<Record<string, [satisfiedBy: RegExp | undefined, otherwise?: string]>> = {
+  'ssl-redirect': [TRUE, HTTPS_ONLY],
+  'force-ssl-redirect': [ANY],
+  'preserve-trailing-slash': [TRUE],
+  'proxy-body-size': [/^0[kmg]?$/i, "only Cloudflare's limit for uploads applies"],
+  'proxy-buffering': [/^off$/, STREAMS],
+  'proxy-request-buffering': [/^off$/, STREAMS],
+  'proxy-buffer-size': [ANY],
+  'proxy-buffers-number': [ANY],
+  'client-body-buffer-size': [ANY],
+  'proxy-http-version': [/^1\.1$/, 'pods get HTTP/1.1'],
+  'proxy-read-timeout': [/^120$/, TIMEOUT],
+  'proxy-send-timeout': [/^120$/, TIMEOUT],
+  'affinity-mode': [/^persistent$/, 'a session stays with its pod while that is ready'],
+  'session-cookie-change-on-failure': [TRUE, 'a session moves when its pod fails'],
+  'enable-cors': [FALSE, 'the application must send its own CORS headers'],
+  'ssl-passthrough': [FALSE, 'TLS ends at the edge, which then uses HTTPS to the pod'],
+  'from-to-www-redirect': [FALSE, 'only generated names are served'],
+  'server-alias': [undefined, 'only generated names are served'],
+  canary: [FALSE, 'traffic is not split, and this Ingress has a URL of its own'],
+};
+
+/** An annotation that nothing has read is reported, so none is ignored in silence. */
+class Reader {
+  readonly found: Unhonored = { problems: [], protections: [] };
+  readonly #unread: Map<string, string>;
+
+  constructor({ metadata }: KubeObject) {
+    const entries = Object.entries(metadata.annotations ?? {});
+    this.#unread = new Map(entries.filter(([key]) => isForController(key) || key.startsWith('gunwale.dev/')));
+  }
+
+  /** Undefined if it is absent, empty or invalid. */
+  read(name: string, check: Check): string | undefined {
+    const key = name.includes('/') ? name : NGINX + name;
+    const value = this.#unread.get(key)?.trim();
+    this.#unread.delete(key);
+    if (!value) return undefined;
+    const fault = value.length > MAX_VALUE_LENGTH ? `it exceeds ${MAX_VALUE_LENGTH} characters` : check(value);
+    if (fault === undefined) return value;
+    this.found.problems.push({ reason: 'InvalidAnnotation', message: `annotation "${key}" is ignored: ${fault}` });
+    return undefined;
+  }
+
+  isOn(name: string): boolean {
+    return TRUE.test(this.read(name, isBoolean) ?? '');
+  }
+
+  reportRest(): void {
+    for (const [key, value] of this.#unread) {
+      const [satisfiedBy, otherwise] = ownValue(FIXED, key.slice(key.indexOf('/') + 1)) ?? [];
+      if (!satisfiedBy?.test(value)) addUnhonored(this.found, [key, value], otherwise);
+    }
+  }
+}
+
+function affinityCookieOf(reader: Reader): Options['affinityCookie'] {
+  if (reader.read('affinity', matching(/^cookie$/, '"cookie"')) === undefined) return undefined;
+  const name = reader.read('session-cookie-name', matching(/^[\w!#$%&'*+.^`|~-]+$/, 'the name of a cookie'));
+  const [maxAge, expires] = ['max-age', 'expires'].map((one) => reader.read(`session-cookie-${one}`, isSeconds));
+  const sameSite = reader.read('session-cookie-samesite', matching(/^(?:None|Lax|Strict)$/i, 'None, Lax or Strict'));
+  // Every response goes over HTTPS.
+  reader.read('session-cookie-secure', isBoolean);
+  const attributes = [
+    (maxAge ?? expires) && `Max-Age=${maxAge ?? expires}`,
+    `Path=${reader.read('session-cookie-path', isPath) ?? '/'}`,
+    'Secure; HttpOnly',
+    sameSite && `SameSite=${sameSite}`,
+  ];
+  return { name: name ?? 'INGRESSCOOKIE', attributes: attributes.filter(Boolean).join('; ') };
+}
+
+function redirectOf(reader: Reader): Options['redirect'] {
+  for (const [name, status] of Object.entries({ 'temporal-redirect': 302, 'permanent-redirect': 301 })) {
+    const location = reader.read(name, isLocation);
+    if (location !== undefined) return { location, status: Number(reader.read(`${name}-code`, isStatus) ?? status) };
+  }
+  return undefined;
+}
+
+function proxyRedirectOf(reader: Reader): Options['proxyRedirect'] {
+  const from = reader.read('proxy-redirect-from', template(/^[^~]/, 'the start of a URL, not a regular expression'));
+  if (from === undefined || from === 'off' || from === 'default') return undefined;
+  const to = reader.read('proxy-redirect-to', isLocation);
+  if (to !== undefined) return { from, to };
+  addUnhonored(reader.found, [`${NGINX}proxy-redirect-from`, from], 'it needs a valid proxy-redirect-to');
+  return undefined;
+}
+
+function schemeOf(reader: Reader, { metadata }: KubeObject): Options['scheme'] {
+  const check = matching(/^(?:https?|auto_http)$/i, 'HTTP or HTTPS, because pods get only HTTP/1.1');
+  const protocol = reader.read('backend-protocol', check)?.toLowerCase();
+  if (protocol === 'https' || TRUE.test(metadata.annotations?.[`${NGINX}ssl-passthrough`] ?? '')) return 'https';
+  return protocol === 'http' ? 'http' : undefined;
+}
+
+export function readAnnotations(ingress: KubeObject): Unhonored & { options: Options } {
+  const reader = new Reader(ingress);
+  const options: Options = {
+    usesRegex: reader.isOn('use-regex'),
+    rewriteTarget: reader.read('rewrite-target', isLocation),
+    forwardedPrefix: reader.read('x-forwarded-prefix', template(/^[/$]/, 'a path')),
+    appRoot: reader.read('app-root', isPath),
+    redirect: redirectOf(reader),
+    proxyRedirect: proxyRedirectOf(reader),
+    scheme: schemeOf(reader, ingress),
+    affinityCookie: affinityCookieOf(reader),
+    hashBy: reader.read('upstream-hash-by', template(ANY, 'text without spaces')),
+    servesUnprotected: reader.isOn(SERVE_UNPROTECTED),
+  };
+  reader.reportRest();
+  return { ...reader.found, options };
+}

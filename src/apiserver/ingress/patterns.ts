@@ -1,0 +1,44 @@
+/** Paths that are regular expressions. As in ingress-nginx, they ignore case and match at the start of a path. */
+import type { RE2JS } from 're2js';
+import { matchesOf, userRegex } from '../../util/user-regex.ts';
+import { metered, WorkExceeded } from '../../util/work-meter.ts';
+
+/** For the patterns of one Ingress, or of one request. About a tenth of a second. */
+const PATTERN_STEPS = 10_000_000;
+const MAX_CAPTURES = 9;
+
+/** Apart from the dot, which literal paths have too. */
+export const hasOperators = (path: string): boolean => /[\\^$*+?()[\]{}|]/.test(path);
+
+/** RE2's message if the path is invalid. Call it within {@link meterPatterns}. */
+export const patternOf = (path: string): RE2JS | string => userRegex(`(?i)^(?:${path})`);
+
+export function meterPatterns<T>(work: () => T, exceeded: () => T): T {
+  try {
+    return metered({ steps: PATTERN_STEPS }, work);
+  } catch (error) {
+    if (!(error instanceof WorkExceeded)) throw error;
+    return exceeded();
+  }
+}
+
+/** Undefined unless the path matches. An invalid pattern is taken literally. */
+export function capturesOf(pattern: string, path: string): string[] | undefined {
+  const regex = hasOperators(pattern) || pattern.includes('.') ? patternOf(pattern) : pattern;
+  if (typeof regex === 'string')
+    return path.slice(0, pattern.length).toLowerCase() === pattern.toLowerCase() ? [] : undefined;
+  const { value: matcher } = matchesOf(regex, path).next();
+  if (!matcher) return undefined;
+  return Array.from({ length: Math.min(MAX_CAPTURES, matcher.groupCount()) }, (_, i) => matcher.group(i + 1) ?? '');
+}
+
+/** A guess at a short path that a pattern matches: it takes the first alternatives, and leaves out what is optional. */
+export function exampleOf(pattern: string): string {
+  return pattern
+    .slice(0, 256)
+    .replace(/\((?:\?:)?([^()|]*)(?:\|[^()]*)?\)([?*]?)/g, (_, first: string, optional: string) =>
+      optional ? '' : first,
+    )
+    .replace(/(?:\\.|\[[^[\]]*\]|[^\\])[?*]/g, '')
+    .replace(/\\(\W)|[$^]/g, '$1');
+}

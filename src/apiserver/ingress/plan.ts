@@ -1,0 +1,157 @@
+/**
+ * Turns an Ingress and its Services into routes, and a list of what cannot be honored. The edge, the API's warnings, the
+ * controller's events and the report all use this result.
+ */
+import { at, int, objects, text } from '../../machinery/api/fields.ts';
+import type { JsonValue, KubeObject } from '../../machinery/api/object.ts';
+import type { Problem } from '../resources/pod-warnings.ts';
+import { type Options, readAnnotations } from './annotations.ts';
+import { hasOperators, meterPatterns, patternOf } from './patterns.ts';
+import { coversHost, SERVE_UNPROTECTED } from './protections.ts';
+import { type Backend, portFor, type Services } from './services.ts';
+import { bytesOf } from './target.ts';
+
+const MAX_PROBLEMS = 16;
+const MAX_SHOWN_LENGTH = 120;
+
+export interface Route {
+  ingress: string;
+  /** Of the rule, or empty. */
+  host: string;
+  /** A character for each byte. Empty for the default backend. */
+  path: string;
+  isExact: boolean;
+  /** If one route of a host has this, all its paths are regular expressions. */
+  usesRegex: boolean;
+  backend: Backend;
+  options: Options;
+  /** An annotation that restricts access. A public cluster does not serve the route. */
+  protection: string | undefined;
+}
+
+export interface Plan {
+  routes: Route[];
+  defaultRoute: Route | undefined;
+  protection: string | undefined;
+  /** Whether the protection also holds for the paths that other Ingresses have on its hosts. */
+  protectsHosts: boolean;
+  problems: Problem[];
+}
+
+type Paths = Pick<Route, 'host' | 'path' | 'isExact' | 'backend'>[];
+
+const backendOf = (backend: JsonValue | undefined): Backend => ({
+  service: text(at(backend, 'service', 'name')),
+  port: text(at(backend, 'service', 'port', 'name')) || int(at(backend, 'service', 'port', 'number')),
+});
+
+const pathsOf = (ingress: KubeObject): Paths =>
+  objects(at(ingress, 'spec', 'rules')).flatMap((rule) =>
+    objects(at(rule, 'http', 'paths')).map(({ path, pathType, backend }) => ({
+      host: text(rule.host),
+      path: bytesOf(text(path) || '/'),
+      isExact: pathType === 'Exact',
+      backend: backendOf(backend),
+    })),
+  );
+
+function defaultBackendOf(ingress: KubeObject): Backend | undefined {
+  const backend = at(ingress, 'spec', 'defaultBackend');
+  return backend === undefined ? undefined : backendOf(backend);
+}
+
+/** The Services that {@link planIngress} needs. */
+export function serviceNamesOf(ingress: KubeObject): string[] {
+  const backends = [...pathsOf(ingress).map(({ backend }) => backend), defaultBackendOf(ingress)];
+  return [...new Set(backends.flatMap((backend) => backend?.service || []))];
+}
+
+/** A target that equals the path rewrites nothing. */
+export const isRewritten = (path: string, { rewriteTarget }: Options): boolean =>
+  rewriteTarget !== undefined && path !== '' && path !== bytesOf(rewriteTarget);
+
+const pathProblem = ({ path }: Route, why: string): Problem => ({
+  reason: 'InvalidPath',
+  message: `path ${JSON.stringify(Buffer.from(path.slice(0, MAX_SHOWN_LENGTH), 'latin1').toString())} ${why}`,
+});
+
+function regexProblems(routes: readonly Route[]): Problem[] {
+  const check = (route: Route): Problem | [] => {
+    const pattern = patternOf(route.path);
+    if (typeof pattern !== 'string') return [];
+    return pathProblem(route, `is not a regular expression in RE2 syntax (${pattern.split(': ')[1]})`);
+  };
+  return meterPatterns(
+    () => routes.filter(({ usesRegex, path }) => usesRegex && hasOperators(path)).flatMap(check),
+    () => [{ reason: 'InvalidPath', message: 'the regular expressions of its paths are too large or too many' }],
+  );
+}
+
+function literalProblems(routes: readonly Route[]): Problem[] {
+  const seen = new Set<string>();
+  return routes.flatMap((route) => {
+    const key = `${route.host} ${route.isExact} ${route.path}`;
+    if (seen.has(key)) return pathProblem(route, 'is repeated for its host, and only the first is served');
+    seen.add(key);
+    if (route.usesRegex || route.isExact || !hasOperators(route.path)) return [];
+    return pathProblem(
+      route,
+      'is matched literally, unless an Ingress of its host has "use-regex" or "rewrite-target"',
+    );
+  });
+}
+
+function backendProblems(routes: readonly Route[], services: Services): Problem[] {
+  const backends = new Map(routes.map(({ backend }) => [`${backend.service} ${backend.port}`, backend]));
+  return [...backends.values()].flatMap((backend) => {
+    const found = portFor(services, backend);
+    return 'reason' in found ? found : (found.problems ?? []);
+  });
+}
+
+function tlsProblems(ingress: KubeObject): Problem[] {
+  if (!objects(at(ingress, 'spec', 'tls')).some(({ secretName }) => secretName)) return [];
+  const message = "spec.tls is ignored: the edge serves HTTPS with the deployment's own certificate";
+  return [{ reason: 'UnsupportedField', message }];
+}
+
+function protectionProblem(subject: string, isWaived: boolean): Problem {
+  const outcome = isWaived
+    ? `Because of "${SERVE_UNPROTECTED}", the Ingress is served without it`
+    : `A public cluster does not serve this Ingress, unless it has the annotation "${SERVE_UNPROTECTED}: true"`;
+  return { reason: 'ProtectionNotEnforced', message: `${subject} restricts access, but is not enforced. ${outcome}` };
+}
+
+function bounded(problems: Problem[]): Problem[] {
+  const unique = [...new Map(problems.map((one) => [one.message, one])).values()];
+  if (unique.length <= MAX_PROBLEMS) return unique;
+  const message = `${unique.length - MAX_PROBLEMS} further problems are not listed`;
+  return [...unique.slice(0, MAX_PROBLEMS), { reason: 'MoreProblems', message }];
+}
+
+export function planIngress(object: KubeObject, services: Services): Plan {
+  const { options, ...own } = readAnnotations(object);
+  const unhonored = [own, ...serviceNamesOf(object).flatMap((name) => services.get(name)?.annotations ?? [])];
+  const protections = unhonored.flatMap((one) => one.protections);
+  const protection = options.servesUnprotected ? undefined : protections[0];
+  const shared = { ingress: object.metadata.name!, options, protection };
+  const routes = pathsOf(object).map((one) => ({
+    ...one,
+    ...shared,
+    usesRegex: options.usesRegex || isRewritten(one.path, options),
+  }));
+  const backend = defaultBackendOf(object);
+  const defaultRoute = backend && { ...shared, host: '', path: '', isExact: false, usesRegex: false, backend };
+  const invalid = regexProblems(routes);
+  const problems = [
+    ...protections.map((subject) => protectionProblem(subject, options.servesUnprotected)),
+    ...backendProblems(defaultRoute ? [...routes, defaultRoute] : routes, services),
+    ...invalid,
+    ...literalProblems(routes),
+    ...unhonored.flatMap((one) => one.problems),
+    ...tlsProblems(object),
+  ];
+  // Without its pattern, it is unknown which paths are protected.
+  const protectsHosts = protection !== undefined && (invalid.length > 0 || protections.some(coversHost));
+  return { routes, defaultRoute, protection, protectsHosts, problems: bounded(problems) };
+}

@@ -1,0 +1,74 @@
+/**
+ * Keeps other pages from using a visitor's link. All applications are one site to a browser, so it sends the link's cookie
+ * with the requests of another cluster's page too.
+ */
+import { labelBelow } from '../../machinery/meta/ingress.ts';
+import { clusterIdIn, namespaceHashIn } from '../config/ingress-names.ts';
+import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
+import { Page } from './page.ts';
+
+const PREFLIGHT_SECONDS = 600;
+/** They make a CDN keep a response whatever `Cache-Control` says. */
+const SHARED_CACHING = ['cdn-cache-control', 'cloudflare-cdn-cache-control', 'surrogate-control', 'x-accel-expires'];
+
+interface Addressed {
+  request: ClientRequest;
+  label: string;
+  config: { ingressDomain?: string | undefined };
+}
+
+export const isNavigation = (headers: ClientHeaders): boolean => headers.get('sec-fetch-mode') === 'navigate';
+
+const hostOf = (address: string | null): string | undefined => URL.parse(address ?? '')?.host;
+
+function isWelcome({ request: { method, headers }, label, config }: Addressed): boolean {
+  const site = headers.get('sec-fetch-site');
+  if (site === 'same-origin' || site === 'none') return true;
+  if (headers.get('sec-fetch-dest') === 'document' && method === 'GET') return true;
+  const host = hostOf(headers.get('origin')) ?? hostOf(headers.get('referer'));
+  const sender = labelBelow(host ?? '', config.ingressDomain);
+  if (sender !== undefined) return clusterIdIn(sender) === clusterIdIn(label);
+  // An identity provider returns by a form, and may hide its origin. A page of the same site that hides it is unknown.
+  if (isNavigation(headers)) return site === 'cross-site' || host !== undefined;
+  return site === null && headers.get('origin') === null;
+}
+
+export function requireWelcomeSender(visit: Addressed): void {
+  if (isWelcome(visit)) return;
+  throw new Page(
+    403,
+    'This application is private, and refuses requests of other sites, or of pages that send no referrer.',
+  );
+}
+
+/**
+ * A preflight never has cookies, and anyone can forge one, so no pod may see it. The edge allows the request that follows,
+ * which must have the link. Undefined for other requests, and for the pages of other namespaces.
+ */
+export function answerPreflight({ request: { method, headers }, label, config }: Addressed): Response | undefined {
+  const [origin, wanted] = [headers.get('origin'), headers.get('access-control-request-method')];
+  if (method !== 'OPTIONS' || origin === null || wanted === null) return undefined;
+  const sender = labelBelow(hostOf(origin) ?? '', config.ingressDomain) ?? '';
+  if (clusterIdIn(sender) !== clusterIdIn(label) || namespaceHashIn(sender) !== namespaceHashIn(label))
+    return undefined;
+  const allowed = {
+    'access-control-allow-origin': origin,
+    'access-control-allow-credentials': 'true',
+    'access-control-allow-methods': wanted,
+    'access-control-allow-headers': headers.get('access-control-request-headers') ?? '',
+    'access-control-max-age': String(PREFLIGHT_SECONDS),
+  };
+  return new Response(null, { status: 204, headers: allowed });
+}
+
+/** Keeps a response out of shared caches, and keeps the browser's cache from giving it to another cluster's page. */
+export function markPrivate(headers: Headers, { headers: sent }: ClientRequest): void {
+  const directives = headers.get('cache-control')?.match(/(?:[^,"]|"[^"]*")+/g) ?? [];
+  const kept = directives.map((one) => one.trim()).filter((one) => !/^(?:public|private|s-maxage)\b|^$/i.test(one));
+  headers.set('cache-control', ['private', ...kept].join(', '));
+  for (const name of SHARED_CACHING) headers.delete(name);
+  const isFromOtherHost = ['same-site', 'cross-site'].includes(sent.get('sec-fetch-site') ?? '');
+  if (!isFromOtherHost || headers.get('cross-origin-resource-policy') !== 'same-origin')
+    headers.set('cross-origin-resource-policy', isFromOtherHost ? 'same-site' : 'same-origin');
+  headers.append('vary', isFromOtherHost ? 'Sec-Fetch-Site, Origin, Referer' : 'Sec-Fetch-Site');
+}

@@ -1,0 +1,55 @@
+/** The problems of an Ingress, for those who read it and its Services from outside the edge. */
+import { at, objects, size, text } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { INGRESS_CLASS, INGRESS_CONTROLLER, ingressClassOf, ingressUrls } from '../../machinery/meta/ingress.ts';
+import { isEdgeClass } from '../config/ingress-names.ts';
+import type { Problem } from '../resources/pod-warnings.ts';
+import { planIngress, serviceNamesOf } from './plan.ts';
+import { type Services, summarizeService } from './services.ts';
+
+/** On simulated nodes, Ingresses of other classes get an address in this range. */
+const SIMULATED_RANGE = '198.18.';
+
+export interface IngressSource {
+  ingressClass(name: string): Promise<KubeObject | undefined>;
+  /** May give others too. */
+  services(namespace: string, names: string[]): Promise<KubeObject[]>;
+  slices(namespace: string, service: string): Promise<KubeObject[]>;
+}
+
+export const hasOtherController = (ingress: KubeObject): boolean =>
+  ingressUrls(ingress).length === 0 &&
+  objects(at(ingress, 'status', 'loadBalancer', 'ingress')).some(({ ip }) => !text(ip).startsWith(SIMULATED_RANGE));
+
+export function otherClassProblem(ingress: KubeObject): Problem {
+  const name = ingressClassOf(ingress);
+  const remedy = name && `, or create that IngressClass with the controller "${INGRESS_CONTROLLER}"`;
+  const state = name ? `its class is ${JSON.stringify(name.slice(0, 253))}` : 'it has no class';
+  const message = `Gunwale does not serve this Ingress, because ${state}. Set spec.ingressClassName to "${INGRESS_CLASS}"${remedy}`;
+  return { reason: 'OtherClass', message };
+}
+
+/** Of an Ingress that the edge serves. */
+export async function servingProblems(
+  ingress: KubeObject,
+  source: Omit<IngressSource, 'ingressClass'>,
+): Promise<Problem[]> {
+  const [namespace, names] = [ingress.metadata.namespace!, new Set(serviceNamesOf(ingress))];
+  const services: Services = new Map();
+  for (const service of names.size > 0 ? await source.services(namespace, [...names]) : []) {
+    const name = service.metadata.name!;
+    if (!names.has(name)) continue;
+    // A selector gives only pods.
+    const slices = size(at(service, 'spec', 'selector')) > 0 ? [] : await source.slices(namespace, name);
+    services.set(name, summarizeService(service, slices));
+  }
+  return planIngress(ingress, services).problems;
+}
+
+/** For a cluster that serves Ingresses. Empty if another controller is installed for this one. */
+export async function reviewIngress(ingress: KubeObject, source: IngressSource): Promise<Problem[]> {
+  const name = ingressClassOf(ingress);
+  const installed = await source.ingressClass(name);
+  if (isEdgeClass(name, installed)) return servingProblems(ingress, source);
+  return installed !== undefined || hasOtherController(ingress) ? [] : [otherClassProblem(ingress)];
+}

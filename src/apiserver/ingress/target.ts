@@ -1,0 +1,59 @@
+/** The path and query of a visitor's request. One parse gives both the path that rules match and the one that the pod gets. */
+import { writtenPath } from '../request/url.ts';
+import { Page } from './page.ts';
+
+export interface Target {
+  /** Escaped as the visitor has escaped it, with dot segments resolved. */
+  path: string;
+  /** With its `?`, or empty. */
+  query: string;
+  /** The path unescaped and with repeated slashes merged. Each character is a byte, as in nginx. */
+  matched: string;
+}
+
+/** Some servers also split a path at a backslash, or ignore what follows a semicolon. */
+const DOT_SEGMENT = /[/\\]\.\.?(?:[/\\;]|$)/;
+
+/** Text in UTF-8, with a character for each byte. */
+export const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
+
+const escapeByte = (byte: string): string => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
+
+export const escapePath = (bytes: string): string => bytes.replace(/[^\x21-\x7e]|["#%<>?\\^`{|}]/g, escapeByte);
+
+export const escapeArgument = (bytes: string): string => escapePath(bytes).replace(/[&+;]/g, escapeByte);
+
+export const unescaped = (path: string): string =>
+  path.replace(/%([0-9a-f]{2})/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
+
+/** Escapes only what a request line cannot hold. */
+export const printable = (text: string): string =>
+  text.replace(/[^\x21-\x7e]+/g, (run) => bytesOf(run).replace(/./gs, escapeByte));
+
+export const mergeSlashes = (path: string): string => path.replace(/\/{2,}/g, '/');
+
+function resolveDots(path: string): string {
+  const [segments, kept] = [path.split('/').slice(1), [] as string[]];
+  for (const [i, segment] of segments.entries()) {
+    const dots = segment.replace(/%2e/gi, '.');
+    if (dots === '..') kept.pop();
+    if (dots !== '.' && dots !== '..') kept.push(segment);
+    else if (i === segments.length - 1) kept.push('');
+  }
+  return `/${kept.join('/')}`;
+}
+
+/** Throws a page if servers would disagree on what the path names. */
+export function requireOneReading(path: string): void {
+  if (DOT_SEGMENT.test(unescaped(path)))
+    throw new Page(400, 'This path has a "." or ".." segment that servers read in different ways.');
+}
+
+export function parseTarget(url: string): Target {
+  const path = resolveDots(printable(writtenPath(url)));
+  requireOneReading(path);
+  const [beforeFragment = ''] = url.split('#', 1);
+  const queryAt = beforeFragment.indexOf('?');
+  const query = queryAt < 0 ? '' : printable(beforeFragment.slice(queryAt));
+  return { path, query, matched: mergeSlashes(unescaped(path)) };
+}

@@ -1,0 +1,106 @@
+/** Whether a cluster serves Ingresses, under which names, and the links that open a private one. */
+
+import * as v from 'valibot';
+import { formatTime } from '../../machinery/api/time.ts';
+import {
+  DEFAULT_LINK_SECONDS,
+  INGRESS_CLASS,
+  type IngressLinks,
+  type IngressNames,
+  type IngressState,
+  ingressClassOf,
+  LINK_PARAMETER,
+  MAX_LINK_SECONDS,
+  ruleHostsOf,
+} from '../../machinery/meta/ingress.ts';
+import { dnsLabelErrors, dnsSubdomainErrors } from '../../machinery/meta/names.ts';
+import { badRequest, conflict, forbidden, notFound } from '../../machinery/status/status.ts';
+import { builtinRow, lookUp } from '../admission/lookup.ts';
+import { requireAny } from '../admission/permission.ts';
+import { isEdgeClass, servedDomain, servedLabelOf, whyNotServed } from '../config/ingress-names.ts';
+import { originalUidOf } from '../config/original-uid.ts';
+import { readJson, respondJson } from '../context/json-body.ts';
+import { signLink } from '../ingress/links.ts';
+import { planIngress } from '../ingress/plan.ts';
+import { addIngress, emptyRules, entryPathOf } from '../ingress/rules.ts';
+import type { PathHandler } from './deps.ts';
+
+const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
+const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');
+const namespaces = builtinRow('v1', 'namespaces');
+const SUBJECT = { group: 'networking.k8s.io', name: 'ingresses' };
+
+const objectName = v.pipe(v.string(), v.regex(/^[a-z0-9][a-z0-9.-]{0,252}$/, 'must be the name of an object'));
+const LIFETIME = `must be an integer from 1 to ${MAX_LINK_SECONDS} (30 days)`;
+const schema = v.strictObject({
+  namespace: objectName,
+  name: objectName,
+  expirationSeconds: v.optional(
+    v.pipe(v.number(LIFETIME), v.integer(LIFETIME), v.minValue(1, LIFETIME), v.maxValue(MAX_LINK_SECONDS, LIFETIME)),
+    DEFAULT_LINK_SECONDS,
+  ),
+});
+
+export const serveIngressState: PathHandler = async (_ctx, _policy, { config }) =>
+  respondJson({ mode: config.ingress, whyNotServed: whyNotServed(config) } satisfies IngressState);
+
+export const serveIngressNames: PathHandler = async (ctx, _policy, { config }) => {
+  const query = ctx.url.searchParams;
+  const [namespace, name, hosts] = [query.get('namespace') ?? '', query.get('name') ?? '', query.getAll('host')];
+  const [fault] = [
+    ...dnsLabelErrors(namespace).map((one) => `namespace: ${one}`),
+    ...dnsSubdomainErrors(name).map((one) => `name: ${one}`),
+    ...hosts
+      .flatMap((host) => (host ? dnsSubdomainErrors(host.replace(/^\*\./, '')) : []))
+      .map((one) => `host: ${one}`),
+  ];
+  if (fault !== undefined) throw badRequest(fault);
+  await requireAny(ctx, [{ verb: 'get', group: SUBJECT.group, resource: SUBJECT.name, namespace, name }], () =>
+    forbidden(SUBJECT, name, `its names require the verb "get" on "ingresses" in the namespace "${namespace}"`),
+  );
+  const domain = servedDomain(config);
+  if (domain === undefined) throw conflict(SUBJECT, name, whyNotServed(config)!);
+  const ingress = (await lookUp(ctx, ingresses, namespace, name)) ?? { metadata: { namespace, name } };
+  const names = (hosts.length > 0 ? hosts : ruleHostsOf(ingress)).map((host) => {
+    const { hostname, origin } = new URL(`https://${servedLabelOf(originalUidOf(config), ingress, host)}.${domain}`);
+    return { host, hostname, origin };
+  });
+  return respondJson({ names } satisfies IngressNames);
+};
+
+/** A link allows every method on the Services behind it, so it takes the right to do that through the Service proxy. */
+export const serveIngressLinks: PathHandler = async (ctx, policy, { config }) => {
+  const { namespace, name, expirationSeconds } = await readJson(ctx.request, schema);
+  await policy.confirm();
+  await requireAny(ctx, [{ verb: 'create', resource: 'services', subresource: 'proxy', namespace }], () =>
+    forbidden(SUBJECT, name, `a link requires the verb "create" on "services/proxy" in the namespace "${namespace}"`),
+  );
+  const ingress = await lookUp(ctx, ingresses, namespace, name);
+  if (ingress === undefined) throw notFound(SUBJECT, name);
+  if (servedDomain(config) === undefined) throw conflict(SUBJECT, name, whyNotServed(config)!);
+  const className = ingressClassOf(ingress);
+  if (!isEdgeClass(className, await lookUp(ctx, classes, '', className)))
+    throw conflict(SUBJECT, name, `it is not of the class "${INGRESS_CLASS}"`);
+  const { issued } = policy;
+  const ends = Math.min(
+    ctx.now().getTime() + 1000 * expirationSeconds,
+    issued ? Date.parse(issued.expiresAt) : Infinity,
+  );
+  const expiresAt = new Date(1000 * Math.ceil(ends / 1000));
+  const uid = (await lookUp(ctx, namespaces, '', namespace))?.metadata.uid;
+  const claims = { ingress: name, namespace: uid, credential: issued?.id };
+  const rules = emptyRules();
+  addIngress(rules, originalUidOf(config), ingress, planIngress(ingress, new Map()));
+  const links = [...rules.labels.get(name)!].map(async ([host, label]) => {
+    const address = `https://${label}.${config.ingressDomain}${entryPathOf(rules, rules.sites.get(label)!)}`;
+    return {
+      host,
+      url: new URL(`${address}?${LINK_PARAMETER}=${await signLink(config, label, claims, expiresAt)}`).href,
+    };
+  });
+  const body: IngressLinks = {
+    links: await Promise.all(links),
+    expiresAt: formatTime(expiresAt),
+  };
+  return respondJson(body, 201);
+};
