@@ -1,5 +1,5 @@
 // `npm run test:full -- bench-ingress`: an Ingress beside the reference's Service proxy, each to a pod on a real node.
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { ingressUrls } from '../../src/machinery/meta/ingress.ts';
@@ -39,6 +39,53 @@ function busyMs(): number {
   return 10 * (user! + nice! + system! + irq! + softirq!);
 }
 
+/** The first match of a command line counts. The rig's own process is the model of Cloudflare's edge. */
+const ROLES: Record<string, RegExp> = {
+  workerd: /^\S*workerd /,
+  agent: /gunwale\S* agent /,
+  model: /test\/edge\//,
+  'kube-apiserver': /^\S*kube-apiserver /,
+  pod: /httpd/,
+  curl: /test\/bench\/ingress/,
+};
+
+/** Of this process's descendants. A parent's time includes that of its children that have ended, such as curl. */
+function cpuMsByRole(): Record<string, number> {
+  const all = readdirSync('/proc').flatMap((pid) => {
+    try {
+      const fields = readFileSync(`/proc/${Number(pid)}/stat`, 'utf8')
+        .split(') ')
+        .at(-1)!
+        .split(' ')
+        .map(Number);
+      return {
+        pid: Number(pid),
+        parent: fields[1]!,
+        ms: 10 * fields.slice(11, 15).reduce((sum, ticks) => sum + ticks),
+      };
+    } catch {
+      // It is no process, or has ended.
+      return [];
+    }
+  });
+  const totals = Object.fromEntries(Object.keys(ROLES).map((role) => [role, 0]));
+  const own = all.filter(({ pid }) => pid === process.pid);
+  for (const { pid, ms } of own) {
+    own.push(...all.filter(({ parent }) => parent === pid));
+    const role = Object.keys(ROLES).find((name) => ROLES[name]!.test(commandOf(pid)));
+    if (role !== undefined) totals[role]! += ms;
+  }
+  return totals;
+}
+
+function commandOf(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').replaceAll('\0', ' ');
+  } catch {
+    return '';
+  }
+}
+
 async function measure(kind: keyof typeof FLAGS) {
   await using testbed = await startTestbed({ server: kind, flags: FLAGS[kind] });
   const pod = await deployFileServer(testbed.kubectl, kubectlProgram());
@@ -54,9 +101,12 @@ async function measure(kind: keyof typeof FLAGS) {
   for (const clients of CLIENTS) {
     const samples = [];
     while (samples.length < rounds) {
+      const before = cpuMsByRole();
       const [started, busy, total] = [performance.now(), busyMs(), clients * megabytes];
       await Promise.all(Array.from({ length: clients }, download));
-      samples.push({ speed: (1000 * total) / (performance.now() - started), cpuMs: (busyMs() - busy) / total });
+      const [speed, cpuMs] = [(1000 * total) / (performance.now() - started), (busyMs() - busy) / total];
+      const byRole = Object.entries(cpuMsByRole()).map(([role, ms]) => (ms - before[role]!) / total);
+      samples.push({ speed, cpuMs, byRole });
     }
     medians.push(samples.sort((a, b) => a.speed - b.speed)[rounds >> 1]!);
   }
@@ -65,10 +115,11 @@ async function measure(kind: keyof typeof FLAGS) {
 
 const reference = await measure('reference');
 const rows = Object.entries({ reference, edge: await measure('edge') });
-console.log('| Server | Downloads at once | MB/s | Ratio | CPU ms per MB, all processes |');
-console.log('| --- | --- | --- | --- | --- |');
+const titles = ['Server', 'Downloads at once', 'MB/s', 'Ratio', 'CPU ms per MB', ...Object.keys(ROLES), 'others'];
+console.log(`| ${titles.join(' | ')} |\n|${' --- |'.repeat(titles.length)}`);
 for (const [kind, medians] of rows)
-  for (const [i, { speed, cpuMs }] of medians.entries()) {
-    const cells = [kind, CLIENTS[i], speed.toFixed(0), (speed / reference[i]!.speed).toFixed(2), cpuMs.toFixed(1)];
+  for (const [i, { speed, cpuMs, byRole }] of medians.entries()) {
+    const times = [cpuMs, ...byRole, byRole.reduce((rest, ms) => rest - ms, cpuMs)].map((ms) => ms.toFixed(1));
+    const cells = [kind, CLIENTS[i], speed.toFixed(0), (speed / reference[i]!.speed).toFixed(2), ...times];
     console.log(`| ${cells.join(' | ')} |`);
   }
