@@ -36,6 +36,7 @@ const SLOW = [
   'replica-memory',
   'replication',
   'rolling-agent',
+  'rolling-ingress',
   'rolling-previous',
   'rolling-regions',
   'rolling-replace',

@@ -48,7 +48,9 @@ export function installerPage(location: string): Response {
   const page = `<!doctype html><html lang="en"><title>Opening the application</title><link rel="icon" href="data:,">
 <noscript><meta http-equiv="refresh" content="0; url=${href}"></noscript>
 <a href="${href}">Open the application</a><iframe hidden></iframe><script>${INSTALLER}</script>`;
-  return new Response(page, { headers: { 'content-type': 'text/html; charset=utf-8', 'referrer-policy': 'origin' } });
+  return new Response(page, {
+    headers: { 'content-type': 'text/html; charset=utf-8', 'referrer-policy': 'no-referrer' },
+  });
 }
 
 /** Lets the service worker read, with cookies, just what the page could have read without. */
