@@ -45,7 +45,6 @@ const ROLES: Record<string, RegExp> = {
   agent: /gunwale\S* agent /,
   model: /test\/edge\//,
   'kube-apiserver': /^\S*kube-apiserver /,
-  pod: /httpd/,
   curl: /test\/bench\/ingress/,
 };
 

@@ -18,6 +18,10 @@ const handlers: Record<string, RequestListener> = {
   '/': html('<h1>Another cluster</h1>'),
   '/quiet': html('<h1>No referrer</h1>', { 'referrer-policy': 'no-referrer' }),
   '/app/login': (_, response) => response.writeHead(302, { location: 'http://api.example.com/whoami' }).end(),
+  '/download': ({ headers }, response) =>
+    response
+      .writeHead(302, { 'access-control-allow-origin': '*', location: decodeURIComponent(headers.accept!) })
+      .end(),
   '/app/manifest': (_, response) => response.end('{"name":"Shop"}'),
   '/orders': ({ headers: { origin = '', cookie } }, response) => {
     const cors = { 'access-control-allow-origin': origin, 'access-control-allow-credentials': 'true' };
@@ -118,6 +122,10 @@ describe.each(SERVERS)('on %s', (server) => {
     expect(await fetchIn(page, `${api}orders`, { credentials: 'include' })).toBe('orders for api=1');
     expect(await loads(page, `${api}script.js`, 'module')).toBe(true);
     expect(await fetchIn(page, `${app}app/manifest`, { credentials: 'omit' })).toBe('{"name":"Shop"}');
+    for (const host of [provider, api])
+      expect(await fetchIn(page, `${api}download`, { headers: { accept: encodeURIComponent(`${host}open`) } })).toBe(
+        'undefined undefined',
+      );
     // As in public, the application has not allowed it.
     expect(await fetchIn(page, `${api}closed`)).toBe('blocked');
   });
@@ -152,10 +160,27 @@ describe.each(SERVERS)('on %s', (server) => {
         `new Promise((onload) => document.body.append(Object.assign(document.createElement('iframe'), { src: '${api}', onload })))`,
       );
       await page.evaluate(`new Promise((onerror) => Object.assign(new WebSocket('${api}'), { onerror }))`);
+      for (const script of [`location='${api}framed'`, `document.forms[0].submit()`]) {
+        const refused = page.waitForResponse(`${api}framed`);
+        const source = `data:text/html,<form method=post action=${api}framed></form><script>${script}</script>`;
+        await page.evaluate(
+          `void document.body.append(Object.assign(document.createElement('iframe'), { src: "${source}" }))`,
+        );
+        expect((await refused).status()).toBe(403);
+      }
       expect(await submit(page, `${api}orders`)).toContain('refuses requests of other sites');
       expect(arrivedSince(before)).toEqual([]);
     },
   );
+
+  test('a host that asks for no referrer still returns to the other by POST', async () => {
+    const page = await open();
+    await page.goto(`${api}quiet`);
+    expect(JSON.parse(await submit(page, `${app}app/callback`))).toMatchObject({
+      method: 'POST',
+      headers: { referer: api },
+    });
+  });
 
   test("another site's page can neither frame it nor load from it, and a stranger's form is refused", async () => {
     const page = await open();

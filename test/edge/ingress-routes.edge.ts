@@ -1,10 +1,12 @@
 /** What charts ask of an Ingress: protections, affinity, HTTPS to the pod, redirects, and their own address. */
+
 import { once } from 'node:events';
 import type { RequestListener } from 'node:http';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { namespaceHashOf } from '../../src/apiserver/config/ingress-names.ts';
 import { INGRESS_LINKS_PATH, INGRESS_NAMES_PATH, type IngressLinks } from '../../src/machinery/meta/ingress.ts';
 import { buildCommand, gunwale, startAgent } from '../support/agents.ts';
 import { authority } from '../support/authority.ts';
@@ -197,7 +199,25 @@ test('a name is known before its Ingress exists, and stays when a rule has it as
   ]).toEqual([400, 403]);
 });
 
-test('a link ends with its namespace, and a private cluster serves a protected Ingress', async () => {
+test('a namespace with the same hash cannot take a name', async () => {
+  const hash = namespaceHashOf(shop.uid, 'default');
+  let number = 0;
+  while (namespaceHashOf(shop.uid, `n${number}`) !== hash) number++;
+  await shop.json('/api/v1/namespaces', { body: { metadata: { name: `n${number}` } } });
+  async function contest(name: string, ...flags: string[]): Promise<string> {
+    const rules = [rule(await command('hostname', 'shop', name, ...flags))];
+    const body = { metadata: { name }, spec: { ingressClassName: 'gunwale', rules } };
+    await shop.json(INGRESSES.replace('default', `n${number}`), { body });
+    const [url] = await createIngress(shop, name, { rules });
+    return inForce().then(() => visitor.page(url));
+  }
+  expect([await contest('plain'), await contest('hosted', '--host=a.test')]).toEqual([
+    expect.stringMatching(/^200/),
+    expect.stringMatching(/^409/),
+  ]);
+});
+
+test('a link opens a shared name and a protected Ingress, and ends with its namespace', async () => {
   const team = await createCluster(rig, 'team', { settings: { ingress: 'private' } });
   async function install(): Promise<string> {
     await team.json('/api/v1/namespaces', { body: { metadata: { name: 'preview' } } });
@@ -209,6 +229,10 @@ test('a link ends with its namespace, and a private cluster serves a protected I
       .links[0]!.url;
   }
   const link = await install();
+  const long = ['first', 'second'].map((end) => `${'a'.repeat(24)}-${end}`);
+  const rules = [rule(await command('hostname', 'team', long[1]!, '--host=a.test'))];
+  for (const name of long) await createIngress(team, name, { rules });
+  for (const name of long) expect((await visitor.visit(await command('link', 'team', name))).status).toBe(307);
   const pageWith = (given: string) =>
     visitor.page(link.split('?')[0]!, { headers: { cookie: `__Host-${given.split('?')[1]}` } });
   expect(await pageWith(link)).toBe('503 The Service "web" does not exist.');

@@ -328,9 +328,7 @@ describe('endpoints', () => {
     ];
     await createSlice(shop, 'forged', 'forged', secret.port, endpoints);
     await createService(shop, 'external', { type: 'ExternalName', externalName: 'localhost' });
-    expect(await visitor.page((await serving('forged'))[0])).toMatch(
-      /^503 The Service "forged" has endpoints that are not pods/,
-    );
+    expect(await visitor.page((await serving('forged'))[0])).toBe('503 The Service "forged" has no ready pod.');
     expect(await visitor.page((await serving('external'))[0])).toMatch(/^503 .* has the type ExternalName/);
     expect(secret.requests).toHaveLength(before);
   });

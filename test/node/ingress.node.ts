@@ -52,7 +52,7 @@ describe.each([
   afterAll(() => testbed?.[Symbol.asyncDispose]());
 
   test('has a URL, which a link opens in a browser', async () => {
-    await runManual('helm install');
+    await runManual('helm install web');
     link = (await runManual('gunwale cluster link')).trim();
     const { origin, hostname } = new URL(link);
     expect(await runManual('kubectl get ingress')).toMatch(new RegExp(`hello.example.com +${hostname} `));

@@ -16,12 +16,12 @@ import { balance } from './balancer.ts';
 import { ANONYMOUS_HEADER, dropLinkCookies, requestHeaders } from './headers.ts';
 import { openLink, requireLink, type Visit } from './links.ts';
 import { overloaded, Page, unknownHost } from './page.ts';
-import { answerPreflight, markPrivate, requireWelcomeSender } from './private.ts';
+import { answerPreflight, markPrivate, requireWelcomeSender, revealOrigin } from './private.ts';
 import { SERVE_UNPROTECTED } from './protections.ts';
 import { RateLimit } from './rate-limit.ts';
 import { appRootOf, destinationOf, keepRedirects, type Redirect, withCaptures } from './rewrites.ts';
 import { type Found, Routes } from './routes.ts';
-import { type Match, routeFor } from './rules.ts';
+import { type Match, protectionOf, routeFor } from './rules.ts';
 import { senderOf, withBody } from './sender.ts';
 import { answerAnonymously, WORKER_TARGET, workerScript } from './service-worker.ts';
 import { mergeSlashes, parseTarget, printable, type Target, unescaped } from './target.ts';
@@ -59,8 +59,7 @@ function matchFor({ routes, site }: Found, { hostname }: URL, target: Target): [
   return [match, isSame ? target : { ...target, path: mergeSlashes(target.path) }];
 }
 
-function requireNoProtection({ routes, site }: Found, match: Match | undefined): void {
-  const protection = site.protection ?? routes.protections.get(site.host) ?? match?.route.protection;
+function requireNoProtection(protection: string | undefined): void {
   if (protection === undefined) return;
   const cause = `This Ingress is not served, because the ${protection} restricts access and is not enforced here.`;
   throw new Page(403, `${cause} Make the cluster private, or annotate the Ingress with "${SERVE_UNPROTECTED}: true".`);
@@ -102,9 +101,10 @@ export class IngressProxy {
     const found = await find();
     if (found === undefined) throw unknownHost();
     this.#admit(request, found);
-    const response = await this.#respond(request, url, found, bundle);
-    if (request.headers.get(ANONYMOUS_HEADER) !== null) answerAnonymously(response.headers, request);
+    const given = await this.#respond(request, url, found, bundle);
+    const response = request.headers.get(ANONYMOUS_HEADER) === null ? given : answerAnonymously(given, request);
     if (isPrivate) markPrivate(response.headers, request);
+    if (isPrivate && found.routes.hasSeveralNames) revealOrigin(response.headers);
     return response;
   }
 
@@ -121,7 +121,7 @@ export class IngressProxy {
   async #respond(request: ClientRequest, url: URL, found: Found, bundle: PolicyBundle): Promise<Response> {
     const [{ config }, { routes, site }] = [this.#deps, found];
     const [match, target] = matchFor(found, url, parseTarget(request.url));
-    if (config.ingress === 'public') requireNoProtection(found, match);
+    if (config.ingress === 'public') requireNoProtection(protectionOf(routes, site, target.matched, match));
     const variables = { host: url.host, target, headers: request.headers };
     const root = target.matched === '/' ? appRootOf(routes, site) : undefined;
     if (root !== undefined) return redirectTo({ status: 302, location: `https://${url.host}${root}` });

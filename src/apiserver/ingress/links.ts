@@ -11,7 +11,7 @@ import type { ClientRequest } from '../request/client-request.ts';
 import { cookieValues } from './cookies.ts';
 import { RETURN_COOKIE } from './headers.ts';
 import { Page } from './page.ts';
-import { isNavigation } from './private.ts';
+import { isTopLevel } from './private.ts';
 import type { Found } from './routes.ts';
 import { installerPage } from './service-worker.ts';
 
@@ -84,7 +84,11 @@ async function grantOf(visit: Visit, token: string): Promise<Grant | undefined> 
   if (grant === undefined || (await isRevoked(visit, grant))) return undefined;
   const found = grant.ingress === undefined ? undefined : await find();
   if (found === undefined) return grant.aud === label ? grant : undefined;
-  return found.site.ingress === grant.ingress && found.routes.uid === grant.namespace ? grant : undefined;
+  const { site, routes } = found;
+  // Ingresses whose names begin alike can claim the same label.
+  const isOwn =
+    site.ingress === grant.ingress || [...(routes.labels.get(grant.ingress!)?.values() ?? [])].includes(label);
+  return isOwn && routes.uid === grant.namespace ? grant : undefined;
 }
 
 /** The link visits each host of its Ingress, since only a host can set its cookie. Then it leaves the token behind. */
@@ -121,10 +125,8 @@ export async function openLink(visit: Visit): Promise<Response | undefined> {
   if (grant === undefined && config.ingress === 'private') throw invalidLink(token);
   const { routes } = (grant?.ingress !== undefined && config.ingress === 'private' && (await visit.find())) || {};
   const location = nextUrl(visit, token, [...(routes?.labels.get(grant!.ingress!)?.values() ?? [])]);
-  const callsOtherHosts =
-    routes !== undefined && [...routes.labels.values()].reduce((sum, { size }) => sum + size, 0) > 1;
   const response =
-    callsOtherHosts && request.headers.get('sec-fetch-dest') === 'document' && request.method === 'GET'
+    routes?.hasSeveralNames && isTopLevel(request.headers) && request.method === 'GET'
       ? installerPage(location)
       : new Response(null, { status: 307, headers: { location } });
   response.headers.set('cache-control', 'no-store');
@@ -138,7 +140,7 @@ export async function openLink(visit: Visit): Promise<Response | undefined> {
 /** Throws the same page whether or not the name is in use. */
 export async function requireLink(visit: Visit): Promise<void> {
   const { headers } = visit.request;
-  const [token = isNavigation(headers) ? cookieValues(headers, RETURN_COOKIE)[0] : undefined] = cookieValues(
+  const [token = isTopLevel(headers) ? cookieValues(headers, RETURN_COOKIE)[0] : undefined] = cookieValues(
     headers,
     LINK_COOKIE,
   );

@@ -1,9 +1,9 @@
 /** Paths that are regular expressions. As in ingress-nginx, they ignore case and match at the start of a path. */
 import type { RE2JS } from 're2js';
 import { matchesOf, userRegex } from '../../util/user-regex.ts';
-import { metered, WorkExceeded } from '../../util/work-meter.ts';
+import { metered, WorkExceeded, type WorkMeter } from '../../util/work-meter.ts';
 
-/** For the patterns of one Ingress, or of one request. About a tenth of a second. */
+/** For the patterns of one request, or of one read of the routes. About a tenth of a second. */
 const PATTERN_STEPS = 10_000_000;
 const MAX_CAPTURES = 9;
 
@@ -13,9 +13,11 @@ export const hasOperators = (path: string): boolean => /[\\^$*+?()[\]{}|]/.test(
 /** RE2's message if the path is invalid. Call it within {@link meterPatterns}. */
 export const patternOf = (path: string): RE2JS | string => userRegex(`(?i)^(?:${path})`);
 
-export function meterPatterns<T>(work: () => T, exceeded: () => T): T {
+export const newPatternMeter = (): WorkMeter => ({ steps: PATTERN_STEPS });
+
+export function meterPatterns<T>(work: () => T, exceeded: () => T, meter: WorkMeter = newPatternMeter()): T {
   try {
-    return metered({ steps: PATTERN_STEPS }, work);
+    return metered(meter, work);
   } catch (error) {
     if (!(error instanceof WorkExceeded)) throw error;
     return exceeded();

@@ -4,6 +4,7 @@
  */
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../machinery/api/object.ts';
+import type { WorkMeter } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
 import { type Options, readAnnotations } from './annotations.ts';
 import { hasOperators, meterPatterns, patternOf } from './patterns.ts';
@@ -20,7 +21,8 @@ export interface Route {
   host: string;
   /** A character for each byte. Empty for the default backend. */
   path: string;
-  isExact: boolean;
+  /** `ImplementationSpecific` is served as `Prefix`. */
+  type: 'Exact' | 'Prefix' | 'ImplementationSpecific';
   /** If one route of a host has this, all its paths are regular expressions. */
   usesRegex: boolean;
   backend: Backend;
@@ -38,7 +40,7 @@ export interface Plan {
   problems: Problem[];
 }
 
-type Paths = Pick<Route, 'host' | 'path' | 'isExact' | 'backend'>[];
+type Paths = Pick<Route, 'host' | 'path' | 'type' | 'backend'>[];
 
 const backendOf = (backend: JsonValue | undefined): Backend => ({
   service: text(at(backend, 'service', 'name')),
@@ -50,7 +52,7 @@ const pathsOf = (ingress: KubeObject): Paths =>
     objects(at(rule, 'http', 'paths')).map(({ path, pathType, backend }) => ({
       host: text(rule.host),
       path: bytesOf(text(path) || '/'),
-      isExact: pathType === 'Exact',
+      type: pathType as Route['type'],
       backend: backendOf(backend),
     })),
   );
@@ -75,7 +77,7 @@ const pathProblem = ({ path }: Route, why: string): Problem => ({
   message: `path ${JSON.stringify(Buffer.from(path.slice(0, MAX_SHOWN_LENGTH), 'latin1').toString())} ${why}`,
 });
 
-function regexProblems(routes: readonly Route[]): Problem[] {
+function regexProblems(routes: readonly Route[], meter: WorkMeter | undefined): Problem[] {
   const check = (route: Route): Problem | [] => {
     const pattern = patternOf(route.path);
     if (typeof pattern !== 'string') return [];
@@ -84,16 +86,17 @@ function regexProblems(routes: readonly Route[]): Problem[] {
   return meterPatterns(
     () => routes.filter(({ usesRegex, path }) => usesRegex && hasOperators(path)).flatMap(check),
     () => [{ reason: 'InvalidPath', message: 'the regular expressions of its paths are too large or too many' }],
+    meter,
   );
 }
 
 function literalProblems(routes: readonly Route[]): Problem[] {
   const seen = new Set<string>();
   return routes.flatMap((route) => {
-    const key = `${route.host} ${route.isExact} ${route.path}`;
+    const key = `${route.host} ${route.type === 'Exact'} ${route.path}`;
     if (seen.has(key)) return pathProblem(route, 'is repeated for its host, and only the first is served');
     seen.add(key);
-    if (route.usesRegex || route.isExact || !hasOperators(route.path)) return [];
+    if (route.usesRegex || route.type === 'Exact' || !hasOperators(route.path)) return [];
     return pathProblem(
       route,
       'is matched literally, unless an Ingress of its host has "use-regex" or "rewrite-target"',
@@ -111,7 +114,7 @@ function backendProblems(routes: readonly Route[], services: Services): Problem[
 
 function tlsProblems(ingress: KubeObject): Problem[] {
   if (!objects(at(ingress, 'spec', 'tls')).some(({ secretName }) => secretName)) return [];
-  const message = "spec.tls is ignored: the edge serves HTTPS with the deployment's own certificate";
+  const message = "the certificate in spec.tls is ignored: the edge serves HTTPS with the deployment's own certificate";
   return [{ reason: 'UnsupportedField', message }];
 }
 
@@ -129,9 +132,10 @@ function bounded(problems: Problem[]): Problem[] {
   return [...unique.slice(0, MAX_PROBLEMS), { reason: 'MoreProblems', message }];
 }
 
-export function planIngress(object: KubeObject, services: Services): Plan {
+/** `meter`: bounds the work on patterns for several Ingresses together. */
+export function planIngress(object: KubeObject, services: Services, meter?: WorkMeter): Plan {
   const { options, ...own } = readAnnotations(object);
-  const unhonored = [own, ...serviceNamesOf(object).flatMap((name) => services.get(name)?.annotations ?? [])];
+  const unhonored = [own, ...serviceNamesOf(object).flatMap((name) => services.get(name)?.unhonored ?? [])];
   const protections = unhonored.flatMap((one) => one.protections);
   const protection = options.servesUnprotected ? undefined : protections[0];
   const shared = { ingress: object.metadata.name!, options, protection };
@@ -141,8 +145,8 @@ export function planIngress(object: KubeObject, services: Services): Plan {
     usesRegex: options.usesRegex || isRewritten(one.path, options),
   }));
   const backend = defaultBackendOf(object);
-  const defaultRoute = backend && { ...shared, host: '', path: '', isExact: false, usesRegex: false, backend };
-  const invalid = regexProblems(routes);
+  const defaultRoute = backend && { ...shared, host: '', path: '', type: 'Prefix' as const, usesRegex: false, backend };
+  const invalid = regexProblems(routes, meter);
   const problems = [
     ...protections.map((subject) => protectionProblem(subject, options.servesUnprotected)),
     ...backendProblems(defaultRoute ? [...routes, defaultRoute] : routes, services),

@@ -17,19 +17,20 @@ interface Addressed {
   config: { ingressDomain?: string | undefined };
 }
 
-export const isNavigation = (headers: ClientHeaders): boolean => headers.get('sec-fetch-mode') === 'navigate';
+/** A navigation that the visitor sees, unlike that of a frame. */
+export const isTopLevel = (headers: ClientHeaders): boolean => headers.get('sec-fetch-dest') === 'document';
 
 const hostOf = (address: string | null): string | undefined => URL.parse(address ?? '')?.host;
 
 function isWelcome({ request: { method, headers }, label, config }: Addressed): boolean {
   const site = headers.get('sec-fetch-site');
   if (site === 'same-origin' || site === 'none') return true;
-  if (headers.get('sec-fetch-dest') === 'document' && method === 'GET') return true;
+  if (isTopLevel(headers) && method === 'GET') return true;
   const host = hostOf(headers.get('origin')) ?? hostOf(headers.get('referer'));
   const sender = labelBelow(host ?? '', config.ingressDomain);
   if (sender !== undefined) return clusterIdIn(sender) === clusterIdIn(label);
   // An identity provider returns by a form, and may hide its origin. A page of the same site that hides it is unknown.
-  if (isNavigation(headers)) return site === 'cross-site' || host !== undefined;
+  if (isTopLevel(headers)) return site === 'cross-site' || host !== undefined;
   return site === null && headers.get('origin') === null;
 }
 
@@ -71,4 +72,11 @@ export function markPrivate(headers: Headers, { headers: sent }: ClientRequest):
   if (!isFromOtherHost || headers.get('cross-origin-resource-policy') !== 'same-origin')
     headers.set('cross-origin-resource-policy', isFromOtherHost ? 'same-site' : 'same-origin');
   headers.append('vary', isFromOtherHost ? 'Sec-Fetch-Site, Origin, Referer' : 'Sec-Fetch-Site');
+}
+
+/** A page that hid its origin from the application's other hosts would count as another cluster's. Paths stay hidden. */
+export function revealOrigin(headers: Headers): void {
+  const policy = (headers.get('referrer-policy') ?? '').split(',').at(-1)!.trim().toLowerCase();
+  if (policy === 'no-referrer') headers.set('referrer-policy', 'strict-origin');
+  if (policy === 'same-origin') headers.set('referrer-policy', 'strict-origin-when-cross-origin');
 }

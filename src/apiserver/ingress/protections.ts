@@ -24,15 +24,18 @@ const CONTROLLER_DOMAINS = [
   'bunkerweb.io',
 ];
 const OTHER_KEYS =
-  /^(?:kubernetes\.io\/ingress\.(?!class$)|(?:beta\.)?cloud\.google\.com\/(?:backend-config|app-protocols)$)/;
+  /^(?:kubernetes\.io\/ingress\.(?!class$)|(?:beta\.)?cloud\.google\.com\/(?:backend-config|app-protocols)$|service\.alpha\.kubernetes\.io\/app-protocols$)/;
 
 /** The last words name objects or code that may hold anything, and often hold a password or an address range. */
 const RESTRICTS =
-  /auth|oidc|jwt|(?:white|black|allow|deny|block)-?list|allowed_|source-ranges?|inbound-cidrs|security-groups|waf|modsecurity|owasp|app-protect|polic(?:y|ies)$|middlewares|plugin|skipper-filter|backend-config/;
+  /auth|oidc|jwt|(?:white|black|allow|deny|block)-?list|allowed_|source-ranges?|inbound-cidrs|security-group|private-ip|tls\.options|waf|modsecurity|owasp|app-protect|polic(?:y|ies)$|middlewares|plugin|skipper-filter|backend-config/;
+/** Annotations whose value is configuration of nginx or HAProxy. */
+const IS_CODE = /snippet|^config-/;
 const RESTRICTING_DIRECTIVE =
-  /\b(?:deny|auth|satisfy|internal|limit_except|access_by_lua|ssl_verify_client|return 4\d\d)/;
+  /^(?:deny |auth_|satisfy |internal$|limit_except |access_by_lua|ssl_verify_client |return 4|(?:http|tcp)-request .*(?:deny|auth|reject))/;
 /** Rate limits, retries and balancing share words with protections. */
-const LOOKS_ALIKE = /(?:rate-)?limit-(?:white|allow)list|(?:retry|balancer?|ssl|restart|traffic)-policy/;
+const LOOKS_ALIKE =
+  /(?:rate-)?limit-(?:white|allow)list|(?:retry|balancer?|ssl|restart|traffic|content-security|referrer|permissions|feature)-policy/;
 const OFF = /^(?:|false|off|none)$/i;
 
 export function isForController(key: string): boolean {
@@ -42,10 +45,18 @@ export function isForController(key: string): boolean {
   );
 }
 
+/** A `return` under a condition may lead to a sign-in. */
+function codeRestricts(code: string): boolean {
+  const statements = code.split(/[;{}\n]/).map((one) => one.replace(/\s+/g, ' ').trim());
+  const has = (start: string): boolean => statements.some((one) => one.startsWith(start));
+  return statements.some((one) => RESTRICTING_DIRECTIVE.test(one)) || (has('if') && has('return '));
+}
+
 function restrictsAccess(key: string, value: string): boolean {
   const name = key.slice(key.indexOf('/') + 1);
   if (OFF.test(value.trim()) || LOOKS_ALIKE.test(name)) return false;
-  if (name.includes('snippet') && RESTRICTING_DIRECTIVE.test(value.replace(/\s+/g, ' '))) return true;
+  if (IS_CODE.test(name) && codeRestricts(value)) return true;
+  if (name.startsWith('conditions.')) return value.includes('source-ip');
   if (name === 'scheme') return value === 'internal';
   const allowsAll =
     /(?:white|allow)-?list|inbound/.test(name) && value.split(',').some((one) => one.trim() === '0.0.0.0/0');

@@ -13,6 +13,8 @@ import { isEdgeClass, namespaceHashIn, namespaceHashOf } from '../config/ingress
 import { originalUidOf } from '../config/original-uid.ts';
 import { SERVICE_LABEL } from '../outbound/service.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
+import { Page } from './page.ts';
+import { newPatternMeter } from './patterns.ts';
 import { planIngress, serviceNamesOf } from './plan.ts';
 import { type PodSummary, summarizePod } from './pods.ts';
 import { addIngress, emptyRules, type Rules, type Site } from './rules.ts';
@@ -28,7 +30,7 @@ export interface NamespaceRoutes extends Rules {
   namespace: string;
   /** Of the namespace. */
   uid: string | undefined;
-  createdAt: string;
+  hasSeveralNames: boolean;
   /** The Services that the Ingresses name, whether or not they exist. */
   named: string[];
   services: Services;
@@ -94,17 +96,18 @@ export class Routes {
     return node !== undefined && isSimulated(node);
   }
 
-  /** Anyone can find a namespace's name with another's hash. So a derived name beats a claim, and an older claim a newer. */
+  /** Anyone can find a namespace's name with another's hash. So a derived name beats a claim, and two claims void each other. */
   async #findIn(namespaces: string[], label: string, freshness?: 'fresh'): Promise<Found | undefined> {
-    let claim: Found | undefined;
+    const claims: Found[] = [];
     for (const namespace of namespaces) {
       const routes = await this.of(namespace, freshness);
       const site = routes.sites.get(label);
       if (site?.isClaimed === false) return { routes, site };
-      if (site !== undefined && (claim === undefined || routes.createdAt < claim.routes.createdAt))
-        claim = { routes, site };
+      if (site !== undefined) claims.push({ routes, site });
     }
-    return claim;
+    if (claims.length > 1)
+      throw new Page(409, 'Ingresses of two namespaces have this name as their host, so neither is served.');
+    return claims[0];
   }
 
   #keyOf(name: string): string {
@@ -144,15 +147,16 @@ export class Routes {
     ]);
     const named = [...new Set(ingresses.flatMap(serviceNamesOf))];
     const services = named.every((name) => expected.has(name)) ? early : await this.#readServices(namespace, named);
-    const rules = emptyRules();
-    for (const one of ingresses) addIngress(rules, originalUidOf(this.#deps.config), one, planIngress(one, services));
+    const [rules, meter] = [emptyRules(), newPatternMeter()];
+    for (const one of ingresses)
+      addIngress(rules, originalUidOf(this.#deps.config), one, planIngress(one, services, meter));
     const unchanged = [...(previous?.pods ?? [])].filter(([name, { revision }]) => revisions?.get(name) === revision);
     const pods = await this.#readPods(namespace, services, new Map(unchanged));
     return {
       ...rules,
       namespace,
       uid: own?.metadata.uid,
-      createdAt: own?.metadata.creationTimestamp ?? '',
+      hasSeveralNames: [...rules.labels.values()].reduce((sum, { size }) => sum + size, 0) > 1,
       named,
       services,
       pods,

@@ -8,8 +8,6 @@ import { capturesOf, exampleOf, meterPatterns } from './patterns.ts';
 import type { Plan, Route } from './plan.ts';
 import { escapePath } from './target.ts';
 
-const MAX_ENTRY_CANDIDATES = 8;
-
 /** What one generated name stands for. */
 export interface Site extends Pick<Plan, 'defaultRoute' | 'protection'> {
   ingress: string;
@@ -49,7 +47,8 @@ export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: 
   rules.labels.set(ingress, labels);
   for (const [host, label] of labels) {
     const site = { ingress, host, defaultRoute, protection, isClaimed: false };
-    if (!rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed: true });
+    const isClaimed = label !== labelOf(uid, object, '');
+    if (!isClaimed || !rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed });
     // Replaces a claim, and keeps the name that a rule with a generated host had in 0.3.0.
     rules.sites.set(labelOf(uid, object, host), site);
     if (plan.protectsHosts && host !== '') rules.protections.set(host, protection!);
@@ -60,12 +59,11 @@ export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: 
   }
 }
 
-const literalOf = ({ path, isExact }: Route): string => (isExact ? path : trimRight(path, '/'));
+const literalOf = ({ path, type }: Route): string => (type === 'Exact' ? path : trimRight(path, '/'));
 
-/** `ImplementationSpecific` is a prefix. */
 function literalCaptures(route: Route, requested: string): [] | undefined {
   const path = literalOf(route);
-  return requested === path || (!route.isExact && requested.startsWith(`${path}/`)) ? [] : undefined;
+  return requested === path || (route.type !== 'Exact' && requested.startsWith(`${path}/`)) ? [] : undefined;
 }
 
 /** The longest path wins, then an exact one, then that of the site's own Ingress. */
@@ -74,7 +72,7 @@ function bestMatch(routes: readonly Route[], { ingress }: Site, requested: strin
   let [best, bestRank] = [undefined as Match | undefined, -1];
   for (const route of routes) {
     const { length } = usesRegex ? route.path : literalOf(route);
-    const rank = 4 * length + 2 * Number(route.isExact) + Number(route.ingress === ingress);
+    const rank = 4 * length + 2 * Number(route.type === 'Exact') + Number(route.ingress === ingress);
     if (rank <= bestRank) continue;
     const captures = usesRegex ? capturesOf(route.path, requested) : literalCaptures(route, requested);
     if (captures !== undefined) [best, bestRank] = [{ route, captures }, rank];
@@ -99,12 +97,40 @@ export function routeFor({ paths }: Rules, site: Site, path: string, hostname = 
   return meterPatterns(match, tooCostly) ?? (site.defaultRoute && { route: site.defaultRoute, captures: [] });
 }
 
-/** Where a visitor should begin: the root, or else the shortest path that is served. Escaped. */
-export function entryPathOf(rules: Rules, site: Site): string {
-  const own = [...new Set([site.host, ''])].flatMap((host) => rules.paths.get(host) ?? []);
-  const examples = own.map(({ path, usesRegex }) => (usesRegex ? exampleOf(path) : path));
-  const candidates = ['/', ...examples.sort((a, b) => a.length - b.length).slice(0, MAX_ENTRY_CANDIDATES)];
-  const isRootServed = own.some(({ options }) => options.appRoot !== undefined);
-  const served = candidates.find((path) => path.startsWith('/') && (isRootServed || routeFor(rules, site, path)));
-  return escapePath(served ?? '/');
+/** Generous, as nginx's locations and some servers are: `/admin` also covers `/admin;x`, and `/admin.php` unless it is a `Prefix`. */
+function covers(route: Route, requested: string): boolean {
+  if (route.usesRegex) return capturesOf(route.path, requested) !== undefined;
+  if (route.type === 'ImplementationSpecific' && requested.startsWith(route.path)) return true;
+  return literalCaptures(route, requested.replace(/[;\\]/g, '/')) !== undefined;
+}
+
+/** The protection that ingress-nginx would apply to this request, where rules without a host share one server too. */
+export function protectionOf(rules: Rules, site: Site, path: string, match: Match | undefined): string | undefined {
+  const own = site.protection ?? rules.protections.get(site.host) ?? match?.route.protection;
+  if (own !== undefined || match === undefined) return own;
+  const { length } = literalOf(match.route);
+  const longer = [...new Set([site.host, match.route.host])]
+    .flatMap((host) => rules.paths.get(host) ?? [])
+    .filter((route) => route.protection !== undefined && literalOf(route).length > length);
+  return meterPatterns(() => longer.find((route) => covers(route, path))?.protection, tooCostly);
+}
+
+function entryPathAmong(routes: readonly Route[]): string | undefined {
+  const serves = (route: Route, path: string): boolean =>
+    (route.usesRegex ? capturesOf(route.path, path) : literalCaptures(route, path)) !== undefined;
+  if (routes.some((route) => route.options.appRoot !== undefined || serves(route, '/'))) return '/';
+  const examples = routes.map((route) => ({ route, path: route.usesRegex ? exampleOf(route.path) : route.path }));
+  return examples
+    .sort((a, b) => a.path.length - b.path.length)
+    .find(({ route, path }) => path.startsWith('/') && serves(route, path))?.path;
+}
+
+/** Where a visitor of each host should begin: the root, or else the shortest path that is served. Escaped. */
+export function entryPathsOf({ routes, defaultRoute }: Plan): (host: string) => string {
+  const paths = new Map<string, string | undefined>();
+  const findAll = (): void => {
+    for (const [host, own] of Map.groupBy(routes, (route) => route.host)) paths.set(host, entryPathAmong(own));
+  };
+  if (defaultRoute === undefined) meterPatterns(findAll, () => undefined);
+  return (host) => escapePath(paths.get(host) ?? paths.get('') ?? '/');
 }

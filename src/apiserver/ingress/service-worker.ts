@@ -9,6 +9,7 @@ import { ANONYMOUS_HEADER } from './headers.ts';
 /** A query, so that it takes no path from the application. */
 export const WORKER_TARGET = '/?gunwale-service-worker';
 const INSTALL_MS = 3_000;
+const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 
 /** It changes only requests to hosts with the same hash of the namespace, and the same cluster. */
 const WORKER = String.raw`const scopeOf = (url) => /-(\w{4})\w{8}(-\w+\..*)$/.exec(new URL(url).origin)?.slice(1).join();
@@ -19,8 +20,12 @@ addEventListener('fetch', (event) => {
   if (hasCookies || request.mode !== 'cors' || scopeOf(request.url) !== scopeOf(location.href)) return;
   const { referrer, referrerPolicy } = request;
   const headers = [...request.headers, ['${ANONYMOUS_HEADER}', '?1']];
-  event.respondWith(fetch(new Request(request, { credentials: 'include', headers, referrer, referrerPolicy })));
+  event.respondWith(fetch(new Request(request, { credentials: 'include', headers, referrer, referrerPolicy })).then(restore));
 });
+function restore(response) {
+  const status = response.headers.get('${ANONYMOUS_HEADER}');
+  return status ? Response.redirect(new URL(response.headers.get('location'), response.url), Number(status)) : response;
+}
 `;
 const REMOVER = `addEventListener('install', () => skipWaiting());
 addEventListener('activate', () => registration.unregister());
@@ -53,15 +58,27 @@ export function installerPage(location: string): Response {
   });
 }
 
+/** The service worker would follow a redirect with the mark and cookies, so it gets one as data, and gives it to the page. */
+function withoutRedirect(response: Response): Response {
+  if (!REDIRECTS.includes(response.status) || !response.headers.has('location')) return response;
+  const passed = new Response(response.body, { status: 200, headers: response.headers });
+  passed.headers.set(ANONYMOUS_HEADER, String(response.status));
+  passed.headers.set('access-control-expose-headers', `${ANONYMOUS_HEADER}, location`);
+  passed.headers.set('cache-control', 'no-store');
+  return passed;
+}
+
 /** Lets the service worker read, with cookies, just what the page could have read without. */
-export function answerAnonymously(headers: Headers, { headers: sent }: ClientRequest): void {
-  const origin = sent.get('origin');
+export function answerAnonymously(given: Response, request: ClientRequest): Response {
+  const [response, origin] = [withoutRedirect(given), request.headers.get('origin')];
+  const { headers } = response;
   headers.delete('set-cookie');
   headers.append('vary', ANONYMOUS_HEADER);
-  if (origin === null || ![origin, '*'].includes(headers.get('access-control-allow-origin') ?? '')) return;
+  if (origin === null || ![origin, '*'].includes(headers.get('access-control-allow-origin') ?? '')) return response;
   // With cookies, `*` is only a name.
   if (headers.get('access-control-expose-headers')?.includes('*'))
     headers.set('access-control-expose-headers', [...headers.keys()].join(', '));
   headers.set('access-control-allow-origin', origin);
   headers.set('access-control-allow-credentials', 'true');
+  return response;
 }

@@ -9,6 +9,8 @@ import { addUnhonored, isForController, type Unhonored } from './protections.ts'
 /** Values of `appProtocol` that need HTTP/2. */
 const HTTP2 = /^(?:kubernetes\.io\/h2c|h2c?|http2|grpcs?)$/i;
 
+const DEFAULT_AFFINITY_SECONDS = 10_800;
+
 export interface Backend {
   /** Empty for a resource backend. */
   service: string;
@@ -35,7 +37,7 @@ export interface ServicePort {
 export interface ServiceSummary {
   isExternalName: boolean;
   hasClientAffinity: boolean;
-  annotations: Unhonored;
+  unhonored: Unhonored;
   ports: ServicePort[];
 }
 
@@ -83,13 +85,21 @@ export function summarizeService(
   slices: readonly KubeObject[],
   serviceRange = '',
 ): ServiceSummary {
-  const annotations: Unhonored = { problems: [], protections: [] };
+  const unhonored: Unhonored = { problems: [], protections: [] };
   for (const entry of Object.entries(service.metadata.annotations ?? {}))
-    if (isForController(entry[0])) addUnhonored(annotations, entry, '', ` of the Service "${service.metadata.name}"`);
+    if (isForController(entry[0])) addUnhonored(unhonored, entry, '', ` of the Service "${service.metadata.name}"`);
+  if (
+    ![0, DEFAULT_AFFINITY_SECONDS].includes(
+      int(at(service, 'spec', 'sessionAffinityConfig', 'clientIP', 'timeoutSeconds')),
+    )
+  )
+    unhonored.problems.push(
+      unsupported(`the timeoutSeconds of the Service "${service.metadata.name}" is ignored: affinity does not expire`),
+    );
   return {
     isExternalName: at(service, 'spec', 'type') === 'ExternalName',
     hasClientAffinity: at(service, 'spec', 'sessionAffinity') === 'ClientIP',
-    annotations,
+    unhonored,
     ports: portsOf(service, slices, serviceRange),
   };
 }

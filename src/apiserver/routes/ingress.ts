@@ -22,7 +22,7 @@ import { originalUidOf } from '../config/original-uid.ts';
 import { readJson, respondJson } from '../context/json-body.ts';
 import { signLink } from '../ingress/links.ts';
 import { planIngress } from '../ingress/plan.ts';
-import { addIngress, emptyRules, entryPathOf } from '../ingress/rules.ts';
+import { entryPathsOf } from '../ingress/rules.ts';
 import type { PathHandler } from './deps.ts';
 
 const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
@@ -89,10 +89,10 @@ export const serveIngressLinks: PathHandler = async (ctx, policy, { config }) =>
   const expiresAt = new Date(1000 * Math.ceil(ends / 1000));
   const uid = (await lookUp(ctx, namespaces, '', namespace))?.metadata.uid;
   const claims = { ingress: name, namespace: uid, credential: issued?.id };
-  const rules = emptyRules();
-  addIngress(rules, originalUidOf(config), ingress, planIngress(ingress, new Map()));
-  const links = [...rules.labels.get(name)!].map(async ([host, label]) => {
-    const address = `https://${label}.${config.ingressDomain}${entryPathOf(rules, rules.sites.get(label)!)}`;
+  const entryPathOf = entryPathsOf(planIngress(ingress, new Map()));
+  const links = ruleHostsOf(ingress).map(async (host) => {
+    const label = servedLabelOf(originalUidOf(config), ingress, host);
+    const address = `https://${label}.${config.ingressDomain}${entryPathOf(host)}`;
     return {
       host,
       url: new URL(`${address}?${LINK_PARAMETER}=${await signLink(config, label, claims, expiresAt)}`).href,

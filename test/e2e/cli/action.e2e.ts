@@ -60,7 +60,8 @@ test.each(['local', 'hosted'])('the summary has the report of a %s cluster, as t
 test("the outputs have a clone's URLs, and the summary also those of later steps", async () => {
   const { server, operator, jobFor } = await hosted();
   const create = (name: string): string => `create ingress ${name} --class=gunwale --rule='*.example.com/=web:80'`;
-  await operator(`gunwale cluster update staging --ingress=private; kubectl --kubeconfig staging ${create('web')}`);
+  await operator(`gunwale cluster update staging --ingress=private
+    kubectl --kubeconfig staging create service clusterip web --tcp=80; kubectl --kubeconfig staging ${create('web')}`);
   const job = jobFor(event);
   await job.run(use({ server, from: 'staging' }));
   const { name, 'ingress-url': url, 'ingress-urls': all } = job.results[0]!.outputs;

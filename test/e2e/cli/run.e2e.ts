@@ -57,7 +57,7 @@ test.each([
 
 test('without the workload controllers, the report has only the URLs of Ingresses', async () => {
   const script =
-    'kubectl create deployment web --image=app; kubectl create ingress web --class=gunwale --rule=a.test/=web:80';
+    'kubectl create deployment web --image=app; kubectl expose deployment web --port=80; kubectl create ingress web --class=gunwale --rule=a.test/=web:80';
   expect(await run('--ingress=public', '--', 'sh', '-ec', script).ended).toMatchObject({
     code: 0,
     stderr: expect.stringMatching(/^Ingress default\/web \(a\.test\): https:\/\/web-\S+\.localhost:\d+\/\n$/),

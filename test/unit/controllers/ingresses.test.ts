@@ -75,6 +75,8 @@ test('a problem is an event once, also if a Service causes it later', async () =
   await create(cluster, 'web');
   expect(await cluster.events()).toEqual([]);
   await cluster.api.delete(`${services}/web`, {});
+  await cluster.settle();
+  expect(await cluster.events()).toEqual([expect.stringMatching(/ServiceNotFound/)]);
   await create(cluster, 'other', { ingressClassName: 'nginx' });
   await cluster.restart();
   await cluster.settle();

@@ -2,7 +2,13 @@ import { describe, expect, test } from 'vitest';
 import { labelOf } from '../../../../src/apiserver/config/ingress-names.ts';
 import { planIngress } from '../../../../src/apiserver/ingress/plan.ts';
 import { appRootOf, destinationOf } from '../../../../src/apiserver/ingress/rewrites.ts';
-import { addIngress, emptyRules, entryPathOf, routeFor } from '../../../../src/apiserver/ingress/rules.ts';
+import {
+  addIngress,
+  emptyRules,
+  entryPathsOf,
+  protectionOf,
+  routeFor,
+} from '../../../../src/apiserver/ingress/rules.ts';
 import { parseTarget } from '../../../../src/apiserver/ingress/target.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
 import { nginxAnnotations } from '../../../support/ingress.ts';
@@ -32,7 +38,7 @@ function router(specs: Record<string, { annotations?: Record<string, string>; [f
   const siteOf = (name: string, host: string) => rules.sites.get(labelOf('default', objectOf(name), host))!;
   const route = (name: string, host: string, path: string) =>
     routeFor(rules, siteOf(name, host), path)?.route.backend.service;
-  return Object.assign(route, { rules, siteOf });
+  return Object.assign(route, { rules, siteOf, objectOf });
 }
 
 describe('paths', () => {
@@ -156,9 +162,24 @@ test.each<[string[], Record<string, string>, string]>([
   [['Prefix /(v1|v2)/shop/?[^/]* a'], { 'use-regex': 'true' }, '/v1/shop'],
   [['Prefix /app a'], { 'app-root': '/app/start' }, '/'],
 ])('a link to %j with %j opens %s', (paths, annotations, expected) => {
-  const { rules, siteOf } = router({ web: { annotations, rules: [rule('', ...paths)] } });
-  expect([entryPathOf(rules, siteOf('web', '')), appRootOf(rules, siteOf('web', ''))]).toEqual([
+  const { rules, siteOf, objectOf } = router({ web: { annotations, rules: [rule('', ...paths)] } });
+  expect([entryPathsOf(planIngress(objectOf('web'), new Map()))(''), appRootOf(rules, siteOf('web', ''))]).toEqual([
     expected,
     annotations['app-root'],
   ]);
 });
+
+test.each(['', 'a.com'])(
+  'on the host "%s", a protection covers what nginx or the pod would take for its path',
+  (host) => {
+    const annotations = { 'auth-type': 'basic' };
+    const { rules, siteOf } = router({
+      open: { rules: [rule(host, 'Prefix / a', 'Prefix /admin/public a')] },
+      locked: { annotations, rules: [rule(host, 'ImplementationSpecific /admin a', 'Prefix /ops a', 'Prefix / a')] },
+    });
+    const site = siteOf('open', host);
+    const isServed = (path: string) => protectionOf(rules, site, path, routeFor(rules, site, path)) === undefined;
+    const paths = ['/', '/admin', '/admin.php', '/admin/public/x', '/ops/x', '/ops;x/y', '/ops\\y', '/opsx'];
+    expect(paths.filter(isServed)).toEqual(['/', '/admin/public/x', '/opsx']);
+  },
+);
