@@ -5,7 +5,6 @@ import { delimiter, dirname, resolve, sep } from 'node:path';
 import * as v from 'valibot';
 import { decodedPart } from '../apiserver/authn/jwt/decoded.ts';
 import type { Connection } from '../apiserver/outbound/connection.ts';
-import { utf8Bytes } from '../egress/requests.ts';
 import { readGiven } from '../local/files.ts';
 import {
   chooseContext,
@@ -16,6 +15,7 @@ import {
   warnIgnored,
 } from '../local/kubeconfig-reader.ts';
 import { UsageError } from '../local/usage.ts';
+import { utf8Bytes } from '../util/utf8-bytes.ts';
 import type { Target } from './client.ts';
 import { ExecPlugin, execSchema } from './exec-plugin.ts';
 

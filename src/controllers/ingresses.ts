@@ -23,13 +23,12 @@ const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');
 const services = builtinRow('v1', 'services');
 const COMPONENT = 'gunwale-ingress-controller';
 
-async function hasEdgeClass(cluster: ControllerClient, ingress: KubeObject): Promise<boolean> {
-  const name = ingressClassOf(ingress);
-  return cluster.connection.config.ingress !== 'off' && isEdgeClass(name, await cluster.get(classes, '', name));
-}
+const installedClassOf = (cluster: ControllerClient, ingress: KubeObject): Promise<KubeObject | undefined> =>
+  cluster.get(classes, '', ingressClassOf(ingress));
 
 export const isServedAtEdge = async (cluster: ControllerClient, ingress: KubeObject): Promise<boolean> =>
-  servedDomain(cluster.connection.config) !== undefined && hasEdgeClass(cluster, ingress);
+  servedDomain(cluster.connection.config) !== undefined &&
+  isEdgeClass(ingressClassOf(ingress), await installedClassOf(cluster, ingress));
 
 async function syncAll(cluster: ControllerClient): Promise<void> {
   const { config } = cluster.connection;
@@ -54,9 +53,12 @@ function addressesOf(uid: string, ingress: KubeObject, authority: string): JsonO
   }));
 }
 
-async function reportProblems(cluster: ControllerClient, ingress: KubeObject): Promise<void> {
-  const problems = await reviewIngress(ingress, {
-    ingressClass: (name) => cluster.get(classes, '', name),
+async function reportProblems(
+  cluster: ControllerClient,
+  ingress: KubeObject,
+  installed: KubeObject | undefined,
+): Promise<void> {
+  const problems = await reviewIngress(ingress, installed, {
     async services(namespace, names) {
       const found: KubeObject[] = [];
       await cluster.each(services, { namespace, selector: namedAs(names) }, (one) => found.push(one));
@@ -75,8 +77,10 @@ export async function publishIngress(cluster: ControllerClient, item: string): P
   const { config } = cluster.connection;
   const ingress = await cluster.getItem(ingresses, item);
   if (ingress === undefined) return;
-  if (config.ingress !== 'off') await reportProblems(cluster, ingress);
-  const isOwn = await hasEdgeClass(cluster, ingress);
+  const isOn = config.ingress !== 'off';
+  const installed = isOn ? await installedClassOf(cluster, ingress) : undefined;
+  if (isOn) await reportProblems(cluster, ingress, installed);
+  const isOwn = isOn && isEdgeClass(ingressClassOf(ingress), installed);
   if (isOwn && config.ingressDomain === undefined) {
     const message =
       'The deployment has no ingress domain: its operator sets one with "gunwale deploy --ingress-domain"';

@@ -1,10 +1,11 @@
 /** The garbage collector's reads: owners and dependents, reduced to the metadata that it decides by. */
 
+import { namedAs } from '../apiserver/admission/lookup.ts';
 import { keyOf } from '../apiserver/resources/keys.ts';
 import { isEmpty, type Query, visitPage } from '../keyspace/shared/single-page.ts';
 import type { OwnerReference } from '../machinery/api/object.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import type { Keyspace, Selector, StoredRecord } from '../protocol/keyspace.ts';
+import type { Keyspace, StoredRecord } from '../protocol/keyspace.ts';
 import type { Location, Resources } from './runtime/locate.ts';
 import { type Pause, pageByPage } from './runtime/task.ts';
 
@@ -131,7 +132,7 @@ export class Ownership {
       const names = [...new Set(own.map(({ name }) => name))];
       while (names.length > 0) {
         const values = names.splice(-NAMES_PER_SEARCH);
-        const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'metadata.name', values }] };
+        const selector = namedAs(values);
         await visitPage(this.#keyspace, { prefix: `${resource.storage!.prefix}/`, selector }, visit);
       }
       found.push(...own.filter(({ uid, name }) => elsewhere.get(uid) === name));

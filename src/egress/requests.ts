@@ -1,4 +1,5 @@
 /** Requests of the egress service to a peer. */
+
 import {
   type ClientRequest,
   request as httpRequest,
@@ -15,6 +16,7 @@ import {
   KEY_HEADER,
   TARGET_HEADER,
 } from '../apiserver/outbound/egress-protocol.ts';
+import { utf8Bytes } from '../util/utf8-bytes.ts';
 import type { EgressAgents } from './agents.ts';
 import { guardedConnection } from './guard.ts';
 
@@ -38,9 +40,6 @@ export interface PeerRequest {
   upgrade?: string | undefined;
   parser?: Pick<RequestOptions, 'maxHeaderSize' | 'insecureHTTPParser'>;
 }
-
-/** Node.js writes each character of a header as one byte. */
-export const utf8Bytes = (value: string): string => Buffer.from(value).toString('latin1');
 
 /** Throws for a destination that the target's policy denies. */
 export function openPeer(request: PeerRequest, target: EgressTarget, agents: EgressAgents): ClientRequest {

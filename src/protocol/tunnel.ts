@@ -28,7 +28,7 @@ export type AgentIdentity = 'kubelet' | 'front-proxy';
 export const MAX_CALLS = 250;
 /** Of an application tunnel. An Ingress gets at most half of what the others leave, so `MAX_CALLS` if it is alone. */
 export const MAX_APPLICATION_CALLS: number = 2 * MAX_CALLS;
-/** The reason of a call beyond either, which no agent has received either. */
+/** The reason of a call beyond these limits, which no agent has received. */
 export const TOO_MANY_CALLS: string = `its tunnel has the maximum of ${MAX_CALLS} calls in progress`;
 
 /** The agent's reason for refusing an application's WebSocket. */

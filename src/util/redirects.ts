@@ -1,4 +1,4 @@
-const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
+export const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 const MAX_REDIRECTS = 10;
 
 /** Follows redirects to HTTPS addresses, for a request without credentials. Any other redirect is the result. */

@@ -39,7 +39,7 @@ const template =
     return start.test(value) && !/[\s\p{Cc}]/u.test(value) ? undefined : `it must be ${expected}`;
   };
 
-/** As Go's `strconv.ParseBool`. */
+/** The words of Go's `strconv.ParseBool`, in any case. */
 const TRUE = /^(?:1|t|true)$/i;
 const FALSE = /^(?:0|f|false)$/i;
 const isBoolean = matching(/^(?:[01tf]|true|false)$/i, '"true" or "false"');

@@ -1,6 +1,6 @@
 /** The headers between a visitor and an application. */
 import { LINK_COOKIE, LINK_PARAMETER } from '../../machinery/meta/ingress.ts';
-import { cookiesWithoutGateway } from '../proxy/headers.ts';
+import { cookiesWithoutGateway, namedInConnection } from '../proxy/headers.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { acceptEncodingOf } from '../request/compression.ts';
 import { cookieName } from './cookies.ts';
@@ -28,7 +28,7 @@ function isWithheld(name: string, value: string): boolean {
 
 export function requestHeaders(request: ClientRequest, url: URL): Record<string, string> {
   const { headers } = request;
-  const ofHop = new Set((headers.get('connection') ?? '').split(',').map((name) => name.trim().toLowerCase()));
+  const ofHop = namedInConnection(request);
   const passed = [...headers].filter(([name, value]) => !ofHop.has(name) && !isWithheld(name, value));
   const cookies = headers.get(ANONYMOUS_HEADER) === null ? cookiesWithoutGateway(request) : [];
   const cookie = cookies
@@ -61,7 +61,7 @@ export function confineToHost(headers: Headers): void {
   for (const name of ['set-cookie', 'set-cookie2', 'clear-site-data', 'alt-svc']) headers.delete(name);
   for (const cookie of cookies) {
     const [pair = '', ...attributes] = cookie.split(';');
-    const kept = attributes.filter((each) => each.split('=', 1)[0]!.trim().toLowerCase() !== 'domain');
+    const kept = attributes.filter((each) => cookieName(each).toLowerCase() !== 'domain');
     headers.append('set-cookie', [pair, ...kept].join(';'));
   }
   // Turns off `document.domain`, by which pages of two hosts could share an origin.

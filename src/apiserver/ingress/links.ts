@@ -140,10 +140,8 @@ export async function openLink(visit: Visit): Promise<Response | undefined> {
 /** Throws the same page whether or not the name is in use. */
 export async function requireLink(visit: Visit): Promise<void> {
   const { headers } = visit.request;
-  const [token = isTopLevel(headers) ? cookieValues(headers, RETURN_COOKIE)[0] : undefined] = cookieValues(
-    headers,
-    LINK_COOKIE,
-  );
+  const names = isTopLevel(headers) ? [LINK_COOKIE, RETURN_COOKIE] : [LINK_COOKIE];
+  const [token] = names.flatMap((name) => cookieValues(headers, name));
   if (token === undefined || (await grantOf(visit, token)) === undefined)
     throw new Page(403, 'This application is private. Open it with a link from "gunwale cluster link" or the console.');
 }

@@ -2,15 +2,17 @@
  * Turns an Ingress and its Services into routes, and a list of what cannot be honored. The edge, the API's warnings, the
  * controller's events and the report all use this result.
  */
+
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../machinery/api/object.ts';
+import { repeatedIndexes } from '../../util/lists.ts';
+import { utf8Bytes } from '../../util/utf8-bytes.ts';
 import type { WorkMeter } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
 import { type Options, readAnnotations } from './annotations.ts';
 import { hasOperators, meterPatterns, patternOf } from './patterns.ts';
 import { coversHost, SERVE_UNPROTECTED } from './protections.ts';
 import { type Backend, portFor, type Services } from './services.ts';
-import { bytesOf } from './target.ts';
 
 const MAX_PROBLEMS = 16;
 const MAX_SHOWN_LENGTH = 120;
@@ -51,7 +53,7 @@ const pathsOf = (ingress: KubeObject): Paths =>
   objects(at(ingress, 'spec', 'rules')).flatMap((rule) =>
     objects(at(rule, 'http', 'paths')).map(({ path, pathType, backend }) => ({
       host: text(rule.host),
-      path: bytesOf(text(path) || '/'),
+      path: utf8Bytes(text(path) || '/'),
       type: pathType as Route['type'],
       backend: backendOf(backend),
     })),
@@ -70,7 +72,7 @@ export function serviceNamesOf(ingress: KubeObject): string[] {
 
 /** A target that equals the path rewrites nothing. */
 export const isRewritten = (path: string, { rewriteTarget }: Options): boolean =>
-  rewriteTarget !== undefined && path !== '' && path !== bytesOf(rewriteTarget);
+  rewriteTarget !== undefined && path !== '' && path !== utf8Bytes(rewriteTarget);
 
 const pathProblem = ({ path }: Route, why: string): Problem => ({
   reason: 'InvalidPath',
@@ -91,11 +93,9 @@ function regexProblems(routes: readonly Route[], meter: WorkMeter | undefined): 
 }
 
 function literalProblems(routes: readonly Route[]): Problem[] {
-  const seen = new Set<string>();
-  return routes.flatMap((route) => {
-    const key = `${route.host} ${route.type === 'Exact'} ${route.path}`;
-    if (seen.has(key)) return pathProblem(route, 'is repeated for its host, and only the first is served');
-    seen.add(key);
+  const repeated = repeatedIndexes(routes.map(({ host, type, path }) => `${host} ${type === 'Exact'} ${path}`));
+  return routes.flatMap((route, i) => {
+    if (repeated.has(i)) return pathProblem(route, 'is repeated for its host, and only the first is served');
     if (route.usesRegex || route.type === 'Exact' || !hasOperators(route.path)) return [];
     return pathProblem(
       route,

@@ -11,7 +11,6 @@ import { type Services, summarizeService } from './services.ts';
 const SIMULATED_RANGE = '198.18.';
 
 export interface IngressSource {
-  ingressClass(name: string): Promise<KubeObject | undefined>;
   /** May give others too. */
   services(namespace: string, names: string[]): Promise<KubeObject[]>;
   slices(namespace: string, service: string): Promise<KubeObject[]>;
@@ -30,10 +29,7 @@ export function otherClassProblem(ingress: KubeObject): Problem {
 }
 
 /** Of an Ingress that the edge serves. */
-export async function servingProblems(
-  ingress: KubeObject,
-  source: Omit<IngressSource, 'ingressClass'>,
-): Promise<Problem[]> {
+export async function servingProblems(ingress: KubeObject, source: IngressSource): Promise<Problem[]> {
   const [namespace, names] = [ingress.metadata.namespace!, new Set(serviceNamesOf(ingress))];
   const services: Services = new Map();
   for (const service of names.size > 0 ? await source.services(namespace, [...names]) : []) {
@@ -46,10 +42,12 @@ export async function servingProblems(
   return planIngress(ingress, services).problems;
 }
 
-/** For a cluster that serves Ingresses. Empty if another controller is installed for this one. */
-export async function reviewIngress(ingress: KubeObject, source: IngressSource): Promise<Problem[]> {
-  const name = ingressClassOf(ingress);
-  const installed = await source.ingressClass(name);
-  if (isEdgeClass(name, installed)) return servingProblems(ingress, source);
+/** For a cluster that serves Ingresses. `installed`: the IngressClass that it names. Empty if that is another controller's. */
+export async function reviewIngress(
+  ingress: KubeObject,
+  installed: KubeObject | undefined,
+  source: IngressSource,
+): Promise<Problem[]> {
+  if (isEdgeClass(ingressClassOf(ingress), installed)) return servingProblems(ingress, source);
   return installed !== undefined || hasOtherController(ingress) ? [] : [otherClassProblem(ingress)];
 }

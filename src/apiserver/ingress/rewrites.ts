@@ -52,7 +52,7 @@ export function appRootOf({ paths }: Rules, { host, ingress, defaultRoute }: Sit
 export interface Place {
   rules: Rules;
   site: Site;
-  route: Route | undefined;
+  route: Route;
   /** With the port. */
   domain: string;
   variables: Variables;
@@ -63,13 +63,13 @@ function authorityFor({ rules, site, route, domain, variables }: Place, hostname
   if (hostname === site.host || hostname === variables.host.split(':')[0]) return variables.host;
   const [first = ''] = hostname.split('.');
   const isGenerated = hostname === `${first}.${domain.split(':')[0]}` && rules.sites.has(first);
-  const ofRule = [site, route].map((one) => rules.labels.get(one?.ingress ?? '')?.get(hostname)).find(Boolean);
+  const ofRule = [site, route].map((one) => rules.labels.get(one.ingress)?.get(hostname)).find(Boolean);
   const label = isGenerated ? first : ofRule;
   return label && `${label}.${domain}`;
 }
 
 function keptLocation(place: Place, given: string): string {
-  const { from, to = '' } = place.route?.options.proxyRedirect ?? {};
+  const { from, to = '' } = place.route.options.proxyRedirect ?? {};
   const start = from && expand(from, place.variables);
   const location = start && given.startsWith(start) ? expand(to, place.variables) + given.slice(start.length) : given;
   const [origin = '', hostname = ''] = AUTHORITY.exec(location) ?? [];

@@ -7,6 +7,7 @@ import { ingressClassOf } from '../../machinery/meta/ingress.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
 import type { Keyspace, ListRequest, Revision, Selector, StoredRecord } from '../../protocol/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
+import { sum } from '../../util/counts.ts';
 import { namedAs } from '../admission/lookup.ts';
 import type { Config } from '../config/index.ts';
 import { isEdgeClass, namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
@@ -58,8 +59,8 @@ const portsIn = (services: Services): ServicePort[] => [...services.values()].fl
 function itemsIn(value: NamespaceRoutes | Namespaces | undefined): number {
   if (value === undefined || value instanceof Map) return value?.size ?? 0;
   const ports = portsIn(value.services);
-  const paths = [...value.paths.values()].reduce((sum, { length }) => sum + length, 0);
-  return ports.reduce((sum, { endpoints }) => sum + 1 + endpoints.length, value.sites.size + paths + value.pods.size);
+  const paths = sum(value.paths.values().map(({ length }) => length));
+  return sum(ports.map(({ endpoints }) => 1 + endpoints.length)) + value.sites.size + paths + value.pods.size;
 }
 
 const cache = new BudgetedCache<string, { last: NamespaceRoutes | Namespaces | undefined }>(
@@ -156,7 +157,7 @@ export class Routes {
       ...rules,
       namespace,
       uid: own?.metadata.uid,
-      hasSeveralNames: [...rules.labels.values()].reduce((sum, { size }) => sum + size, 0) > 1,
+      hasSeveralNames: sum(rules.labels.values().map(({ size }) => size)) > 1,
       named,
       services,
       pods,

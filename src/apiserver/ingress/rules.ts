@@ -45,9 +45,10 @@ export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: 
   const [ingress, { defaultRoute, protection }] = [object.metadata.name!, plan];
   const labels = new Map(ruleHostsOf(object).map((host) => [host, servedLabelOf(uid, object, host)]));
   rules.labels.set(ingress, labels);
+  const hostless = labelOf(uid, object, '');
   for (const [host, label] of labels) {
     const site = { ingress, host, defaultRoute, protection, isClaimed: false };
-    const isClaimed = label !== labelOf(uid, object, '');
+    const isClaimed = label !== hostless;
     if (!isClaimed || !rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed });
     // Replaces a claim, and keeps the name that a rule with a generated host had in 0.3.0.
     rules.sites.set(labelOf(uid, object, host), site);

@@ -3,13 +3,13 @@
  * in such a request tells it from a stranger's. A service worker therefore sends it with cookies and a mark, and for a
  * marked request the edge keeps the application's own cookies out of both directions.
  */
+import { REDIRECTS } from '../../util/redirects.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { ANONYMOUS_HEADER } from './headers.ts';
 
 /** A query, so that it takes no path from the application. */
 export const WORKER_TARGET = '/?gunwale-service-worker';
 const INSTALL_MS = 3_000;
-const REDIRECTS: readonly number[] = [301, 302, 303, 307, 308];
 
 /** It changes only requests to hosts with the same hash of the namespace, and the same cluster. */
 const WORKER = String.raw`const scopeOf = (url) => /-(\w{4})\w{8}(-\w+\..*)$/.exec(new URL(url).origin)?.slice(1).join();

@@ -1,4 +1,5 @@
 /** The path and query of a visitor's request. One parse gives both the path that rules match and the one that the pod gets. */
+import { utf8Bytes } from '../../util/utf8-bytes.ts';
 import { writtenPath } from '../request/url.ts';
 import { Page } from './page.ts';
 
@@ -14,9 +15,6 @@ export interface Target {
 /** Some servers also split a path at a backslash, or ignore what follows a semicolon. */
 const DOT_SEGMENT = /[/\\]\.\.?(?:[/\\;]|$)/;
 
-/** Text in UTF-8, with a character for each byte. */
-export const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
-
 const escapeByte = (byte: string): string => `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
 
 export const escapePath = (bytes: string): string => bytes.replace(/[^\x21-\x7e]|["#%<>?\\^`{|}]/g, escapeByte);
@@ -28,7 +26,7 @@ export const unescaped = (path: string): string =>
 
 /** Escapes only what a request line cannot hold. */
 export const printable = (text: string): string =>
-  text.replace(/[^\x21-\x7e]+/g, (run) => bytesOf(run).replace(/./gs, escapeByte));
+  text.replace(/[^\x21-\x7e]+/g, (run) => utf8Bytes(run).replace(/./gs, escapeByte));
 
 export const mergeSlashes = (path: string): string => path.replace(/\/{2,}/g, '/');
 

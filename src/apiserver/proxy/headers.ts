@@ -30,15 +30,14 @@ const GATEWAY_COOKIE = /^\s*CF_(Authorization|Binding|AppSession|Session|Device)
 export const cookiesWithoutGateway = ({ headers }: ClientRequest): string[] =>
   (headers.get('cookie') ?? '').split(';').filter((one) => !GATEWAY_COOKIE.test(one));
 
+/** The headers that the client means only for this hop. */
+export const namedInConnection = ({ headers }: ClientRequest): Set<string> =>
+  new Set((headers.get('connection') ?? '').split(',').map((name) => name.trim().toLowerCase()));
+
 /** The headers of a request that its backend gets. Cookies belong to the host, which all clusters share. */
 export function forwardedHeaders(request: ClientRequest, user?: UserInfo): Record<string, string> {
   const { headers } = request;
-  const named = new Set(
-    (headers.get('connection') ?? '')
-      .toLowerCase()
-      .split(',')
-      .map((name) => name.trim()),
-  );
+  const named = namedInConnection(request);
   const isWithheld = (name: string): boolean =>
     WITHHELD.has(name) ||
     named.has(name) ||

@@ -5,7 +5,8 @@ import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../mach
 import { builtins, type Resource } from '../../machinery/api/resource.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { CLEANUP_FINALIZER, establish, withConditions } from '../../machinery/extensions/establish.ts';
-import type { ListRequest, Selector } from '../../protocol/keyspace.ts';
+import type { ListRequest } from '../../protocol/keyspace.ts';
+import { namedAs } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import { currentPolicy } from '../policy/bundle.ts';
 import { managed } from '../resources/managers.ts';
@@ -36,7 +37,7 @@ async function definitionsOf(ctx: RequestContext, group: string): Promise<KubeOb
   const isOfGroup = (key: string) => key.startsWith(prefix) && key.slice(key.indexOf('.', prefix.length) + 1) === group;
   const values = [...compiled.keys()].filter(isOfGroup).map((key) => key.slice(prefix.length));
   if (values.length === 0) return [];
-  const selector: Selector = { labels: [], fields: [{ op: 'in', key: 'metadata.name', values }] };
+  const selector = namedAs(values);
   const request: ListRequest = { prefix, selector, limit: 0, consistency: { type: 'linearizable' } };
   const out: KubeObject[] = [];
   for await (const record of recordsOf(ctx.keyspace, request, { signal: ctx.request.signal })) {

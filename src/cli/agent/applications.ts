@@ -1,11 +1,12 @@
 /** Makes the requests of an Ingress's visitors. Bodies are streamed, and never held. */
+
 import type { ClientRequest, IncomingHttpHeaders } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Duplex, Readable } from 'node:stream';
 import { decodeTarget, type EgressTarget, TARGET_HEADER } from '../../apiserver/outbound/egress-protocol.ts';
 import { EgressAgents } from '../../egress/agents.ts';
 import { failureOf } from '../../egress/failures.ts';
-import { openPeer, type Reply, replyOf, utf8Bytes } from '../../egress/requests.ts';
+import { openPeer, type Reply, replyOf } from '../../egress/requests.ts';
 import { handshakeHeaders } from '../../egress/streams/websocket.ts';
 import type { Stream } from '../../protocol/multiplexer.ts';
 import {
@@ -17,6 +18,7 @@ import {
   TOO_MANY_SOCKETS,
 } from '../../protocol/tunnel.ts';
 import { SharedSeats } from '../../util/shared-seats.ts';
+import { utf8Bytes } from '../../util/utf8-bytes.ts';
 import { explained, headOf, PARSER_OPTIONS } from './pod-response.ts';
 
 /** The pod is on this node. The address of one that is gone may lead nowhere. */

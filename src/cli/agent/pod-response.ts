@@ -30,7 +30,7 @@ function textOf(value: string): string {
 }
 
 /** `isUpgraded`: the pod has accepted a WebSocket. Throws if the response cannot be passed on. */
-export function headOf(response: IncomingMessage, isUpgraded = false): ResponseHead {
+export function headOf(response: IncomingMessage, isUpgraded: boolean): ResponseHead {
   const [status, flat] = [response.statusCode!, headersOf(response)];
   if (status === 101 && !isUpgraded) throw invalid('it switches protocols, which the request did not ask for');
   if (status !== 101 && (status < 200 || status > 599)) throw invalid(`its status ${status} is outside 200 to 599`);

@@ -3,7 +3,7 @@
 import type { Command } from 'commander';
 import { oneLine } from '../../local/terminal.ts';
 import { INGRESS_NAMES_PATH, type IngressNames } from '../../machinery/meta/ingress.ts';
-import { clusterName, managementCommand } from '../management.ts';
+import { clusterName, managementCommand, repeatable } from '../management.ts';
 import type { TargetFlags } from '../target.ts';
 import { accessCluster } from './access.ts';
 
@@ -20,10 +20,7 @@ export function declareHostname(parent: Command): void {
     'print the generated names of an Ingress, even before it exists',
   )
     .option('-n, --namespace <name>', 'namespace of the Ingress', 'default')
-    .option('--host <host>', 'the name for a rule with this host; repeatable', (host, earlier: string[] = []) => [
-      ...earlier,
-      host,
-    ])
+    .option('--host <host>', 'the name for a rule with this host; repeatable', repeatable)
     .option('--url', 'print URLs, with their port')
     .action(printNames);
 }

@@ -51,14 +51,13 @@ interface Context {
   get: Get;
   state: Partial<IngressState> | undefined;
   classes: Map<string, KubeObject>;
-  /** By namespace, as far as they have been read. */
-  services: Map<string, KubeObject[] | undefined>;
+  /** Of the latest namespace, since Ingresses come in that order. */
+  latest?: { namespace: string; services: KubeObject[] | undefined };
 }
 
 const namedOf = (object: KubeObject): Named => ({ namespace: text(object.metadata.namespace), name: nameOf(object) });
 
-async function servicesIn({ get, services }: Context, namespace: string): Promise<KubeObject[] | undefined> {
-  if (services.has(namespace)) return services.get(namespace);
+async function readServices(get: Get, namespace: string): Promise<KubeObject[] | undefined> {
   let isReadable = true;
   const noting: Get = async (path) => {
     const page = await get(path);
@@ -66,16 +65,17 @@ async function servicesIn({ get, services }: Context, namespace: string): Promis
     return page;
   };
   const found = await Array.fromAsync(listAll(noting, `/api/v1/namespaces/${namespace}/services`));
-  // Ingresses come in the order of their namespaces.
-  services.clear();
-  return services.set(namespace, isReadable ? found : undefined).get(namespace);
+  return isReadable ? found : undefined;
 }
 
 async function problemsOfServed(context: Context, ingress: KubeObject): Promise<Problem[]> {
-  const services = await servicesIn(context, text(ingress.metadata.namespace));
-  const source: Omit<IngressSource, 'ingressClass'> = {
+  const { namespace } = namedOf(ingress);
+  if (context.latest?.namespace !== namespace)
+    context.latest = { namespace, services: await readServices(context.get, namespace) };
+  const { services } = context.latest;
+  const source: IngressSource = {
     services: async () => services ?? [],
-    slices: (namespace, name) =>
+    slices: (_, name) =>
       Array.fromAsync(
         listAll(
           context.get,
@@ -121,7 +121,7 @@ async function readContext(get: Get): Promise<Context> {
     get(INGRESS_STATE_PATH) as Promise<Context['state']>,
     Array.fromAsync(listAll(get, '/apis/networking.k8s.io/v1/ingressclasses')),
   ]);
-  return { get, state, classes: new Map(classes.map((one) => [nameOf(one), one])), services: new Map() };
+  return { get, state, classes: new Map(classes.map((one) => [nameOf(one), one])) };
 }
 
 export async function readIngresses(get: Get): Promise<IngressReport> {

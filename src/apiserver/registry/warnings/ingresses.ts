@@ -1,6 +1,8 @@
 /** Warns the author of an Ingress of what the edge cannot honor. */
+
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
+import { ingressClassOf } from '../../../machinery/meta/ingress.ts';
 import { builtinRow, lookUp, lookUpEach, namedAs } from '../../admission/lookup.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { endpointSlicesOf } from '../../outbound/service.ts';
@@ -13,8 +15,8 @@ export const isReviewed = ({ config }: RequestContext, { group, resource }: Reso
 
 export async function ingressWarnings(ctx: RequestContext, ingress: KubeObject): Promise<string[]> {
   const { reviewIngress } = await import('../../ingress/review.ts');
-  const problems = await reviewIngress(ingress, {
-    ingressClass: (name) => lookUp(ctx, classes, '', name),
+  const installed = await lookUp(ctx, classes, '', ingressClassOf(ingress));
+  const problems = await reviewIngress(ingress, installed, {
     services: (namespace, names) => Array.fromAsync(lookUpEach(ctx, services, namespace, namedAs(names))),
     slices: (namespace, name) => endpointSlicesOf(ctx.keyspace, { namespace, name }, { type: 'leader' }),
   });
