@@ -30,6 +30,7 @@ import {
   subject,
   type Written,
 } from '../resources/scope.ts';
+import { simulationWarnings } from '../resources/simulation/warnings.ts';
 import { defaultName, prepareForCreate } from '../resources/strategy.ts';
 import { checkEscalation } from './auth/escalation.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
@@ -152,6 +153,7 @@ export async function prepareNew(scope: Scope, object: KubeObject): Promise<void
   const faults = own.length > 0 ? own : await paramAccessFaults(ctx, resource, object, undefined);
   if (faults.length > 0) throw invalid(kindSubject(scope, object), object.metadata.name ?? '', faults);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, '', object)));
+  ctx.warnings.push(...simulationWarnings(ctx.config, resource, object));
   if (isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, object)));
   await validate(
     ctx.plugins,

@@ -89,7 +89,7 @@ export async function serveUpdate(ctx: RequestContext, resource: Resource, subre
   const written = await updateObject(scope, {
     queues: !body.metadata.resourceVersion,
     version: Number(body.metadata.resourceVersion) || undefined,
-    transform: (existing) => managed(scope, options, existing, deepCopy(body)),
+    transform: (existing) => managed(scope, options, existing, deepCopy(body), body),
     ...(body.metadata.uid === undefined ? {} : { uid: body.metadata.uid }),
     authorizeCreate: createAuthorizer(scope),
     allocate: allocatorOf(scope),

@@ -31,6 +31,7 @@ import {
   subject,
   type Written,
 } from '../resources/scope.ts';
+import { simulationWarnings } from '../resources/simulation/warnings.ts';
 import { prepareForUpdate, strategyOf } from '../resources/strategy.ts';
 import { releasesOf } from './allocation.ts';
 import { checkEscalation } from './auth/escalation.ts';
@@ -325,6 +326,7 @@ async function prepareChange(scope: Scope, update: Update, object: KubeObject, o
   if (!update.internal) await checkPodCertificateSigner(scope, object, old);
   const next = keepTimesOfNoop(old, object);
   ctx.warnings.push(...withGates(gates, () => warningsAbout(resource, subresource, next, old)));
+  if (isChecked) ctx.warnings.push(...simulationWarnings(ctx.config, resource, next, old));
   if (isChecked && isReviewed(ctx, resource)) ctx.warnings.push(...(await ingressWarnings(ctx, next)));
   const { shows = (shown: KubeObject) => shown } = update;
   if (!update.internal) await validate(ctx.plugins, attributesOf(scope, 'UPDATE', shows(next), shows(old)));

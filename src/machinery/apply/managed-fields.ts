@@ -8,7 +8,7 @@ import { ItemError } from './list-items.ts';
 import type { Owners } from './managers.ts';
 import { capUpdateManagers, ownerId, readOwners, writeOwners } from './managers.ts';
 import type { Versions } from './ownership.ts';
-import { ownersAfterUpdate } from './ownership.ts';
+import { InvalidVersionError, ownersAfterUpdate } from './ownership.ts';
 import { trackingProblem } from './tracking-limits.ts';
 
 export type { OtherVersion } from './ownership.ts';
@@ -43,7 +43,7 @@ export function updateManagedFields(
   try {
     return withOwners(bare, ownersAfter(owners, before, omitEmpty(bare), options));
   } catch (error) {
-    if (!(error instanceof ItemError)) throw error;
+    if (!(error instanceof ItemError || error instanceof InvalidVersionError)) throw error;
     const keeps = isEnabled(options.features, 'UntrackedUpdateKeepsManagedFields');
     return keeps ? withManagedFields(bare, live?.metadata.managedFields) : bare;
   }

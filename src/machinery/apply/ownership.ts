@@ -35,10 +35,14 @@ export interface Versions {
   resetFields?: Readonly<Record<string, readonly string[]>>;
   /**
    * Versions of the same kind other than `groupVersion`; undefined for those no longer known, `unreadable` for those
-   * that the object cannot be seen in here: who wrote in them keeps what they have. Default: none is known.
+   * that the object cannot be seen in here: who wrote in them keeps what they have. `invalid` is for a version that a
+   * custom resource's definition lacks. Default: none is known.
    */
-  otherVersion?: (groupVersion: string) => OtherVersion | 'unreadable' | undefined;
+  otherVersion?: (groupVersion: string) => OtherVersion | 'unreadable' | 'invalid' | undefined;
 }
+
+/** An owner names an invalid version. Upstream fails an apply for that, and does not track an update. */
+export class InvalidVersionError extends Error {}
 
 /** Fields of which ownership is never recorded. */
 const NEVER_OWNED = setOf([
@@ -130,7 +134,7 @@ function comparisonOf(
   if (groupVersion === versions.groupVersion) comparison = compare(versions.kind.type, before, after);
   else {
     const other = versions.otherVersion?.(groupVersion);
-    if (other === undefined) return undefined;
+    if (other === undefined || other === 'invalid') return undefined;
     if (other === 'unreadable') return { added: EMPTY_SET, modified: EMPTY_SET, removed: EMPTY_SET };
     const [old, now] = [other.convert(before), other.convert(after)];
     requireTyped(other.kind.type, old);
@@ -150,13 +154,15 @@ function requireTyped(type: FieldType, object: KubeObject): void {
   if (errors !== undefined) throw new ItemError(errors);
 }
 
-/** The owners as today's types would record them. Owners of versions that are no longer known are left out. */
+/** The owners as today's types would record them. Owners of unknown versions are left out. Throws {@link InvalidVersionError}. */
 export function reconcileOwners(owners: Owners, versions: Versions): Owners {
   const out: Owners = new Map();
   for (const [id, owner] of owners) {
     const isOwn = owner.apiVersion === versions.groupVersion;
     const version = isOwn ? versions : versions.otherVersion?.(owner.apiVersion);
     if (version === undefined) continue;
+    if (version === 'invalid')
+      throw new InvalidVersionError(`request to convert CR to an invalid group/version: ${owner.apiVersion}`);
     const set = version === 'unreadable' ? owner.set : reconcile(version.kind.type, owner.set);
     out.set(id, set === owner.set ? owner : { ...owner, set });
   }

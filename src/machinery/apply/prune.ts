@@ -38,7 +38,7 @@ const same = (object: KubeObject): KubeObject => object;
 function versionOf(groupVersion: string, versions: Versions): OtherVersion | undefined {
   if (groupVersion === versions.groupVersion) return { kind: versions.kind, convert: same, back: same };
   const other = versions.otherVersion?.(groupVersion);
-  return other === 'unreadable' ? undefined : other;
+  return typeof other === 'string' ? undefined : other;
 }
 
 /** Conversions count on metadata, which pruning may have taken whole. */

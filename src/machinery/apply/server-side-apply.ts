@@ -15,7 +15,7 @@ import type { Owner, Owners } from './managers.ts';
 import { ownerId, readOwners } from './managers.ts';
 import { mergeValues } from './merge-values.ts';
 import type { Conflicts } from './ownership.ts';
-import { reconcileOwners, recordable, takeChanged, withoutResetFields } from './ownership.ts';
+import { InvalidVersionError, reconcileOwners, recordable, takeChanged, withoutResetFields } from './ownership.ts';
 import { prune } from './prune.ts';
 import { withStoredBounds } from './schema-bounds.ts';
 import { trackingProblem } from './tracking-limits.ts';
@@ -117,6 +117,7 @@ function typing<T>(live: KubeObject, { kind }: ApplyOptions, [what, to]: readonl
   try {
     return handle();
   } catch (error) {
+    if (error instanceof InvalidVersionError) throw plainError(error.message);
     if (!(error instanceof ItemError)) throw error;
     throw plainError(
       `${what} (${nameText(live)})${to ? ` ${to}` : ''}: ${typeErrors(kind.type, live) ?? error.message}`,
@@ -167,7 +168,7 @@ function applyOnce(
 }
 
 /** Pruning leaves `null` of what it emptied; in metadata that is the same as nothing. */
-export function withoutEmptiedMeta(object: KubeObject): KubeObject {
+function withoutEmptiedMeta(object: KubeObject): KubeObject {
   const { metadata } = object;
   if (!isObject(metadata) || !Object.values(metadata).includes(null)) return object;
   return { ...object, metadata: Object.fromEntries(Object.entries(metadata).filter(([, value]) => value !== null)) };

@@ -30,6 +30,20 @@ export class DecodeError extends Error {}
 /** Only the schemas of CRDs nest this far. Each level takes six stack frames here. */
 export const MAX_TYPED_DEPTH = 500;
 
+/** By decoded map of bytes, the keys that were null. They are stored as empty, but field ownership tells the two apart. */
+const NULL_BYTES = new WeakMap<JsonObject, Set<string>>();
+
+/** The maps of a decoded object that had null for bytes, as they were sent. Only Secrets and ConfigMaps have such maps. */
+export function mapsWithNullBytes(object: JsonObject): JsonObject | undefined {
+  for (const field of ['data', 'binaryData']) {
+    const map = object[field];
+    const keys = isObject(map) ? NULL_BYTES.get(map) : undefined;
+    if (keys !== undefined)
+      return { [field]: { ...(map as JsonObject), ...Object.fromEntries([...keys].map((key) => [key, null])) } };
+  }
+  return undefined;
+}
+
 interface Options {
   /** The top-level field that is decoded, if not the whole object. */
   at?: string;
@@ -174,11 +188,14 @@ export class Decoder {
       if (Object.hasOwn(out, key)) this.#report('duplicate', key);
       this.#entry(f, key, item, out);
     }
-    return membersInOrder(out);
+    const ordered = membersInOrder(out);
+    if (f.scalar === 'bytes' && NULL_BYTES.has(out)) NULL_BYTES.set(ordered, NULL_BYTES.get(out)!);
+    return ordered;
   }
 
   #entry(f: Field, key: string, item: JsonValue, out: JsonObject): void {
     this.#enter(key);
+    if (item === null && f.scalar === 'bytes') NULL_BYTES.set(out, (NULL_BYTES.get(out) ?? new Set()).add(key));
     setKey(out, key, item === null ? zeroElement(f, this.#zeroes) : this.#element(f, item));
     this.#leave();
   }

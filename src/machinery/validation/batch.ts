@@ -18,13 +18,19 @@ const GENERATED = [
   ['batch.kubernetes.io/job-name', 'name'],
 ] as const;
 
-function validateGenerated(job: KubeObject): StatusCause[] {
+const templateLabels = (job: KubeObject): JsonObject =>
+  part(part(part(part(job, 'spec'), 'template'), 'metadata'), 'labels');
+
+/** An update needs the prefixed labels only if the Job had both. */
+function validateGenerated(job: KubeObject, old?: KubeObject): StatusCause[] {
   const spec = part(job, 'spec');
   if (spec.manualSelector === true || !isObject(spec.selector)) return [];
-  const labels = part(part(part(spec, 'template'), 'metadata'), 'labels');
+  const labels = templateLabels(job);
+  const needsPrefixed =
+    old === undefined || GENERATED.slice(2).every(([key]) => Object.hasOwn(templateLabels(old), key));
   const expected: Record<string, string> = {};
   const out: StatusCause[] = [];
-  for (const [key, source] of GENERATED) {
+  for (const [key, source] of GENERATED.slice(0, needsPrefixed ? 4 : 2)) {
     const value = job.metadata[source] ?? '';
     expected[key] = value;
     const at = `spec.template.metadata.labels[${key}]`;
@@ -55,8 +61,8 @@ function validateHostNames(job: KubeObject): StatusCause[] {
   return [causes.invalid('metadata.name', name, `will not able to create pod with invalid DNS label: ${host}`)];
 }
 
-const validateJob = (job: KubeObject): StatusCause[] => [
-  ...validateGenerated(job),
+const validateJob = (job: KubeObject, old?: KubeObject): StatusCause[] => [
+  ...validateGenerated(job, old),
   ...validateJobSpec(part(job, 'spec')),
   ...validateHostNames(job),
 ];
@@ -129,7 +135,7 @@ function validateJobUpdate(job: KubeObject, old: KubeObject): StatusCause[] {
   const [spec, before] = [part(job, 'spec'), part(old, 'spec')];
   const isOnce = isOn('JobUpdateValidatedOnce');
   return [
-    ...(isOnce ? [] : validateJob(job)),
+    ...(isOnce ? [] : validateJob(job, old)),
     ...validateJobSpec(spec),
     ...validateCompletions(spec, before),
     ...unchanged(spec.selector, before.selector, 'spec.selector'),
@@ -211,7 +217,7 @@ function ownMetadata(job: KubeObject): ObjectMeta {
 
 /** Jobs and CronJobs. */
 export const batchValidators: readonly [string, Validator][] = [
-  ['batch/jobs', { create: validateJob, update: validateJobUpdate, metadata: ownMetadata }],
+  ['batch/jobs', { create: (job) => validateJob(job), update: validateJobUpdate, metadata: ownMetadata }],
   ['batch/jobs/status', { update: validateJobStatus }],
   ['batch/cronjobs', { create: validateNewCronJob, update: validateCronJob }],
 ];
