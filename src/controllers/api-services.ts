@@ -1,4 +1,5 @@
 import { AGGREGATOR, identityHeaders, peerOf } from '../apiserver/aggregation/peer.ts';
+import { METRICS_VERSION } from '../apiserver/aggregation/simulated-metrics/version.ts';
 import { OutboundError } from '../apiserver/outbound/index.ts';
 import { endpointSlicesOf, ServiceError, SimulatedServiceError } from '../apiserver/outbound/service.ts';
 import {
@@ -131,8 +132,11 @@ async function simulation(cluster: ControllerClient, version: AggregatedVersion)
   try {
     await peerOf(version, cluster.connection.keyspace, cluster.connection.config);
   } catch (error) {
-    if (error instanceof SimulatedServiceError)
-      return { status: 'False', reason: SIMULATED_ENDPOINTS, message: error.message };
+    if (error instanceof SimulatedServiceError) {
+      const isServed = cluster.connection.config.simulatedMetrics && version.groupVersion === METRICS_VERSION;
+      const message = isServed ? 'simulated metrics are served in place of its pods' : error.message;
+      return { status: isServed ? 'True' : 'False', reason: SIMULATED_ENDPOINTS, message };
+    }
     if (!(error instanceof ServiceError)) throw error;
   }
   return undefined;

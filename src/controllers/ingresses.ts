@@ -4,7 +4,7 @@
  */
 
 import { builtinRow, namedAs } from '../apiserver/admission/lookup.ts';
-import { isEdgeClass, servedDomain, servedLabelOf } from '../apiserver/config/ingress-names.ts';
+import { servedDomain, servedLabelOf } from '../apiserver/config/ingress-names.ts';
 import { originalUidOf } from '../apiserver/config/original-uid.ts';
 import { isServed } from '../apiserver/config/served-apis.ts';
 import { reviewIngress } from '../apiserver/ingress/review.ts';
@@ -12,7 +12,13 @@ import { endpointSlicesOf } from '../apiserver/outbound/service.ts';
 import { hasEdgeNames, ingressWork } from '../apiserver/resources/workload-triggers/ingresses.ts';
 import { mapOf } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
-import { INGRESS_CLASS, INGRESS_CONTROLLER, ingressClassOf, ruleHostsOf } from '../machinery/meta/ingress.ts';
+import {
+  INGRESS_CLASS,
+  INGRESS_CONTROLLER,
+  ingressClassOf,
+  isEdgeClass,
+  ruleHostsOf,
+} from '../machinery/meta/ingress.ts';
 import type { ControllerClient } from './runtime/client.ts';
 import { pathOf } from './runtime/connection.ts';
 import { warn } from './runtime/events.ts';

@@ -61,8 +61,9 @@ export async function resync(cluster: ControllerClient): Promise<Outcome> {
   const before = parseMarker((await keyspace.get([MARKER], { type: 'linearizable' })).records[0])?.synced;
   const now = syncedFor(config);
   const outcome = await repairServerObjects(cluster, before?.server === now.server ? 'start' : 'settings');
-  // A restore replaces the nodes without a change of settings.
-  if (now.workloads !== undefined) await cluster.enqueue([controllerWork('simulated-nodes')]);
+  // A restore replaces the nodes and pods without a change of settings.
+  if (now.workloads !== undefined)
+    await cluster.enqueue([controllerWork('simulated-nodes'), controllerWork('workload-health')]);
   if (outcome !== 'done') return outcome;
   await cluster.enqueue(startupWork(config));
   if (isSynced(before, config)) return 'done';

@@ -1,7 +1,8 @@
 /** Routes a request for a host below the ingress domain. No API route is served there. */
 import { clusterIdIn, DEFAULT_CLUSTER_ID, tenantOfLabel } from '../apiserver/config/ingress-names.ts';
+import { errorPage } from '../apiserver/ingress/error-page.ts';
 import { confineToHost } from '../apiserver/ingress/headers.ts';
-import { errorPage, Page, unknownHost } from '../apiserver/ingress/page.ts';
+import { Page, unknownHost } from '../apiserver/ingress/page.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { ReplayableRequest } from '../apiserver/request/replayable.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';

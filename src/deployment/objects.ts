@@ -53,7 +53,7 @@ function successionOf(tenant: LoopsTenant): Succession {
 }
 
 /** What the loops report in the tenant's Cluster object. */
-function reportsOf(tenant: LoopsTenant): Pick<LoopConnection, 'reportHealth' | 'sizeReports'> {
+function reportsOf(tenant: LoopsTenant): Pick<LoopConnection, 'reportHealth' | 'reportFailing' | 'sizeReports'> {
   const { deployment, uid, generation } = tenant;
   const send = async (bytes: number, shard?: string): Promise<boolean> => {
     const ref = tenant.ref ?? (await tenant.find());
@@ -69,6 +69,12 @@ function reportsOf(tenant: LoopsTenant): Pick<LoopConnection, 'reportHealth' | '
       if (ref === undefined) return false;
       const { reportLoopHealth } = await import('../management/lifecycle/loop-health.ts');
       return reportLoopHealth(deployment, ref, health);
+    },
+    async reportFailing(count) {
+      const ref = tenant.ref ?? (await tenant.find());
+      if (ref === undefined) return;
+      const { reportFailingWorkloads } = await import('../management/lifecycle/loop-health.ts');
+      await reportFailingWorkloads(deployment, ref, count);
     },
   };
 }

@@ -1,4 +1,4 @@
-import { errorPage } from '../apiserver/ingress/page.ts';
+import { errorPage } from '../apiserver/ingress/error-page.ts';
 import { currentPolicy } from '../apiserver/policy/bundle.ts';
 import type { Call } from './call.ts';
 import type { TenantRuntime } from './runtime.ts';

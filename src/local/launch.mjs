@@ -18,7 +18,7 @@ const OLDEST_NODE = '20';
 /** They may run wrangler. */
 const WRANGLER_COMMANDS = ['dev', 'deploy', 'destroy', 'login', 'root-key'];
 /** They connect to no deployment. */
-const LOCAL_COMMAND = /^(start|run|envtest|defrag|egress|-)/;
+const LOCAL_COMMAND = /^(start|run|envtest|defrag|egress|version|completion|__complete|-)/;
 
 export const root = fileURLToPath(new URL('../..', import.meta.url));
 export const PROGRAM = join(root, 'build/local.mjs');

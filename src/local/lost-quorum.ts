@@ -2,7 +2,7 @@
 
 import type { RecoveryPlan } from '../keyspace/admin/recovery.ts';
 import { MAIN } from '../keyspace/shared/shards.ts';
-import type { Get } from './check/read.ts';
+import type { Get } from '../management/check/read.ts';
 import { commandName } from './usage.ts';
 
 /** A replica that does not respond may be starting, or damaged. */

@@ -54,6 +54,6 @@ export function duration(name: string, text: string): number {
   try {
     return Math.ceil(positiveDuration.read(text) / 1000);
   } catch {
-    throw new UsageError(`--${name} must be a duration above 0 such as 1h30m.`);
+    throw new UsageError(`--${name} must be a duration above 0 such as 1h30m or 7d.`);
   }
 }

@@ -1,7 +1,7 @@
 /** The stored ServiceCIDR and `kubernetes` Service, which outlast a change of `--service-cluster-ip-range`. */
 import { isIP } from 'node:net';
 import { DEFAULT_SERVICE_RANGE } from '../apiserver/config/fields/network.ts';
-import type { Get } from './check/read.ts';
+import type { Get } from '../management/check/read.ts';
 import { serverAddresses } from './flags/network.ts';
 import type { Options } from './options.ts';
 

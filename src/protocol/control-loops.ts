@@ -114,6 +114,7 @@ export const CONTROL_LOOPS = [
   workload('simulated-pod'),
   workload('simulated-volume'),
   workload('simulated-load-balancer'),
+  workload('workload-health'),
 ] as const;
 
 export type ControlLoop = (typeof CONTROL_LOOPS)[number];

@@ -281,8 +281,10 @@ export interface ClusterOptions {
   simulatedNodes?: number | undefined;
   /** skip, with a warning, admission webhooks that only simulated pods serve (false) */
   skipSimulatedWebhooks?: boolean | undefined;
-  /** block simulated pods, instead of warning, for a missing Secret, ConfigMap or key, or an unsafe sysctl (false) */
+  /** block simulated pods, instead of warning, for a missing Secret, ConfigMap or key, an unsafe sysctl, or a claim that no provisioner serves (false) */
   strictSimulation?: boolean | undefined;
+  /** serve metrics.k8s.io for simulated nodes and pods, for kubectl top and autoscalers (false) */
+  simulatedMetrics?: boolean | undefined;
   /** call no webhook, aggregated API, OIDC issuer, node or pod; only the audit webhook (false) */
   offline?: boolean | undefined;
   /** serve Ingresses of class gunwale: private needs a link, public is open to everyone (off) */

@@ -80,7 +80,7 @@ test('a server without the flag hosts a cluster through suspension, cloning, sca
     gunwale cluster update team --nodes 1; gunwale snapshot restore team two --yes; gunwale cluster delete copy`);
   await expect.poll(containers).toEqual(['gunwale-team-1']);
   expect(await inCluster('team', 'kubectl get nodes -o name')).toBe('node/gunwale-1\n');
-  await place.run('gunwale cluster update team --ttl 1s --no-wait');
+  await place.run('gunwale cluster update team --ttl 1s --yes');
   await expect.poll(leftovers).toEqual([]);
 });
 

@@ -32,7 +32,7 @@ export const ingressOnNodes = (): Suite => ({
 export const kubeletComparison = (): Suite => ({
   ...base,
   name: 'kubelet',
-  command: vitest('node', 'kubelet.node'),
+  command: vitest('node', 'node/kubelet'),
   requires: [...base.requires, program('go')],
   prepare: [downloadSource, node('test/node/prepare.ts', 'kubelet')],
 });

@@ -113,8 +113,8 @@ describe('a new folder with shards', () => {
 });
 
 test.each([
-  ['0.3.0', PREVIOUS, []],
-  ['0.2.0', OLD, ['ingress', 'strictSimulation']],
+  ['0.3.0', PREVIOUS, ['simulatedMetrics']],
+  ['0.2.0', OLD, ['ingress', 'simulatedMetrics', 'strictSimulation']],
 ])('%s lacks only the settings that the check looks for', async (_, root, expected) => {
   const { SETTING_NAMES: known } = await import(join(root, 'src/apiserver/config/index.ts'));
   expect(SETTING_NAMES.filter((name) => !known.includes(name)).sort()).toEqual(expected);

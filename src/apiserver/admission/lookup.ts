@@ -47,7 +47,7 @@ export const namedAs = (values: string[]): Selector => ({
   fields: [{ op: 'in', key: 'metadata.name', values }],
 });
 
-const isKeyName = (name: string): boolean => name !== '' && !name.includes('/') && name !== '.' && name !== '..';
+export const isKeyName = (name: string): boolean => name !== '' && !name.includes('/') && name !== '.' && name !== '..';
 
 /** Starts at once the reads that the plugins make for a new pod, each of which would be a round trip to the leader. */
 export function prefetchForPod(ctx: RequestContext, namespace: string, pod: KubeObject): void {

@@ -12,6 +12,7 @@ import { boundedText } from '../outbound/response-text.ts';
 import { ServiceError } from '../outbound/service.ts';
 import { discoveryEntry, STALE } from './discovery.ts';
 import { AGGREGATOR, identityHeaders, peerOf } from './peer.ts';
+import { METRICS_RESOURCES, SIMULATED_METRICS } from './simulated-metrics/version.ts';
 
 /** How long a document is used without asking again, and how long it is known that there is none. */
 const FRESH_MS = 60_000;
@@ -77,6 +78,7 @@ export class AggregatedDocuments {
   }
 
   async #entry(version: AggregatedVersion): Promise<JsonObject> {
+    if (version === SIMULATED_METRICS) return discoveryEntry(version, undefined, METRICS_RESOURCES);
     const onlyV2 = isEnabled(this.#runtime.config, 'AggregatorRequiresDiscoveryV2');
     const forms = (onlyV2 ? ['v2'] : ['v2', 'v2beta1']).map(DISCOVERY_FORM);
     const whole = await this.#ask(version, '/apis', forms.join(','), AGGREGATOR);
@@ -113,7 +115,9 @@ export class AggregatedDocuments {
   }
 
   async #askOpenApi(version: AggregatedVersion, path: string): Promise<Answer | undefined> {
-    return version.available ? this.#ask(version, path, 'application/json', OPENAPI_USER) : undefined;
+    return version.available && !version.simulated
+      ? this.#ask(version, path, 'application/json', OPENAPI_USER)
+      : undefined;
   }
 
   /** A document of a server, new enough; undefined where it does not answer. */

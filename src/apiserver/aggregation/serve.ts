@@ -10,6 +10,8 @@ import { plainText } from '../request/error-response.ts';
 import { padded } from '../request/padding.ts';
 import { hasDotSegments } from '../request/url.ts';
 import { identityHeaders, type Peer, peerOf } from './peer.ts';
+import { serveSimulatedMetrics } from './simulated-metrics/serve.ts';
+import { SIMULATED_METRICS } from './simulated-metrics/version.ts';
 
 /** Discovery has to be quick: clients wait for all groups. */
 const DISCOVERY_MS = 5000;
@@ -23,6 +25,7 @@ const REDIRECTED = 'the backend attempted to redirect this request, which is not
  */
 export async function serveAggregated(ctx: RequestContext, version: AggregatedVersion): Promise<Response> {
   if (hasDotSegments(ctx.info.escapedPath)) throw noSuchResource();
+  if (version === SIMULATED_METRICS) return serveSimulatedMetrics(ctx);
   if (!version.available) return plainText(UNAVAILABLE, 503);
   let peer: Peer;
   try {

@@ -12,7 +12,7 @@ import { unreachable } from '../outbound/index.ts';
 import type { Verdict } from '../policy/authorizer.ts';
 import { RequestPolicy } from '../policy/guard.ts';
 import { refuse } from '../request/stage.ts';
-import { isSignInPath } from '../tenants/sign-in.ts';
+import { isSignInPath, NAMESPACES_PATH } from '../tenants/sign-in.ts';
 import type { Deployment } from '../tenants/tenant.ts';
 import { attributesOf } from './attributes.ts';
 import { authorizerChain } from './chain.ts';
@@ -78,6 +78,10 @@ export const authorization: Filter<{ deployment?: Deployment }> =
     }
     if (info.route === INGRESS_STATE_PATH && user.name !== ANONYMOUS) {
       told({ decision: 'allow', reason: 'any user may ask whether the cluster serves Ingresses' });
+      return next();
+    }
+    if (info.route === NAMESPACES_PATH && user.name !== ANONYMOUS) {
+      told({ decision: 'allow', reason: 'any user may ask where it has roles' });
       return next();
     }
     if ((info.route === INGRESS_LINKS_PATH || info.route === INGRESS_NAMES_PATH) && user.name !== ANONYMOUS) {

@@ -60,11 +60,11 @@ export function syncedFor(config: Config): Synced {
     loops: loopNames.filter((loop) => runsLoop(config, loop)),
     ...(runsWorkloads(config) && {
       workloads: digest(
-        // Release 0.2.0 lacks that setting, and must get the same digest.
+        // Earlier releases lack these settings and that queue, and must get the same digest.
         Object.keys(workloadFields)
-          .filter((name) => name !== 'strictSimulation' || config.strictSimulation)
+          .filter((name) => (name !== 'strictSimulation' && name !== 'simulatedMetrics') || config[name])
           .map((name) => config[name as keyof Config]),
-        WORKLOAD_QUEUES,
+        WORKLOAD_QUEUES.filter((queue) => queue !== 'workload-health'),
       ),
     }),
     ...(config.ingress !== 'off' && { ingress: digest(servedDomain(config)) }),

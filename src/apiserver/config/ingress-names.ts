@@ -3,9 +3,8 @@
  * other cluster can have them. Users bookmark them, so the scheme never changes.
  */
 import { createHash } from 'node:crypto';
-import { at } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { INGRESS_CLASS, INGRESS_CONTROLLER, isGeneratedHost } from '../../machinery/meta/ingress.ts';
+import { isGeneratedHost } from '../../machinery/meta/ingress.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { JURISDICTIONS, tenantUidOf, tenantUidParts } from '../../protocol/placement.ts';
 import { trimRight } from '../../util/go-strings.ts';
@@ -80,7 +79,3 @@ export function whyNotServed(config: Config): string | undefined {
     ? 'the cluster is offline'
     : 'the deployment has no ingress domain: see "gunwale deploy --ingress-domain"';
 }
-
-/** Whether a class belongs to the edge. `object`: the IngressClass of that name, if there is one. */
-export const isEdgeClass = (name: string, object: KubeObject | undefined): boolean =>
-  object === undefined ? name === INGRESS_CLASS : at(object, 'spec', 'controller') === INGRESS_CONTROLLER;

@@ -9,10 +9,10 @@ import type { NodeAgent } from '../policy/node-agents.ts';
 import { isGlobalUnicast } from '../proxy/target.ts';
 import type { Affinity } from './affinity.ts';
 import { DeliveryError, mayReconnect, nodeUnreachable, wasUnreachable } from './delivery.ts';
-import { Page } from './page.ts';
+import { endpointsOf, noReadyPod, Page } from './page.ts';
 import { podOf } from './pods.ts';
 import type { NamespaceRoutes, Routes } from './routes.ts';
-import { type Backend, type Endpoint, endpointsOf, noReadyPod } from './services.ts';
+import type { Backend, Endpoint } from './services.ts';
 
 /**
  * The pause before each round of attempts. Later rounds read the endpoints again, because a pod can stop before its

@@ -6,7 +6,7 @@
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../machinery/api/object.ts';
 import { repeatedIndexes } from '../../util/lists.ts';
-import { utf8Bytes } from '../../util/utf8-bytes.ts';
+import { utf8Bytes, utf8Text } from '../../util/utf8-bytes.ts';
 import type { WorkMeter } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
 import { type Options, readAnnotations } from './annotations.ts';
@@ -76,7 +76,7 @@ export const isRewritten = (path: string, { rewriteTarget }: Options): boolean =
 
 const pathProblem = ({ path }: Route, why: string): Problem => ({
   reason: 'InvalidPath',
-  message: `path ${JSON.stringify(Buffer.from(path.slice(0, MAX_SHOWN_LENGTH), 'latin1').toString())} ${why}`,
+  message: `path ${JSON.stringify(utf8Text(path.slice(0, MAX_SHOWN_LENGTH)))} ${why}`,
 });
 
 function regexProblems(routes: readonly Route[], meter: WorkMeter | undefined): Problem[] {

@@ -1,8 +1,13 @@
 /** The problems of an Ingress, for those who read it and its Services from outside the edge. */
 import { at, objects, size, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { INGRESS_CLASS, INGRESS_CONTROLLER, ingressClassOf, ingressUrls } from '../../machinery/meta/ingress.ts';
-import { isEdgeClass } from '../config/ingress-names.ts';
+import {
+  INGRESS_CLASS,
+  INGRESS_CONTROLLER,
+  ingressClassOf,
+  ingressUrls,
+  isEdgeClass,
+} from '../../machinery/meta/ingress.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
 import { planIngress, serviceNamesOf } from './plan.ts';
 import { type Services, summarizeService } from './services.ts';

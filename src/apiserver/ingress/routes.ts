@@ -3,16 +3,15 @@
 import { recordsOf } from '../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { ingressClassOf } from '../../machinery/meta/ingress.ts';
+import { ingressClassOf, isEdgeClass, SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
 import type { Keyspace, ListRequest, Revision, Selector, StoredRecord } from '../../protocol/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { sum } from '../../util/counts.ts';
 import { namedAs } from '../admission/lookup.ts';
 import type { Config } from '../config/index.ts';
-import { isEdgeClass, namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
+import { namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
-import { SERVICE_LABEL } from '../outbound/service.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
 import { Page } from './page.ts';
 import { newPatternMeter } from './patterns.ts';

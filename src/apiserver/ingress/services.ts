@@ -1,9 +1,8 @@
 /** The ready endpoints of the Services that Ingresses name. */
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { readyBackends } from '../proxy/service-backends.ts';
+import { readyBackends } from '../proxy/ready-backends.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
-import { Page } from './page.ts';
 import { addUnhonored, isForController, type Unhonored } from './protections.ts';
 
 /** Values of `appProtocol` that need HTTP/2. */
@@ -117,15 +116,3 @@ export function portFor(services: Services, { service, port }: Backend): Service
     }
   );
 }
-
-const pageOf = ({ message }: Problem): Page => new Page(503, `${message[0]!.toUpperCase()}${message.slice(1)}.`);
-
-/** The page if there is none. */
-export function endpointsOf(services: Services, backend: Backend): readonly Endpoint[] | Page {
-  const found = portFor(services, backend);
-  if ('reason' in found) return pageOf(found);
-  if (found.endpoints.length > 0) return found.endpoints;
-  return found.problems ? pageOf(found.problems[0]!) : noReadyPod(backend.service);
-}
-
-export const noReadyPod = (service: string): Page => new Page(503, `The Service "${service}" has no ready pod.`);

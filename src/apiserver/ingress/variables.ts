@@ -1,13 +1,12 @@
 /** The nginx variables that annotations may use, as in `https://example.com$request_uri`. */
 import { ownValue } from '../../util/own.ts';
-import type { ClientHeaders } from '../request/client-request.ts';
 import { cookieValues } from './cookies.ts';
 import { escapePath, type Target } from './target.ts';
 
 export interface Variables {
   host: string;
   target: Target;
-  headers: ClientHeaders;
+  headers: Pick<Headers, 'get'>;
   /** The escaped captures of the path's regular expression, from `$1`. */
   captures?: readonly string[];
 }

@@ -3,6 +3,7 @@ import { isEmpty } from '../../keyspace/shared/single-page.ts';
 import { int, mapOf, objects, size, text, texts } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
+import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
 import { isSimulatedAddress, SIMULATED_LABEL } from '../../machinery/meta/simulation.ts';
 import type { Consistency, Keyspace, Selector } from '../../protocol/keyspace.ts';
 
@@ -28,7 +29,6 @@ export class SimulatedServiceError extends ServiceError {
 const NODES = '/registry/minions/';
 const SERVICES = '/registry/services/specs/';
 const SLICES = '/registry/endpointslices/';
-export const SERVICE_LABEL = 'kubernetes.io/service-name';
 
 /**
  * Where to connect to for a port of a Service: a ready endpoint, as nobody translates cluster addresses on the way from

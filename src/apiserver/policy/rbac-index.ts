@@ -132,6 +132,13 @@ export class RbacIndex {
     return this.#roles.get(`${namespace}/${name}`);
   }
 
+  /** The namespaces with a binding that names the user or one of its groups. */
+  namespacesOf(user: UserInfo): string[] {
+    return [...this.#bindings.keys()].filter(
+      (namespace) => namespace !== '' && this.bindings(user, namespace).length > 0,
+    );
+  }
+
   /** The bindings of one scope that name the user or one of its groups, in key order. */
   bindings(user: UserInfo, namespace: string): Binding[] {
     const bySubject = this.#bindings.get(namespace);

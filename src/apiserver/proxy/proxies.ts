@@ -12,7 +12,8 @@ import { type Location, passOn } from './backend.ts';
 import { admitConnect } from './connect.ts';
 import { kubeletOf, noContainerRuns } from './kubelet.ts';
 import { podOf } from './pod.ts';
-import { type Backend, backendsOf } from './service-backends.ts';
+import type { Backend } from './ready-backends.ts';
+import { backendsOf } from './service-backends.ts';
 import { authorityOf, isAddress, isGlobalUnicast, parseTarget, type Target } from './target.ts';
 
 const services = builtinRow('v1', 'services');

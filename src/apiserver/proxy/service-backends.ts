@@ -1,37 +1,20 @@
 /** The endpoints to which the Service proxy may forward a request. */
+
 import { isEnabled } from '../../machinery/api/features.ts';
-import { int, objectAt, objectsAt, text, texts } from '../../machinery/api/fields.ts';
-import type { JsonObject } from '../../machinery/api/object.ts';
+import { objectAt, objectsAt, text } from '../../machinery/api/fields.ts';
 import { notFound } from '../../machinery/status/status.ts';
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import { endpointSlicesOf } from '../outbound/service.ts';
+import { type Backend, portNamed, readyBackends, shuffled } from './ready-backends.ts';
 
 const endpoints = builtinRow('v1', 'endpoints');
-
-export interface Backend {
-  address: string;
-  port: number;
-  /** The endpoint's `targetRef`. */
-  target: JsonObject;
-}
 
 interface Backends {
   /** The ready ones, in the order in which to try them. */
   backends: Backend[];
   /** What an error calls the Service. */
   shownName: string;
-}
-
-const shuffled = <T>(items: readonly T[]): T[] =>
-  items
-    .map((item) => ({ item, at: Math.random() }))
-    .sort((a, b) => a.at - b.at)
-    .map(({ item }) => item);
-
-function portNamed(holder: JsonObject, portName: string): number | undefined {
-  const found = objectsAt(holder, 'ports').find(({ name, port }) => text(name) === portName && int(port) > 0);
-  return found && int(found.port);
 }
 
 async function fromEndpoints(ctx: RequestContext, name: string, portName: string, id: string): Promise<Backends> {
@@ -45,22 +28,6 @@ async function fromEndpoints(ctx: RequestContext, name: string, portName: string
     return addresses.map((one) => ({ address: text(one.ip), port, target: objectAt(one, 'targetRef') }));
   });
   return { backends, shownName: subsets.length === 0 ? name : id };
-}
-
-/** In random order, but those of the cluster's primary IP family first. */
-export function readyBackends(slices: readonly JsonObject[], portName: string, serviceRange = ''): Backend[] {
-  const [primaryRange = ''] = serviceRange.split(',');
-  const primary = primaryRange.includes(':') ? 'IPv6' : 'IPv4';
-  const rank = ({ addressType }: JsonObject) => (addressType === primary ? 0 : 1);
-  return shuffled(slices)
-    .sort((a, b) => rank(a) - rank(b))
-    .flatMap((slice) => {
-      const port = portNamed(slice, portName);
-      if (port === undefined) return [];
-      return shuffled(objectsAt(slice, 'endpoints'))
-        .filter((one) => objectAt(one, 'conditions').ready !== false)
-        .map((one) => ({ address: texts(one.addresses)[0] ?? '', port, target: objectAt(one, 'targetRef') }));
-    });
 }
 
 async function fromSlices(ctx: RequestContext, name: string, portName: string): Promise<Backends> {

@@ -18,6 +18,7 @@ const EXACT = [
   '/gunwale/ingress/links',
   '/gunwale/console/links',
   '/gunwale/console/session',
+  '/gunwale/console/namespaces',
   '/gunwale/v1/agent/join',
   '/gunwale/v1/agent/credential',
   '/gunwale/v1/agent/settings',

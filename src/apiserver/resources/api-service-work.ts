@@ -1,10 +1,9 @@
 import { aggregatedVersion, isAggregated, isAutomanaged, serviceTerm } from '../../machinery/api/api-service.ts';
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
 import { saysLocal } from './api-service-availability.ts';
-
-const SERVICE_LABEL = 'kubernetes.io/service-name';
 
 const isDefinition = ({ kind, apiVersion }: JsonObject) =>
   kind === 'CustomResourceDefinition' && apiVersion === 'apiextensions.k8s.io/v1';

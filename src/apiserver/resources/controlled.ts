@@ -65,6 +65,9 @@ export const isPodDone = (pod: KubeObject): boolean => isTerminal(pod) || (isDel
 export const ephemeralVolumesOf = (pod: KubeObject): JsonObject[] =>
   objects(at(pod, 'spec', 'volumes')).filter(({ ephemeral }) => ephemeral !== undefined);
 
+export const controllerOf = ({ metadata }: KubeObject): OwnerReference | undefined =>
+  metadata.ownerReferences?.find(({ controller }) => controller === true);
+
 export const owningPod = ({ metadata }: KubeObject): OwnerReference | undefined =>
   metadata.ownerReferences?.find(
     ({ apiVersion, kind, controller }) => controller && kind === 'Pod' && apiVersion === 'v1',

@@ -7,8 +7,9 @@ import {
   managerOf,
   type OtherVersion,
   updateManagedFields,
+  withManagedFields,
 } from '../../machinery/apply/managed-fields.ts';
-import { withoutEmptiedMeta } from '../../machinery/apply/server-side-apply.ts';
+import { mapsWithNullBytes } from '../../machinery/codec/decoder.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { inVersion } from './custom.ts';
 import type { Scope } from './scope.ts';
@@ -31,11 +32,18 @@ function managerName(scope: Scope, options: Pick<WriteOptions, 'fieldManager'>):
 
 /** Another version of a custom resource; `unreadable` where only a webhook could convert to it. */
 function otherCustomVersion(resource: Resource, custom: CustomResource, groupVersion: string) {
-  if (!custom.schemas.has(groupVersion)) return undefined;
+  if (!custom.schemas.has(groupVersion)) return 'invalid';
   if (custom.conversion !== undefined) return 'unreadable';
   const to = (apiVersion: string) => (object: KubeObject) => inVersion(resource, object, apiVersion);
   const kind = customKind(custom.schemas.get(groupVersion), custom.preserveUnknownFields);
   return { kind, convert: to(groupVersion), back: to(resource.groupVersion) };
+}
+
+/** A conversion passes through Go's types, which keep no null and no empty map or list in metadata. */
+function withoutEmptyMeta(object: KubeObject): KubeObject {
+  const isSet = ([, value]: [string, unknown]): boolean =>
+    typeof value !== 'object' || Object.keys(value ?? {}).length > 0;
+  return { ...object, metadata: Object.fromEntries(Object.entries(object.metadata ?? {}).filter(isSet)) };
 }
 
 function otherVersion(resource: Resource): FieldManagerOptions['otherVersion'] {
@@ -47,7 +55,7 @@ function otherVersion(resource: Resource): FieldManagerOptions['otherVersion'] {
     if (row === undefined || row.group !== resource.group) return undefined;
     return {
       kind: kindTypeOf(row),
-      convert: (object) => omitEmpty(convertTo(withoutEmptiedMeta(object), groupVersion)),
+      convert: (object) => omitEmpty(convertTo(withoutEmptyMeta(object), groupVersion)),
       back: (object) => convertTo(object, resource.groupVersion),
     };
   };
@@ -77,12 +85,19 @@ export function fieldManagerOptions(scope: Scope, options: Pick<WriteOptions, 'f
   };
 }
 
-/** The object with the managed fields that this write leaves behind. */
+/** The object with the managed fields that this write leaves behind. `decoded` is what it is a copy of. */
 export function managed(
   scope: Scope,
   options: Pick<WriteOptions, 'fieldManager'>,
   live: KubeObject | undefined,
   object: KubeObject,
+  decoded: KubeObject = object,
 ): KubeObject {
-  return updateManagedFields(live, object, fieldManagerOptions(scope, options));
+  const asSent = mapsWithNullBytes(decoded);
+  const tracked = updateManagedFields(
+    live,
+    asSent ? { ...object, ...asSent } : object,
+    fieldManagerOptions(scope, options),
+  );
+  return asSent ? withManagedFields(object, tracked.metadata.managedFields) : tracked;
 }

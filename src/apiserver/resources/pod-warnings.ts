@@ -2,8 +2,7 @@
 import { at, condition, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { nameOf } from './change.ts';
-import { isTerminal } from './controlled.ts';
-import { controllerOf } from './workload-triggers/types.ts';
+import { controllerOf, isTerminal } from './controlled.ts';
 
 export const KUBELET = 'simulated-kubelet';
 /** The condition that lists what has not stopped the pod. */
@@ -14,6 +13,9 @@ export const SANDBOX_READY = 'PodReadyToStartContainers';
 export const RESOLVED = 'WarningResolved';
 /** On the events of warnings, which outlast their pods: see {@link workloadOf}. */
 export const WORKLOAD = 'gunwale.dev/workload';
+
+/** The reason with which an autoscaler is inactive only because its nodes are simulated. */
+export const NO_METRICS = 'SimulatedNodes';
 
 export interface Problem {
   reason: string;

@@ -22,7 +22,9 @@ import * as is from './controlled.ts';
 import { awaitingTerm, awaitsObjects } from './pod-warnings.ts';
 import { hasStopped } from './workload-triggers/attachments.ts';
 import { autoscalerTerms } from './workload-triggers/autoscaling.ts';
+import { FAILING, failsFrom } from './workload-triggers/health.ts';
 import { simulatedNodeTerms } from './workload-triggers/simulation.ts';
+import { AWAITING_CLAIM, awaitsSource } from './workload-triggers/volumes.ts';
 
 type Trigger = (change: Change) => Triggered;
 
@@ -287,7 +289,10 @@ const triggers: ReadonlyMap<string, Trigger> = new Map<string, Trigger>([
 export const triggeredWork = (change: Change): WorkItem[] =>
   compact(triggers.get(groupKindOf(change.object))?.(change));
 
-export function triggerTerms(object: KubeObject): string[] {
+export const triggerTerms = (object: KubeObject): string[] =>
+  failsFrom(object) === undefined ? termsOfKind(object) : [FAILING, ...termsOfKind(object)];
+
+function termsOfKind(object: KubeObject): string[] {
   if (groupKindOf(object) === '/Node')
     return [
       ...(is.noExecuteTaints(object).length > 0 ? [is.noExecuteTerm(nameOf(object))] : []),
@@ -295,6 +300,7 @@ export function triggerTerms(object: KubeObject): string[] {
     ];
   if (groupKindOf(object) === '/Pod')
     return awaitsObjects(object) ? [awaitingTerm(), awaitingTerm(object.metadata.namespace)] : [];
+  if (groupKindOf(object) === '/PersistentVolumeClaim') return awaitsSource(object) ? [AWAITING_CLAIM] : [];
   if (groupKindOf(object) === 'autoscaling/HorizontalPodAutoscaler') return autoscalerTerms(object);
   if (groupKindOf(object) === 'policy/PodDisruptionBudget') return [is.budgetTerm(object)];
   return object.kind === 'ServiceCIDR' && is.isDeleting(object) ? [is.TERMINATING_CIDR] : [];

@@ -1,6 +1,7 @@
 import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
 import { AggregatedDocuments } from '../aggregation/documents.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
+import { withSimulatedMetrics } from '../aggregation/simulated-metrics/version.ts';
 import { externalAddress } from '../config/fields/keys.ts';
 import { advertisedAddress } from '../config/fields/network.ts';
 import { isServed } from '../config/served-apis.ts';
@@ -12,7 +13,7 @@ import { healthProbes } from './health-probes.ts';
 /** What other servers say of themselves; undefined where there are none. */
 function documentsOf(ctx: RequestContext, { documents: cache }: AppDeps): AggregatedDocuments | undefined {
   const { policy, config, keyspace, tenant, outbound, now } = ctx;
-  const versions = policy.bundle.aggregated;
+  const versions = withSimulatedMetrics(policy.bundle.aggregated, config);
   if (versions.size === 0 || cache === undefined) return undefined;
   return new AggregatedDocuments(versions.values(), { tenant, keyspace, config, outbound, now, cache });
 }
@@ -33,7 +34,8 @@ async function describerOf(
 export const serveDiscovery: PathHandler = async (ctx, policy, deps) => {
   const { request, url, info } = ctx;
   const documents = documentsOf(ctx, deps);
-  const elsewhere = policy.bundle.aggregated.get(info.params.groupVersion ?? '') ?? (await describerOf(ctx, documents));
+  const aggregated = withSimulatedMetrics(policy.bundle.aggregated, ctx.config);
+  const elsewhere = aggregated.get(info.params.groupVersion ?? '') ?? (await describerOf(ctx, documents));
   if (elsewhere !== undefined) return serveAggregated(ctx, elsewhere);
   const { method, headers, signal } = request;
   return answerDiscovery(
@@ -50,7 +52,7 @@ export const serveDiscovery: PathHandler = async (ctx, policy, deps) => {
     {
       config: deps.config,
       custom: policy.bundle.resources,
-      aggregated: policy.bundle.aggregated,
+      aggregated,
       localVersions: policy.bundle.localVersions,
       ...(documents && { documents }),
       metrics: deps.metrics,

@@ -5,6 +5,7 @@ import { pathSegment } from '../../machinery/meta/names.ts';
 import { badRequest, internalError, plainError, StatusError } from '../../machinery/status/status.ts';
 import { isPolicyKey } from '../../protocol/keyspace.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
+import { withSimulatedMetrics } from '../aggregation/simulated-metrics/version.ts';
 import type { Config } from '../config/index.ts';
 import { servedApis } from '../config/served-apis.ts';
 import type { RequestContext } from '../context/context.ts';
@@ -91,7 +92,7 @@ export async function confirmedBy(confirm: () => Promise<void>, serving: Promise
 }
 
 async function serveResolved(ctx: RequestContext, resource: Resource | undefined, config: Config): Promise<Response> {
-  const elsewhere = ctx.policy.bundle.aggregated.get(groupVersionOf(ctx.info));
+  const elsewhere = withSimulatedMetrics(ctx.policy.bundle.aggregated, config).get(groupVersionOf(ctx.info));
   if (elsewhere !== undefined) {
     await ctx.policy.confirmOnce();
     return serveAggregated(ctx, elsewhere);

@@ -9,6 +9,7 @@ import {
   type IngressNames,
   type IngressState,
   ingressClassOf,
+  isEdgeClass,
   LINK_PARAMETER,
   MAX_LINK_SECONDS,
   ruleHostsOf,
@@ -17,7 +18,7 @@ import { dnsLabelErrors, dnsSubdomainErrors } from '../../machinery/meta/names.t
 import { badRequest, conflict, forbidden, notFound } from '../../machinery/status/status.ts';
 import { builtinRow, lookUp } from '../admission/lookup.ts';
 import { requireAny } from '../admission/permission.ts';
-import { isEdgeClass, servedDomain, servedLabelOf, whyNotServed } from '../config/ingress-names.ts';
+import { servedDomain, servedLabelOf, whyNotServed } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import { readJson, respondJson } from '../context/json-body.ts';
 import { signLink } from '../ingress/links.ts';

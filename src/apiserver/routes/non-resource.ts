@@ -1,4 +1,5 @@
 /** The handlers of the routes in `request/non-resource-routes.ts`. */
+
 import { methodNotAllowed } from '../../machinery/status/status.ts';
 import { ownValue } from '../../util/own.ts';
 import { serveConfiguration, serveKeys } from '../authn/issuer.ts';
@@ -12,6 +13,7 @@ import type { NonResourceRoute } from '../request/non-resource-routes.ts';
 import { byQuorum, type Confirmation, ifReachable, inBackground, passively } from './confirmation.ts';
 import type { AppDeps, PathHandler } from './deps.ts';
 import { serveDiscovery } from './discovery.ts';
+import { serveOwnNamespaces } from './own-namespaces.ts';
 import { changeReplicas, showReplicas } from './replicas.ts';
 
 interface Route {
@@ -86,6 +88,7 @@ const ROUTES: Readonly<Record<NonResourceRoute, Route>> = {
   '/gunwale/ingress/links': { serve: { POST: ingress('serveIngressLinks') } },
   '/gunwale/console/links': { serve: { POST: signIn('serveLink') } },
   '/gunwale/console/session': { serve: { POST: signIn('serveSignIn'), DELETE: signIn('serveSignOut') } },
+  '/gunwale/console/namespaces': { confirm: byQuorum, serve: { GET: serveOwnNamespaces } },
   '/gunwale/v1/agent/join': { serve: { POST: agent('serveJoin') } },
   '/gunwale/v1/agent/credential': { serve: { POST: agent('serveCredential') } },
   '/gunwale/v1/agent/settings': { serve: { POST: agent('serveSettings') } },

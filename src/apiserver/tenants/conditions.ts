@@ -4,6 +4,7 @@ import { CLUSTER_FINALIZER, type ClusterCondition, type ClusterObject } from './
 /** These are absent until they first apply, and True while they do. */
 export const WORK_SET_ASIDE = 'WorkSetAside';
 export const CONTROLLERS_THROTTLED = 'ControllersThrottled';
+export const WORKLOADS_FAILING = 'WorkloadsFailing';
 export const STORAGE_LOST = 'StorageLost';
 
 /** Only a cluster that has asked for nodes has it. */

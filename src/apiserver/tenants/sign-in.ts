@@ -7,6 +7,13 @@ export const CONSOLE_PATH = '/console/';
 export const ASSET_PATHS: readonly string[] = [CONSOLE_PATH, CLIENT_PATH, CLIENT_CHECKSUM_PATH];
 export const LINKS_PATH = '/gunwale/console/links';
 export const SESSION_PATH = '/gunwale/console/session';
+/** Gives {@link OwnNamespaces}. */
+export const NAMESPACES_PATH = '/gunwale/console/namespaces';
+
+export interface OwnNamespaces {
+  /** Those in which a RoleBinding gives the caller a role. */
+  namespaces: string[];
+}
 
 /** Of a link and of a session. */
 export const MAX_SIGN_IN_SECONDS: number = 24 * 3600;

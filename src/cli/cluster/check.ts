@@ -7,7 +7,9 @@ import type { TargetFlags } from '../target.ts';
 import { accessCluster } from './access.ts';
 
 const THROTTLED_MS = 60_000;
-const ABOUT_ROUTING = /^\/gunwale\/ingress$|\/(?:ingressclasses|services|endpointslices|httproutes|grpcroutes)\?/;
+/** What only warnings depend on. */
+const OPTIONAL =
+  /^\/(?:apis|gunwale\/ingress)$|\/(?:ingressclasses|services|endpointslices|httproutes|grpcroutes|persistentvolumeclaims|horizontalpodautoscalers)\?/;
 
 interface Flags extends TargetFlags {
   output?: 'json';
@@ -38,12 +40,11 @@ function read(client: Client, path: string, mayBeForbidden: boolean): Promise<un
 }
 
 async function check(name: string, flags: Flags): Promise<void> {
-  const { formatReport, settledReport } = await import('../../local/check/index.ts');
-  const { INGRESSES_PATH } = await import('../../local/check/ingresses.ts');
+  const { formatReport, settledReport } = await import('../../local/check.ts');
+  const { INGRESSES_PATH } = await import('../../management/check/ingresses.ts');
   const { client, issued } = await accessCluster({ ...flags, cluster: clusterName(name) }, 'gunwale-check');
   // A user who may not list these still gets the rest.
-  const isOptional = (path: string): boolean =>
-    path.startsWith(INGRESSES_PATH) ? !flags.urls : ABOUT_ROUTING.test(path);
+  const isOptional = (path: string): boolean => (path.startsWith(INGRESSES_PATH) ? !flags.urls : OPTIONAL.test(path));
   const get = (path: string): Promise<unknown> => read(client, path, isOptional(path));
   // A credential that is not revoked expires.
   const report = await settledReport(get, flags.urls ? 'ingresses' : 'all').finally(() =>

@@ -3,6 +3,7 @@
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import {
+  controllerOf,
   isDeleting,
   isReady,
   isTerminal,
@@ -11,7 +12,6 @@ import {
   readinessOf,
 } from '../../apiserver/resources/controlled.ts';
 import { containerStatusesOf } from '../../apiserver/resources/pod-warnings.ts';
-import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
 import { at, int, mapOf, size, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { podResources } from '../../machinery/api/pod-resources.ts';

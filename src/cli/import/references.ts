@@ -5,8 +5,13 @@
 
 import { randomUUID } from 'node:crypto';
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
-import { ACCOUNT_NAME, ALLOCATOR_LABEL, isTerminal, TOKEN_SECRET } from '../../apiserver/resources/controlled.ts';
-import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
+import {
+  ACCOUNT_NAME,
+  ALLOCATOR_LABEL,
+  controllerOf,
+  isTerminal,
+  TOKEN_SECRET,
+} from '../../apiserver/resources/controlled.ts';
 import { at, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';

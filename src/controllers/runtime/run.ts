@@ -32,7 +32,7 @@ export interface Run {
 export interface RunConnection
   extends Pick<
     LoopConnection,
-    'config' | 'keyspace' | 'api' | 'customResources' | 'aggregated' | 'now' | 'outbound' | 'metrics'
+    'config' | 'keyspace' | 'api' | 'customResources' | 'aggregated' | 'now' | 'outbound' | 'metrics' | 'reportFailing'
   > {
   readonly run: Run;
   /** For the scheduler: charges a pod's workload instead of the item. */

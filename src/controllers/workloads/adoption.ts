@@ -2,9 +2,9 @@
 
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { groupKindOf, inNamespace } from '../../apiserver/resources/change.ts';
-import { isDeleting } from '../../apiserver/resources/controlled.ts';
+import { controllerOf, isDeleting } from '../../apiserver/resources/controlled.ts';
 import { OWNERS } from '../../apiserver/resources/workload-triggers/owners.ts';
-import { controllerOf, parseLabelSubject } from '../../apiserver/resources/workload-triggers/types.ts';
+import { parseLabelSubject } from '../../apiserver/resources/workload-triggers/types.ts';
 import { at, mapOf } from '../../machinery/api/fields.ts';
 import { matchesLabelSelector, requirementsOf } from '../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../machinery/api/object.ts';

@@ -1,4 +1,5 @@
 /** The controllers of `--workload-controllers`, by queue. */
+
 import type { WorkloadQueue } from '../../protocol/control-loops.ts';
 import { type Controller, managed, optimistic } from '../runtime/controller.ts';
 import { wakeAdopters } from './adoption.ts';
@@ -6,6 +7,7 @@ import { autoscalingControllers } from './autoscaling/index.ts';
 import { batchControllers } from './batch/index.ts';
 import { deploymentControllers } from './deployments/index.ts';
 import { collectFinishedPods } from './finished-pods.ts';
+import { countFailingWorkloads } from './health.ts';
 import { networkControllers } from './network/index.ts';
 import { nodeControllers } from './nodes/index.ts';
 import { syncReplicaSet, syncReplicationController } from './replica-sets.ts';
@@ -20,6 +22,7 @@ export const workloadControllers: Record<WorkloadQueue, Controller> = {
   replicaset: optimistic(managed('replicaset-controller', syncReplicaSet)),
   replicationcontroller: optimistic(managed('replication-controller', syncReplicationController)),
   'finished-pods': managed('pod-garbage-collector', collectFinishedPods),
+  'workload-health': { run: countFailingWorkloads },
   ...deploymentControllers,
   ...autoscalingControllers,
   ...setControllers,

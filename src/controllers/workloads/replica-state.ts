@@ -1,6 +1,5 @@
 /** What a ReplicaSet's or ReplicationController's runs keep of its pods, so that each costs only what has changed. */
-import { isReady, nodeNameOf } from '../../apiserver/resources/controlled.ts';
-import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
+import { controllerOf, isReady, nodeNameOf } from '../../apiserver/resources/controlled.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import { at, int, mapOf } from '../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { formatReport, type Scope, settledReport } from '../check/index.ts';
+import { formatReport, type Scope, settledReport } from '../check.ts';
 import type { LocalCluster, startCluster } from '../cluster.ts';
 import { OPERATOR_KUBECONFIG } from '../kubeconfig.ts';
 import { untilNodesReady } from '../node-readiness.ts';

@@ -4,6 +4,7 @@ import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { goDuration } from '../../apiserver/audit/latency.ts';
 import { parseDuration } from '../../apiserver/request/numbers.ts';
+import { daysAsHours } from '../../util/days.ts';
 import { parseBool } from '../../util/go-strings.ts';
 
 export interface ValueType<T> {
@@ -80,15 +81,15 @@ export const float = (min = -MAX_INT64, max = MAX_INT64): ValueType<number> => (
   read: (text) => inRange(/^[\d.e+-]+$/i.test(text) ? Number(text) : Number.NaN, 'a number', min, max),
 });
 
-/** A Go duration, in milliseconds. */
+/** A Go duration, or one that begins with days, in milliseconds. */
 export const signedDuration: ValueType<number> = {
   placeholder: 'DURATION',
   show(text) {
-    const ms = Number(parseDuration(text));
+    const ms = Number(parseDuration(daysAsHours(text)));
     return ms ? goDuration(ms) : '0s';
   },
   read(text) {
-    const parsed = parseDuration(text);
+    const parsed = parseDuration(daysAsHours(text));
     return typeof parsed === 'number' && Math.abs(parsed) * 1e6 <= MAX_INT64
       ? parsed
       : reject('must be a duration such as 1h30m or 500ms');

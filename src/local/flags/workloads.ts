@@ -69,7 +69,12 @@ export const workloadFlags: readonly FlagGroup[] = [
   setting('strict-simulation', 'strictSimulation', {
     type: bool,
     default: 'false',
-    help: 'block simulated pods, instead of warning, for a missing Secret, ConfigMap or key, or an unsafe sysctl',
+    help: 'block simulated pods, instead of warning, for a missing Secret, ConfigMap or key, an unsafe sysctl, or a claim that no provisioner serves',
+  }),
+  setting('simulated-metrics', 'simulatedMetrics', {
+    type: bool,
+    default: 'false',
+    help: 'serve metrics.k8s.io for simulated nodes and pods, for kubectl top and autoscalers',
   }),
   setting('offline', 'offline', {
     type: bool,

@@ -2,7 +2,7 @@ import { type Features, isEnabled } from './features.ts';
 import { mapOf, objects, text } from './fields.ts';
 import type { JsonObject, JsonValue } from './object.ts';
 import { compareQuantities } from './quantity.ts';
-import { add, addInto, listOf, max, maxInto, only, type ResourceList } from './resource-lists.ts';
+import { add, addInto, growth, listOf, max, maxInto, only, type ResourceList } from './resource-lists.ts';
 
 type Part = 'requests' | 'limits';
 
@@ -12,6 +12,8 @@ export interface Counting {
   whole?: boolean;
   /** The pod's status: what its containers really have counts where it is more. */
   status?: JsonObject;
+  /** So does what the pod has as a whole. The scheduler counts that, and quotas do not. */
+  ownStatus?: boolean;
   /** The cluster's gates, which decide how the status counts. */
   gates?: Features | undefined;
 }
@@ -77,10 +79,20 @@ function ofContainers(spec: JsonObject, part: Part, { status = {}, gates }: Coun
 const podLevel = (value: JsonValue | undefined, counting: Counting): ResourceList =>
   Object.fromEntries(Object.entries(listOf(value)).filter(([name]) => isPodLevel(name, counting)));
 
+/** The requests of a pod as a whole, or what it still holds of them during a resize. */
+function ownRequests(spec: JsonObject, counting: Counting): ResourceList {
+  const { status = {}, ownStatus } = counting;
+  const asked = podLevel(mapOf(spec.resources).requests, counting);
+  if (ownStatus !== true || (status.resources ?? status.allocatedResources) === undefined) return asked;
+  const given = max(listOf(mapOf(status.resources).requests), listOf(status.allocatedResources));
+  const held = only(growth(given, listOf(spec.overhead)), Object.keys(asked));
+  return isInfeasible(status) ? { ...asked, ...held } : max(asked, held);
+}
+
 /** What a pod asks for and is limited to, all in all. */
 export function podResources(spec: JsonObject, counting: Counting = {}): Record<Part, ResourceList> {
   const own = mapOf(spec.resources);
-  const requests = { ...ofContainers(spec, 'requests', counting), ...podLevel(own.requests, counting) };
+  const requests = { ...ofContainers(spec, 'requests', counting), ...ownRequests(spec, counting) };
   const limits = { ...ofContainers(spec, 'limits', counting), ...podLevel(own.limits, counting) };
   if (counting.whole !== true) return { requests, limits };
   const overhead = listOf(spec.overhead);

@@ -76,3 +76,10 @@ export function ingressUrls(ingress: KubeObject): string[] {
     return isGeneratedHost(text(hostname)) ? `https://${text(hostname)}${port === 443 ? '' : `:${port}`}/` : [];
   });
 }
+
+/** Whether a class belongs to the edge. `object`: the IngressClass of that name, if there is one. */
+export const isEdgeClass = (name: string, object: KubeObject | undefined): boolean =>
+  object === undefined ? name === INGRESS_CLASS : at(object, 'spec', 'controller') === INGRESS_CONTROLLER;
+
+/** On an EndpointSlice. */
+export const SERVICE_LABEL = 'kubernetes.io/service-name';

@@ -8,6 +8,12 @@ export const SIMULATED_LABEL = 'gunwale.dev/simulated';
 /** Pod annotations. */
 export const SIMULATE = 'gunwale.dev/simulate';
 export const SIMULATE_DURATION = 'gunwale.dev/simulate-duration';
+export const SIMULATE_CONTAINER = 'gunwale.dev/simulate-container';
+export const SIMULATE_EXIT_CODE = 'gunwale.dev/simulate-exit-code';
+export const SIMULATE_FAILURES = 'gunwale.dev/simulate-failures';
+export const SIMULATE_USAGE = 'gunwale.dev/simulate-usage';
+/** Also on a workload. */
+export const SIMULATE_LOAD = 'gunwale.dev/simulate-load';
 
 /** On a node that is not generated: the number of its address range. Its pods wait for that. */
 export const SUBNET = 'gunwale.dev/simulated-subnet';

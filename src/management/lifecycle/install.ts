@@ -1,13 +1,16 @@
+import { FAILING } from '../../apiserver/resources/workload-triggers/health.ts';
 import {
   BUILT_IN_CLUSTERS,
   CLUSTERS_PATH,
   CLUSTERS_PREFIX,
   TENANCY_VERSION,
 } from '../../apiserver/tenants/cluster-resource.ts';
+import { ifAbsent } from '../../apiserver/tenants/settings.ts';
 import type { TenantSource } from '../../apiserver/tenants/settings-source.ts';
 import type { Deployment, Tenant, TenantRef } from '../../apiserver/tenants/tenant.ts';
 import { shardSize } from '../../keyspace/admin/size.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
+import { controllerWork, enqueue } from '../../protocol/controller-work.ts';
 import { type Keyspace, type Operation, PLAIN_META, type WorkItem } from '../../protocol/keyspace.ts';
 import { loopsObject } from '../../protocol/loops-object.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
@@ -90,7 +93,8 @@ async function applyDefinition(deployment: Deployment, definition: JsonObject): 
 
 /** Also sets the status, because the request that installs may be an operation on this cluster. */
 async function addBuiltIn(deployment: Deployment, name: string): Promise<void> {
-  const { ref } = (await deployment.find(name))!;
+  const tenant = (await deployment.find(name))!;
+  const { ref } = tenant;
   const object = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name }, spec: ref.placement };
   await callSystem(deployment, 'POST', CLUSTERS_PATH, object).catch((error: unknown) => {
     if (!isConflict(error)) throw error;
@@ -99,6 +103,16 @@ async function addBuiltIn(deployment: Deployment, name: string): Promise<void> {
   if (cluster.status?.conditions !== undefined) return;
   const status = { ...(await readyStatus(deployment, cluster, ref)), sizeBytes: await followSize(deployment, ref) };
   await updateStatus(deployment, cluster, status, [READY, RECONCILED]);
+  // Workloads may have failed while there was no object to show it.
+  const count = enqueue([{ ...controllerWork('workload-health'), ifTerm: FAILING }]);
+  if (name === 'default')
+    await within(
+      LOOPS_TIMEOUT_MS,
+      tenant
+        .keyspace()
+        .propose({ conditions: [], operations: [count] })
+        .catch(ifAbsent),
+    ).catch((error: unknown) => logPlatformError('asking for the count of failing workloads', error));
 }
 
 /** A built-in cluster runs without its object, so its first control loops report sizes only once they are asked to. */

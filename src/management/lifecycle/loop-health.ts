@@ -5,6 +5,7 @@ import {
   conditionOf,
   type LoopHealth,
   WORK_SET_ASIDE,
+  WORKLOADS_FAILING,
 } from '../../apiserver/tenants/conditions.ts';
 import { ifAbsent } from '../../apiserver/tenants/settings.ts';
 import type { Deployment, TenantRef } from '../../apiserver/tenants/tenant.ts';
@@ -54,6 +55,15 @@ export async function reportLoopHealth(deployment: Deployment, ref: TenantRef, h
   );
   await updateStatus(deployment, cluster, {}, conditions);
   return true;
+}
+
+/** It names none, because the Cluster's readers may have no access to the cluster. */
+export async function reportFailingWorkloads(deployment: Deployment, ref: TenantRef, count: number): Promise<void> {
+  const cluster = await liveCluster(deployment, ref).catch(ifAbsent);
+  const message = count === 0 ? '' : `${count} ${count === 1 ? 'workload is' : 'workloads are'} failing`;
+  if (cluster === undefined || message === (conditionOf(cluster, WORKLOADS_FAILING)?.message ?? '')) return;
+  const [status, reason] = count === 0 ? (['False', 'NoneFailing'] as const) : (['True', 'NotReady'] as const);
+  await updateStatus(deployment, cluster, {}, [{ type: WORKLOADS_FAILING, status, reason, message }]);
 }
 
 /** A change of the spec, such as resuming or a higher limit, lets the loops try again. */

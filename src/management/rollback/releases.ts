@@ -188,7 +188,14 @@ export const EARLIER_RELEASES: readonly EarlierRelease[] = [
   {
     version: '0.3.0',
     deployment: [],
-    cluster: [noOperation, formatUpTo(4), noOriginalUid, noDeletionProtection, noContainerNodes],
+    cluster: [
+      noOperation,
+      formatUpTo(4),
+      noOriginalUid,
+      noDeletionProtection,
+      noContainerNodes,
+      withoutSettings(['simulatedMetrics']),
+    ],
     quota: [withoutQuotaFields(['nodes'])],
   },
   {

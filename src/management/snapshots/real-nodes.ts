@@ -5,8 +5,7 @@
 
 import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
-import { isDeleting, isTerminal, nodeNameOf, targetOf } from '../../apiserver/resources/controlled.ts';
-import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
+import { controllerOf, isDeleting, isTerminal, nodeNameOf, targetOf } from '../../apiserver/resources/controlled.ts';
 import { SIMULATED_DRIVER, SIMULATED_PROVISIONER } from '../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';

@@ -84,6 +84,22 @@ export function podCases(image: string, nodeName: string): { metadata: { name: s
     'volume-huge-pages': mounted({ emptyDir: { medium: 'HugePages' } }),
     'volume-driver': mounted({ csi: { driver: 'absent.example.com' } }),
     'volume-image': mounted({ image: { reference: 'app:' } }),
+    'volume-removed-type': mounted({ glusterfs: { endpoints: 'gluster', path: 'data' } }),
+    'volume-git': mounted({ gitRepo: { repository: 'repository' } }),
+    'env-file': main(env({ fileKeyRef: { volumeName: 'v', path: 'env', key: 'A' } }), {
+      volumes: [{ name: 'v', emptyDir: {} }],
+    }),
+    'devices-unreserved': main(
+      { resources: { claims: [{ name: 'gpu' }] } },
+      { resourceClaims: [{ name: 'gpu', resourceClaimName: 'unreserved' }] },
+    ),
+    'devices-absent': { resourceClaims: [{ name: 'gpu', resourceClaimName: 'absent' }] },
+    'devices-template': { resourceClaims: [{ name: 'gpu', resourceClaimTemplateName: 'absent' }] },
+    'claim-of-other': mounted({
+      ephemeral: {
+        volumeClaimTemplate: { spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } } },
+      },
+    }),
     'claim-absent': claim('absent'),
     'claim-unbound': claim('unbound'),
     'claim-block': claim('block'),
@@ -162,6 +178,14 @@ export function referencedObjects(namespace: string): [path: string, object: Spe
     [`${base}/secrets`, { metadata: { name: 'data' }, stringData: { key: 'value', empty: '' } }],
     [`${base}/configmaps`, { metadata: { name: 'data' }, data: { key: 'value' }, binaryData: { binary: 'AA==' } }],
     claim('unbound', { volumeName: undefined, storageClassName: 'absent' }),
+    claim('claim-of-other-v', { volumeName: undefined, storageClassName: 'absent' }),
+    [
+      `/apis/resource.k8s.io/v1/namespaces/${namespace}/resourceclaims`,
+      {
+        metadata: { name: 'unreserved' },
+        spec: { devices: { requests: [{ name: 'a', exactly: { deviceClassName: 'gpu' } }] } },
+      },
+    ],
     ...bound('block', 'Block', 'DoesNotExist'),
     ...bound('elsewhere', 'Filesystem', 'Exists'),
   ];

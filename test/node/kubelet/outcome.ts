@@ -29,6 +29,7 @@ function outcomeOf({ metadata, status }: Tree, events: Tree[]): string[] {
   ].map((line) =>
     line
       .replaceAll(metadata.uid, 'UID')
+      .replace(/[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'OTHER')
       .replaceAll(metadata.namespace, 'NAMESPACE')
       .replace(/(used|capacity|q): \d+/g, '$1: N')
       .replace(/unmounted volumes=.*, failed to process/, 'failed to process')

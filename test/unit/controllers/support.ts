@@ -61,6 +61,7 @@ function connectTo(config: Config, memory: MemoryKeyspace, now: () => Date, outb
     isBuiltIn: false,
     isServing: async () => true,
     reportHealth: async () => false,
+    reportFailing: async () => {},
     metrics: undefined,
     reportMetrics: async () => {},
     now,

@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
-import { formatReport } from '../../../src/local/check/index.ts';
-import { INGRESSES_PATH } from '../../../src/local/check/ingresses.ts';
-import { readReport } from '../../../src/local/check/report.ts';
+import { formatReport } from '../../../src/local/check.ts';
 import type { JsonObject } from '../../../src/machinery/api/object.ts';
+import { INGRESSES_PATH } from '../../../src/management/check/ingresses.ts';
+import { readReport } from '../../../src/management/check/report.ts';
 import { createPod, NS, PODS } from '../controllers/objects.ts';
 import type { Cluster } from '../controllers/support.ts';
 import { APPS, template, workloadCluster } from '../controllers/workloads/support.ts';
@@ -152,6 +152,7 @@ test('Ingresses are listed by host, and those that nothing serves by their cause
     status: { parents: [{ conditions: [{ type: 'Accepted', status }] }] },
   });
   const found = await readReport(async (path) => {
+    if (path === '/apis') return { groups: [{ name: 'gateway.networking.k8s.io' }] };
     if (path.includes('/httproutes')) return { items: [route('waiting', 'Unknown'), route('accepted', 'True')] };
     return path.startsWith(INGRESSES_PATH) ? { items } : cluster.find(path);
   });
@@ -166,5 +167,53 @@ test('Ingresses are listed by host, and those that nothing serves by their cause
     'Ingress default/web (a.example): https://a-0123456789ab-default.apps.example/',
     'Ingress default/web: https://b-0123456789ab-default.apps.example/',
     '',
+  ]);
+});
+
+test('claims, autoscalers and resizes that do not work are warned of, and a Job that cannot end says why', async () => {
+  const claim = (name: string, spec: JsonObject = {}) =>
+    cluster.api.create(`${NS}/persistentvolumeclaims`, {
+      metadata: { name },
+      spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } }, ...spec },
+    });
+  const autoscaler = (name: string) =>
+    cluster.api.create('/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers', {
+      metadata: { name },
+      spec: { scaleTargetRef: { apiVersion: 'apps/v1', kind: 'Deployment', name }, maxReplicas: 5 },
+    });
+  const mounts = (...names: string[]) => ({
+    volumes: names.map((name) => ({ name, persistentVolumeClaim: { claimName: name } })),
+  });
+  await Promise.all([
+    claim('unused'),
+    claim('used'),
+    claim('selective', { selector: {} }),
+    claim('lost', { storageClassName: 'gp3' }),
+  ]);
+  await createPod(cluster, 'user', { ...mounts('used', 'selective'), resources: { requests: { cpu: '1' } } });
+  await deploy('deployments', 'bare');
+  await deploy('deployments', 'sound', container({ resources: { requests: { cpu: '1' } } }));
+  for (const name of ['absent', 'bare', 'sound']) await autoscaler(name);
+  await job('task', {
+    containers: [
+      { name: 'c', image: 'i' },
+      { name: 'proxy', image: 'i', restartPolicy: 'Always' },
+    ],
+  });
+  await cluster.settle();
+  await cluster.pass(30_000);
+  await cluster.api.mergePatch(`${PODS}/user/resize`, { spec: { resources: { requests: { cpu: '32' } } } });
+  await cluster.settle();
+  const { notReady, warnings } = await readReport((path) => cluster.find(path));
+  expect(warnings.map(({ kind, name, reason }) => `${kind} ${name}: ${reason}`)).toEqual([
+    'HorizontalPodAutoscaler absent: FailedGetScale',
+    'HorizontalPodAutoscaler bare: MissingResourceRequest',
+    'PersistentVolumeClaim lost: ProvisioningFailed',
+    'PersistentVolumeClaim selective: ProvisioningFailed',
+    'PersistentVolumeClaim unused: Pending',
+    'Pod user: ResizeDeferred',
+  ]);
+  expect(notReady).toMatchObject([
+    { name: 'task', causes: [expect.stringContaining('proxy has restartPolicy Always')] },
   ]);
 });

@@ -11,6 +11,7 @@ export const workloadFields = {
   simulatedNodes: v.optional(v.pipe(nonNegative, v.maxValue(MAX_SIMULATED_NODES)), 0),
   skipSimulatedWebhooks: v.optional(v.boolean(), false),
   strictSimulation: v.optional(v.boolean(), false),
+  simulatedMetrics: v.optional(v.boolean(), false),
   nodeMonitorGracePeriodSeconds: v.optional(positive, 50),
   /** 0 keeps all finished pods. */
   terminatedPodGCThreshold: v.optional(nonNegative, 12_500),

@@ -4,8 +4,8 @@ import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork as work } from '../../../protocol/controller-work.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { edited, inNamespace, isNew, type Triggered } from '../change.ts';
-import { hasFinalizer, isDeleting } from '../controlled.ts';
-import { controllerOf, type Triggers, type WorkloadChange } from './types.ts';
+import { controllerOf, hasFinalizer, isDeleting } from '../controlled.ts';
+import type { Triggers, WorkloadChange } from './types.ts';
 
 export const JOB_TRACKING = 'batch.kubernetes.io/job-tracking';
 export const TTL_ACCOUNT = 'ttl-after-finished-controller';

@@ -6,8 +6,8 @@ import { controllerWork as work } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { became, edited, inNamespace, type Triggered } from '../change.ts';
-import { budgetTerm, isDeleting, isTerminal } from '../controlled.ts';
-import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
+import { budgetTerm, controllerOf, isDeleting, isTerminal } from '../controlled.ts';
+import { labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
 /** A Recreate rollout waits for the end of its old pods. Only a count of terminating pods shows that in their ReplicaSet. */
 function podEnded(change: WorkloadChange): Triggered {

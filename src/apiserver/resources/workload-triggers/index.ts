@@ -8,6 +8,7 @@ import { attachmentTriggers } from './attachments.ts';
 import { autoscalingTriggers, scaleTarget } from './autoscaling.ts';
 import { batchTriggers } from './batch.ts';
 import { deploymentTriggers } from './deployments.ts';
+import { healthTriggers } from './health.ts';
 import { ingressTrigger } from './ingresses.ts';
 import { leaseTriggers } from './leases.ts';
 import { loadBalancerTriggers } from './load-balancers.ts';
@@ -18,7 +19,7 @@ import { schedulerTriggers } from './scheduler.ts';
 import { setTriggers } from './sets.ts';
 import { referencedObject, simulationTriggers } from './simulation.ts';
 import type { WorkloadChange } from './types.ts';
-import { volumeTriggers } from './volumes.ts';
+import { claimSource, volumeTriggers } from './volumes.ts';
 
 const byKind = Map.groupBy(
   [
@@ -35,6 +36,7 @@ const byKind = Map.groupBy(
     schedulerTriggers,
     nodeTriggers,
     simulationTriggers,
+    healthTriggers,
   ].flatMap((triggers) => Object.entries(triggers)),
   ([groupKind]) => groupKind,
 );
@@ -46,7 +48,7 @@ export function workloadWork(change: Omit<WorkloadChange, 'config'>, config: Con
   const triggers = byKind.get(groupKindOf(change.object)) ?? [];
   const whole = { ...change, config };
   const items = compact(triggers.flatMap(([, trigger]) => trigger(whole)));
-  items.push(...compact(referencedObject(change)), ...ingressTrigger(change, config));
+  items.push(...compact([...referencedObject(change), ...claimSource(whole)]), ...ingressTrigger(change, config));
   if (change.scale !== undefined) items.push(...compact(scaleTarget(whole)));
   return [...new Map(items.map((work) => [work.item, work])).values()];
 }

@@ -7,8 +7,8 @@ import { urgentWork, controllerWork as work } from '../../../protocol/controller
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { became, differs, edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
-import { isDeleting, isTerminal } from '../controlled.ts';
-import { controllerOf, labelSubject, type Triggers, type WorkloadChange } from './types.ts';
+import { controllerOf, isDeleting, isTerminal } from '../controlled.ts';
+import { labelSubject, type Triggers, type WorkloadChange } from './types.ts';
 
 /** The queue of each kind of owner, and the service account of its controller. */
 export const OWNERS: ReadonlyMap<string, { queue: WorkloadQueue; account: string }> = new Map([

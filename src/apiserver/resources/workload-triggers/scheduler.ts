@@ -36,9 +36,15 @@ const requestsOf = (pod: KubeObject): JsonValue[] =>
 const resizeReason = (pod: KubeObject): JsonValue | undefined =>
   condition(at(pod, 'status', 'conditions'), 'PodResizePending')?.reason;
 
+const heldAsWhole = ({ spec, status }: KubeObject): JsonValue[] =>
+  ['resources', 'allocatedResources'].map((field) => (at(spec, 'resources') && at(status, field)) ?? null);
+
 /** A resize frees resources once the kubelet reports it, or calls it infeasible. */
 const isResized = (pod: KubeObject, old: KubeObject): boolean =>
-  !deepEqual(requestsOf(pod), requestsOf(old)) || reportsResize(pod, old) || resizeReason(pod) !== resizeReason(old);
+  !deepEqual(requestsOf(pod), requestsOf(old)) ||
+  reportsResize(pod, old) ||
+  !deepEqual(heldAsWhole(pod), heldAsWhole(old)) ||
+  resizeReason(pod) !== resizeReason(old);
 
 function podMatters(change: WorkloadChange): boolean {
   const { object, old, gone, writer } = change;

@@ -1,4 +1,4 @@
-import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { compareText } from '../../../util/go-strings.ts';
 import type { Config } from '../../config/index.ts';
@@ -14,9 +14,6 @@ export interface WorkloadChange extends Change {
 
 /** By `GROUP/KIND`. Every item is a billed row, so a write that changes nothing for a controller must make none. */
 export type Triggers = Readonly<Record<string, (change: WorkloadChange) => Triggered>>;
-
-export const controllerOf = ({ metadata }: KubeObject): OwnerReference | undefined =>
-  metadata.ownerReferences?.find(({ controller }) => controller === true);
 
 /** An item about whatever selects these labels. Replicas of one template share it. */
 export const labelSubject = ({ metadata }: KubeObject): string =>

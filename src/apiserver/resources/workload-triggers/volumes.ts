@@ -8,8 +8,9 @@ import { PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER } from '../../../mac
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
-import { became, edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
+import { became, edited, groupKindOf, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
 import { isDeleting, phaseOf } from '../controlled.ts';
+import { problemLines, WARNINGS } from '../pod-warnings.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 
 export const BINDER_ACCOUNT = 'persistent-volume-binder';
@@ -35,6 +36,22 @@ export const awaitsExpansion = (claim: KubeObject): boolean =>
     quantity(at(claim, 'spec', 'resources', 'requests', 'storage')),
     quantity(at(claim, 'status', 'capacity', 'storage')),
   ) > 0;
+
+export const awaitsModification = (claim: KubeObject): boolean =>
+  phaseOf(claim) === 'Bound' &&
+  (at(claim, 'status', 'modifyVolumeStatus') !== undefined ||
+    text(at(claim, 'spec', 'volumeAttributesClassName')) !==
+      text(at(claim, 'status', 'currentVolumeAttributesClassName')));
+
+/** Whether the simulated provisioner has found that a real one would not serve the claim. */
+export const isRefused = (claim: KubeObject): boolean => problemLines(claim, WARNINGS).length > 0;
+
+/** Whether a write to a source or an attributes class may change what the simulated provisioner says of the claim. */
+export const awaitsSource = (claim: KubeObject): boolean =>
+  isRefused(claim) || at(claim, 'status', 'modifyVolumeStatus', 'status') === 'Pending';
+
+/** The index term of such claims. */
+export const AWAITING_CLAIM = 'awaiting-claim';
 
 export const isSimulatedVolume = (volume: KubeObject): boolean =>
   at(volume, 'spec', 'csi', 'driver') === SIMULATED_DRIVER || isSimulated(volume);
@@ -62,10 +79,18 @@ function claim(change: WorkloadChange): Triggered {
   const reserved = binderWork('reserved', object.metadata.uid!);
   if (gone) return [volumeNameOf(object) === '' ? reserved : binderWork('volume', volumeNameOf(object))];
   const gotNode = edited(change, 'metadata', 'annotations', SELECTED_NODE) && awaitsProvisioner(object);
+  const isSimulationDue =
+    gotNode ||
+    became(change, awaitsProvisioner) ||
+    became(change, awaitsModification) ||
+    // The object may have been written since the provisioner looked for it.
+    became(change, awaitsSource) ||
+    edited(change, 'spec', 'volumeAttributesClassName') ||
+    (isRefused(object) && edited(change, 'spec'));
   return [
     (isNew(change) || editedByOthers(change)) && binderWork('claim', inNamespace(object)),
     edited(change, 'spec', 'volumeName') && reserved,
-    config.simulatedNodes > 0 && (gotNode || became(change, awaitsProvisioner)) && provisionWork(object),
+    config.simulatedNodes > 0 && isSimulationDue && provisionWork(object),
     (became(change, awaitsExpansion) || (edited(change, 'spec', 'resources') && awaitsExpansion(object))) &&
       controllerWork('persistentvolume-expander', inNamespace(object)),
   ];
@@ -98,6 +123,20 @@ function storageClass(change: WorkloadChange): Triggered {
       (isNew(change) || became(change, isSimulated)) &&
       controllerWork('simulated-volume', 'claims'),
   ];
+}
+
+const SOURCE_KINDS = ['storage.k8s.io/VolumeAttributesClass', 'snapshot.storage.k8s.io/VolumeSnapshot'];
+
+/** For the claims that wait for this object. It is not among the triggers, whose kinds are read in full after a change of settings. */
+export function claimSource(change: WorkloadChange): Triggered {
+  if (change.config.simulatedNodes === 0 || change.now === undefined) return [];
+  const kind = groupKindOf(change.object);
+  const isOffered = kind === '/PersistentVolume' && claimKeyOf(change.object) === undefined && !change.gone;
+  const hasArrived =
+    kind === '/PersistentVolumeClaim'
+      ? became(change, (one) => phaseOf(one) === 'Bound')
+      : isOffered || (SOURCE_KINDS.includes(kind) && isNew(change));
+  return [hasArrived && { ...controllerWork('simulated-volume', 'awaiting'), ifTerm: AWAITING_CLAIM }];
 }
 
 export const volumeTriggers: Triggers = {

@@ -114,12 +114,12 @@ export class AutoscalerRun {
     const [spec, report, current] = [this.#spec, this.#report, scale.replicas];
     const fixed = this.#decideWithoutMetrics(current);
     const { best, polls, rivals } = fixed
-      ? { best: undefined, polls: false, rivals: [] }
+      ? { best: undefined, polls: 'never', rivals: [] }
       : await recommend(this.#cluster, this.#autoscaler, spec, scale, report);
     const { now } = this.#cluster;
-    const history = advanced(this.#note.history!, spec, best?.replicas, polls, now);
+    const history = advanced(this.#note.history!, spec, best?.replicas, polls !== 'never', now);
     this.#note.history = history;
-    this.#runsAgain ||= polls;
+    this.#runsAgain ||= polls === 'always' || history.polled !== undefined;
     this.#rivals = rivals ?? [];
     if (best === undefined) return fixed;
     const { replicas, conditions } = normalize(spec, current, best.replicas, history, now);

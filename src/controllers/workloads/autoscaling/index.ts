@@ -26,8 +26,9 @@ async function syncAutoscaler(cluster: ControllerClient, subject: string): Promi
 
 async function handle(cluster: ControllerClient, item: string): Promise<Outcome> {
   if (!isServed(cluster.connection.config, 'autoscaling/v2', 'horizontalpodautoscalers')) return 'done';
-  if (!item.startsWith(':')) return syncAutoscaler(cluster, item);
-  await cluster.enqueueFor(autoscalers, { term: item.slice(1) }, (one) => [autoscalerWork(inNamespace(one))]);
+  if (!item.startsWith(':') && !item.endsWith('/')) return syncAutoscaler(cluster, item);
+  const filter = item.startsWith(':') ? { term: item.slice(1) } : { namespace: item.slice(0, -1) };
+  await cluster.enqueueFor(autoscalers, filter, (one) => [autoscalerWork(inNamespace(one))]);
   return 'done';
 }
 

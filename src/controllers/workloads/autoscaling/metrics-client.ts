@@ -1,8 +1,10 @@
 /** One run's client of the three metrics APIs. */
+
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
+import { simulatesMetrics } from '../../../apiserver/aggregation/simulated-metrics/version.ts';
 import { selectorText } from '../../../apiserver/registry/subresources/scale.ts';
 import { parseDuration } from '../../../apiserver/request/numbers.ts';
-import { SIMULATED_ENDPOINTS } from '../../../machinery/api/api-service.ts';
+import { aggregatedVersion, SIMULATED_ENDPOINTS } from '../../../machinery/api/api-service.ts';
 import { at, condition, int, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue } from '../../../machinery/api/object.ts';
 import { QuantityError } from '../../../machinery/api/quantity.ts';
@@ -36,6 +38,8 @@ interface Endpoint {
   isRegistered: boolean;
   /** Nothing but simulated pods claims to serve it. */
   isSimulated: boolean;
+  /** `--simulated-metrics` serves it. */
+  isBuiltIn?: true;
   timeouts: ApiError[];
 }
 
@@ -45,10 +49,14 @@ const apiOf = ({ type }: MetricSpec): Api =>
 async function endpointOf(cluster: ControllerClient, api: Api): Promise<Endpoint> {
   const { group, versions } = APIS[api];
   const services = await Promise.all(versions.map((version) => cluster.get(apiServices, '', `${version}.${group}`)));
+  if (api === 'resource' && simulatesMetrics(cluster.connection.config, services[0] && aggregatedVersion(services[0])))
+    return { version: versions[0], isRegistered: true, isSimulated: false, isBuiltIn: true, timeouts: [] };
   const registered = objects(services.map((service) => service ?? null))
     .sort((a, b) => int(at(b, 'spec', 'versionPriority')) - int(at(a, 'spec', 'versionPriority')))
     .map(({ spec, status }) => ({ spec, available: condition(at(status, 'conditions'), 'Available') }));
-  const usable = registered.find(({ available }) => available?.status === 'True');
+  const usable = registered.find(
+    ({ available }) => available?.status === 'True' && available.reason !== SIMULATED_ENDPOINTS,
+  );
   return {
     version: usable && text(at(usable.spec, 'version')),
     isRegistered: registered.length > 0,
@@ -98,6 +106,11 @@ export class MetricsClient {
 
   get isAvailable(): boolean {
     return [...this.#endpoints.values()].some(({ version }) => version !== undefined);
+  }
+
+  /** Whether its metrics can change without a write. */
+  get needsPolling(): boolean {
+    return [...this.#endpoints.values()].some(({ version, isBuiltIn }) => version !== undefined && !isBuiltIn);
   }
 
   /** Whether the nodes are simulated, and no real server is registered for any of the metrics. */

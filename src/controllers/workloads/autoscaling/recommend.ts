@@ -2,6 +2,7 @@
 
 import { parseLabelSelector } from '../../../apiserver/request/selectors.ts';
 import { inNamespace } from '../../../apiserver/resources/change.ts';
+import { NO_METRICS, type Problem } from '../../../apiserver/resources/pod-warnings.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
@@ -13,11 +14,11 @@ import { limitedBy } from './behavior.ts';
 import { evaluate, type Failure, type Reading } from './metrics.ts';
 import { CONTAINER_STEPS, MetricsClient } from './metrics-client.ts';
 import { rivalsOf } from './overlap.ts';
-import { summarizePod } from './pod-summary.ts';
+import { type PodSummary, requestOf, summarizePod } from './pod-summary.ts';
 import type { Workload } from './replicas.ts';
 import type { Report } from './report.ts';
 import type { Scale } from './scale.ts';
-import { conditionOf, type Rules, type Spec } from './types.ts';
+import { conditionOf, MetricError, type MetricSpec, type Rules, type Spec } from './types.ts';
 
 const METRIC_STEPS = 3_000;
 const DEFAULT_TOLERANCE = 0.1;
@@ -25,12 +26,14 @@ const DEFAULT_TOLERANCE = 0.1;
 const MAX_SELECTOR_LENGTH = 16 << 10;
 /** Of one run. An autoscaler may list any number of metrics. */
 const MAX_WARNINGS = 10;
-const SIMULATED = 'simulated nodes have no metrics, so the HPA only keeps the replica count within its bounds';
+const SIMULATED =
+  'simulated nodes have no metrics, so the HPA only keeps the replica count within its bounds (see --simulated-metrics)';
 
 export interface Recommendation {
   /** The metric that asks for the most replicas. Undefined if the size must stay as it is. */
   best?: Reading | undefined;
-  polls: boolean;
+  /** `until-settled` is for metrics whose changes wake the autoscaler. */
+  polls: 'always' | 'until-settled' | 'never';
   rivals?: string[];
 }
 
@@ -84,6 +87,38 @@ function choose(results: (Reading | Failure)[], current: number, report: Report)
   return best;
 }
 
+/** Why a target in per cent of the requests could never be computed for this pod. */
+function requestFault({ type, resource, containerResource }: MetricSpec, pod: PodSummary): Problem | undefined {
+  const source = resource ?? containerResource;
+  if (source === undefined || source.target.averageValue !== undefined) return undefined;
+  try {
+    requestOf(pod, source.name, source.container);
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof MetricError)) throw error;
+    return { reason: `FailedGet${type}Metric`, message: `failed to get ${source.name} utilization: ${error.message}` };
+  }
+}
+
+/** Argo CD calls an autoscaler Degraded for upstream's reasons, and its older versions wait for ScalingLimited. */
+async function reportWithoutMetrics(
+  cluster: ControllerClient,
+  { metrics = [] }: Spec,
+  pods: readonly PodSummary[],
+  report: Report,
+): Promise<void> {
+  let fault: Problem | undefined;
+  const live = pods.filter(({ deleting }) => !deleting);
+  for (const metric of metrics) {
+    await cluster.meter.spend(CONTAINER_STEPS * live.reduce((sum, pod) => sum + pod.containers.length, 0));
+    for (const pod of live) fault ??= requestFault(metric, pod);
+  }
+  const reason = fault && (cluster.connection.config.strictSimulation ? fault.reason : 'MissingResourceRequest');
+  const message = fault ? `the HPA would be unable to compute the replica count: ${fault.message}` : SIMULATED;
+  report.set(conditionOf('ScalingActive', false, reason ?? NO_METRICS, message), limitedBy('DesiredWithinRange'));
+  if (fault !== undefined) report.warn(fault.reason, fault.message);
+}
+
 export async function recommend(
   cluster: ControllerClient,
   autoscaler: KubeObject,
@@ -93,9 +128,9 @@ export async function recommend(
 ): Promise<Recommendation> {
   const { namespace = '' } = autoscaler.metadata;
   const labels = parseSelector(selector, report);
-  if (labels === undefined) return { polls: false };
+  if (labels === undefined) return { polls: 'never' };
   const client = await MetricsClient.open(cluster, namespace, spec.metrics ?? []);
-  const polls = client.isAvailable;
+  const polls = client.needsPolling ? 'always' : client.isAvailable ? 'until-settled' : 'never';
   const features = cluster.connection.config;
   const rivals = await rivalsOf(cluster, autoscaler, selector);
   if (rivals.length > 0) {
@@ -108,14 +143,13 @@ export async function recommend(
     inactive(report, 'AmbiguousSelector', message);
     return { polls, rivals };
   }
-  if (client.isSimulated) {
-    // Argo CD calls an autoscaler Degraded for upstream's reasons, and its older versions wait for ScalingLimited.
-    report.set(conditionOf('ScalingActive', false, 'SimulatedNodes', SIMULATED), limitedBy('DesiredWithinRange'));
-    return { polls };
-  }
   const filter = { namespace, selector: { labels, fields: [] } };
   const view = { name: 'autoscaled-pods', resource: core('pods'), filter, summarize: summarizePod };
-  const pods = polls ? await readList(cluster, view) : [];
+  const pods = client.isAvailable || client.isSimulated ? await readList(cluster, view) : [];
+  if (client.isSimulated) {
+    await reportWithoutMetrics(cluster, spec, pods, report);
+    return { polls };
+  }
   const workload = { replicas, existing, pods, tolerance: toleranceOf(cluster, spec), now: cluster.now };
   const results: (Reading | Failure)[] = [];
   const containers = pods.reduce((sum, pod) => sum + pod.containers.length, 0);

@@ -1,8 +1,7 @@
 /** What the Jobs of a CronJob mean for its status, and which of them are too old to keep. */
 
-import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { controllerOf, isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { finalConditionOf, jobNameOf } from '../../../apiserver/resources/workload-triggers/batch.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { at, int, mapOf, objects, present, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';

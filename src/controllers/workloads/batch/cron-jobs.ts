@@ -4,7 +4,7 @@
  * Under `Replace`, if one active Job cannot be deleted, the others still are, and no new one starts.
  */
 
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { controllerOf } from '../../../apiserver/resources/controlled.ts';
 import { at, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { ControllerClient } from '../../runtime/client.ts';

@@ -1,8 +1,7 @@
 /** Removes the tracking finalizer, also from pods that no Job will count. */
 
-import { hasFinalizer, isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { controllerOf, hasFinalizer, isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { finalConditionOf, JOB_TRACKING } from '../../../apiserver/resources/workload-triggers/batch.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { at } from '../../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';

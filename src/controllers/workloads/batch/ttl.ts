@@ -1,8 +1,8 @@
 /** Deletes a Job `ttlSecondsAfterFinished` after it finished. */
 
 import { isServed } from '../../../apiserver/config/served-apis.ts';
+import { controllerOf } from '../../../apiserver/resources/controlled.ts';
 import { expiryOf, TTL_ACCOUNT } from '../../../apiserver/resources/workload-triggers/batch.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';

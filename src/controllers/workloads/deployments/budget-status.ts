@@ -1,7 +1,6 @@
 /** The status of a PodDisruptionBudget. */
 
-import { isDeleting, isReady } from '../../../apiserver/resources/controlled.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { controllerOf, isDeleting, isReady } from '../../../apiserver/resources/controlled.ts';
 import { at, condition, int, mapOf, objects, present, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';

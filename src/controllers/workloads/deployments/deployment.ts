@@ -2,8 +2,7 @@
 
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { inNamespace } from '../../../apiserver/resources/change.ts';
-import { isTerminal } from '../../../apiserver/resources/controlled.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { controllerOf, isTerminal } from '../../../apiserver/resources/controlled.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, mapOf } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';

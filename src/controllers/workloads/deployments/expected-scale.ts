@@ -1,7 +1,7 @@
 /** How many replicas the owners of a budget's pods want. */
 
 import { groupKindOf } from '../../../apiserver/resources/change.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { controllerOf } from '../../../apiserver/resources/controlled.ts';
 import { at, groupOf, int, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject, OwnerReference } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';

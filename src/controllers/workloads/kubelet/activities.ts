@@ -1,23 +1,33 @@
 /** What each container of a simulated pod does, given the checks and the pod's annotations. */
-import { parseDuration } from '../../../apiserver/request/numbers.ts';
-import { at, mapOf, size } from '../../../machinery/api/fields.ts';
+import { SANDBOX_READY } from '../../../apiserver/resources/pod-warnings.ts';
+import { type Script, scriptOf } from '../../../apiserver/resources/simulation/script.ts';
+import { at, condition, int, size } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { SIMULATE, SIMULATE_DURATION } from '../../../machinery/meta/simulation.ts';
-import { type Activity, type Container, startOf } from './containers.ts';
+import { conditionsOf, stamp, timeOf } from '../nodes/objects.ts';
+import { type Ending, endingOf, isChosen } from './attempts.ts';
+import { pullFailure } from './container-checks.ts';
+import { type Activity, COMPLETED, type Container, exitOf, isCrashing, restartCountOf, startOf } from './containers.ts';
 import type { Finding } from './findings.ts';
+import { restartsAfter, ruleFor } from './restarts.ts';
 import type { Verdict } from './verdict.ts';
 
 /** Without a duration, a pod that finishes runs until the next second, so that large Jobs stay fast. */
 const MOMENT_MS = 1_000;
 /** It also lasts this long after its submission: Helm fails if a hook is gone before it begins to watch. */
 const VISIBLE_MS = 3_000;
-const BEHAVIOURS = ['', 'run', 'unready', 'fail', 'keep'];
-const COMPLETED: Activity = { state: 'exited', code: 0 };
+/** Between attempts of which one will succeed. It is the shortest that a kubelet can be configured for. */
+const BACKOFF_MS = 1_000;
+const FAILED_HOOK: Ending = { exit: { exitCode: 137, reason: 'Error' }, after: 0, repeats: true };
+const RESTARTING_ALL = { exitCode: 137, reason: 'RestartingAllContainers' };
 
-export interface Times {
+export interface History {
   now: number;
   /** When the pod's Job was created, or else the pod. */
   submittedAt: number;
+  /** Made by the pods that this one replaces. */
+  earlierAttempts: number;
+  /** The restarts that an endless crash loop is reported with. */
+  loopRestarts: number;
 }
 
 export interface Step {
@@ -29,85 +39,139 @@ export interface Step {
   failure?: Finding | undefined;
 }
 
-const invalid = (message: string): Activity => ({ state: 'waiting', reason: 'CreateContainerConfigError', message });
-
-/** What a pod's annotations ask for. */
-interface Script extends Times {
-  behaviour: string;
-  /** Negative if it is invalid. */
-  duration: number | undefined;
+interface Context extends History {
+  pod: KubeObject;
+  script: Script;
 }
 
-function scriptOf({ metadata }: KubeObject, times: Times): Script {
-  const { [SIMULATE]: behaviour = '', [SIMULATE_DURATION]: given } = metadata.annotations ?? {};
-  if (given === undefined) return { ...times, behaviour, duration: undefined };
-  const duration = parseDuration(given);
-  return { ...times, behaviour, duration: typeof duration === 'number' ? duration : -1 };
-}
+const endingAt = (
+  { pod, script, earlierAttempts }: Context,
+  { container, failure }: Omit<Step, 'activity'>,
+): Ending | undefined =>
+  failure?.effect === 'crash'
+    ? FAILED_HOOK
+    : endingOf(pod, container, script, earlierAttempts + restartCountOf(container));
 
-/** For a main container that has started. */
-function scripted(
-  pod: KubeObject,
-  container: Container,
-  running: Activity,
-  { behaviour, duration, now, submittedAt }: Script,
-): Pick<Step, 'activity' | 'due'> {
-  const { restartPolicy } = mapOf(pod.spec);
-  if (!BEHAVIOURS.includes(behaviour))
-    return { activity: invalid(`the annotation ${SIMULATE} must be fail, keep, unready or run`) };
-  if (duration !== undefined && duration < 0)
-    return { activity: invalid(`the annotation ${SIMULATE_DURATION} must be a duration such as 30s`) };
-  if (behaviour === 'unready') return { activity: { state: 'running', started: true, ready: false } };
-  if (behaviour === 'run' || (behaviour !== 'fail' && restartPolicy === 'Always')) return { activity: running };
-  // A pod that is to crash must not be Ready first, or its rollout would go on.
-  const crashes = behaviour === 'fail' && restartPolicy !== 'Never';
-  const startedAt = startOf(container, now);
-  const byDefault = crashes ? startedAt : Math.max(startedAt + MOMENT_MS, submittedAt + VISIBLE_MS);
-  const due = duration === undefined ? byDefault : startedAt + duration;
-  if (now < due) return { activity: running, due };
-  return { activity: crashes ? { state: 'crashing' } : { state: 'exited', code: behaviour === 'fail' ? 1 : 0 } };
-}
-
-function startContainer(
-  pod: KubeObject,
-  container: Container,
-  failure: Finding | undefined,
-  script: Script,
-): Pick<Step, 'activity' | 'due'> {
-  const { role } = container;
-  if (failure?.waiting !== undefined) return { activity: { state: 'waiting', ...failure.waiting } };
-  if (failure?.effect === 'crash') {
-    const restarts = role === 'sidecar' || at(pod, 'spec', 'restartPolicy') !== 'Never';
-    return { activity: restarts ? { state: 'crashing' } : { state: 'exited', code: 137 } };
+/** A container that is not held: it waits out a back-off, runs, or has exited. */
+function runContainer(context: Context, found: Container, failure: Finding | undefined): Step {
+  const { pod, script, now, submittedAt, loopRestarts } = context;
+  const exited = found.interruption ? undefined : exitOf(at(found.before, 'state'));
+  if (exited !== undefined && !restartsAfter(pod, found, exited.exitCode))
+    return { container: found, activity: { state: 'exited', exit: exited } };
+  const container = exited ? { ...found, interruption: exited } : found;
+  const step = { container, failure };
+  const ending = endingAt(context, step);
+  const restarts = ending !== undefined && restartsAfter(pod, container, ending.exit.exitCode);
+  const minRestarts = restarts && ending.repeats ? loopRestarts : 0;
+  if (isCrashing(container.before) && container.interruption === undefined) {
+    const last = at(container.before, 'lastState');
+    if (minRestarts > 0) return { ...step, activity: { state: 'backing-off', exit: ending!.exit, minRestarts } };
+    const [due, exit] = [timeOf(at(last, 'terminated', 'finishedAt')) + BACKOFF_MS, exitOf(last)];
+    if (now < due && exit) return { ...step, activity: { state: 'backing-off', exit, minRestarts }, due };
   }
-  if (role === 'init') return { activity: COMPLETED };
-  const running: Activity = {
-    state: 'running',
-    started: failure?.effect !== 'never-started',
-    ready: failure === undefined && role !== 'ephemeral',
+  const startedAt = startOf(container, now);
+  const moment = Math.max(startedAt + MOMENT_MS, submittedAt + VISIBLE_MS);
+  const due = ending === undefined ? Infinity : ending.after === undefined ? moment : startedAt + ending.after;
+  if (ending !== undefined && now >= due) {
+    if (!restarts) return { ...step, activity: { state: 'exited', exit: ending.exit } };
+    const retry = minRestarts > 0 ? Infinity : timeOf(stamp(now)) + BACKOFF_MS;
+    return { ...step, activity: { state: 'crashed', exit: ending.exit, minRestarts }, due: retry };
+  }
+  const isUnready = failure !== undefined || (script.behavior === 'unready' && isChosen(script, container));
+  const ready = !isUnready && (container.role === 'main' || container.role === 'sidecar');
+  return { ...step, activity: { state: 'running', started: failure?.effect !== 'never-started', ready }, due };
+}
+
+/** `since` is when the kubelet came to this container. */
+function startContainer(context: Context, container: Container, found: Finding | undefined, since: number): Step {
+  const { script, now } = context;
+  const pulledAt = since + script.failures * BACKOFF_MS;
+  const cannotPull = script.behavior === 'fail-pull' && isChosen(script, container) && !container.hasStarted;
+  const isPulling = cannotPull && script.error === undefined && now < pulledAt;
+  const failure = isPulling && found?.waiting?.reason !== 'InvalidImageName' ? pullFailure(container.spec) : found;
+  if (failure?.waiting !== undefined)
+    return {
+      container,
+      failure,
+      activity: { state: 'waiting', ...failure.waiting },
+      ...(isPulling && { due: pulledAt }),
+    };
+  if (script.error === undefined) return runContainer(context, container, failure);
+  if (container.role !== 'main') return runContainer({ ...context, script: scriptOf({}) }, container, failure);
+  return { container, activity: { state: 'waiting', reason: 'CreateContainerConfigError', message: script.error } };
+}
+
+/** Whether the containers after an init container or sidecar must wait for it. */
+function holdsOthers({ container: { role }, activity }: Step): boolean {
+  if (role === 'init') return activity.state !== 'exited' || activity.exit.exitCode !== 0;
+  return role === 'sidecar' && (activity.state !== 'running' || !activity.started);
+}
+
+export const sleepOf = ({ spec }: Container, hook: 'postStart' | 'preStop'): number =>
+  int(at(spec, 'lifecycle', hook, 'sleep', 'seconds')) * 1000;
+
+/** A kubelet starts the containers one after another, each after the `postStart` hook of the last. */
+function inOrder(context: Context, containers: readonly Container[], { holds, failures }: Verdict): Step[] {
+  const { pod, now } = context;
+  const reason = size(at(pod, 'spec', 'initContainers')) > 0 ? 'PodInitializing' : 'ContainerCreating';
+  const sandbox = condition(conditionsOf(pod), SANDBOX_READY);
+  let since = timeOf((sandbox?.status === 'True' && sandbox.lastTransitionTime) || stamp(now));
+  let isHeld = false;
+  return containers.map((container): Step => {
+    const { name, role, before, hasStarted, interruption } = container;
+    const isWaiting = role !== 'ephemeral' && !hasStarted && (interruption !== undefined || !isCrashing(before));
+    const waiting: Step = { container, activity: { state: 'waiting', reason } };
+    if (holds.length > 0 || (isHeld && isWaiting)) return waiting;
+    const hookEnd = since + sleepOf(container, 'postStart');
+    const started = startContainer(context, container, failures.get(name), since);
+    const isInHook = isWaiting && now < hookEnd && started.activity.state !== 'waiting';
+    const step = isInHook ? { ...waiting, due: hookEnd } : started;
+    isHeld ||= isInHook || holdsOthers(step);
+    const finishedAt = at(before, 'state', 'terminated', 'finishedAt') ?? stamp(now);
+    since = role === 'init' ? Math.max(since, timeOf(finishedAt)) : hookEnd;
+    return step;
+  });
+}
+
+/** Whether the step begins a new run after an exit for which a rule restarts all containers. */
+function restartsAll({ container, activity: { state } }: Step): boolean {
+  if (!isCrashing(container.before) || state === 'backing-off' || state === 'waiting') return false;
+  const last = exitOf(at(container.before, 'lastState'));
+  return last !== undefined && ruleFor(container, last.exitCode) === 'RestartAllContainers';
+}
+
+const interrupted = (container: Container): Container =>
+  container.role !== 'ephemeral' && (container.hasStarted || isCrashing(container.before))
+    ? { ...container, interruption: RESTARTING_ALL, hasStarted: false }
+    : container;
+
+/** The pod ends with its last main container, or with an init container that has failed for good. */
+function hasEnded(steps: readonly Step[]): boolean {
+  return (
+    steps.every(({ container, activity }) => container.role !== 'main' || activity.state === 'exited') ||
+    steps.some((step) => step.container.role === 'init' && step.activity.state === 'exited' && holdsOthers(step))
+  );
+}
+
+function stopped(step: Step): Step {
+  const { container, activity, failure } = step;
+  if (activity.state === 'waiting') return step;
+  return {
+    container,
+    failure,
+    activity: { state: 'exited', exit: activity.state === 'running' ? COMPLETED : activity.exit },
   };
-  return role === 'main' ? scripted(pod, container, running, script) : { activity: running };
 }
 
 export function planContainers(
   pod: KubeObject,
   containers: readonly Container[],
-  { holds, failures }: Verdict,
-  times: Times,
-): Step[] {
-  const reason = size(at(pod, 'spec', 'initContainers')) > 0 ? 'PodInitializing' : 'ContainerCreating';
-  const script = scriptOf(pod, times);
-  let isInitializing = false;
-  const steps = containers.map((container): Step => {
-    const { name, role, hasStarted } = container;
-    if (holds.length > 0 || (isInitializing && !hasStarted && role !== 'ephemeral'))
-      return { container, activity: { state: 'waiting', reason } };
-    const failure = failures.get(name);
-    isInitializing ||= role !== 'main' && failure !== undefined && failure.effect !== 'never-ready';
-    return { container, failure, ...startContainer(pod, container, failure, script) };
-  });
-  const isFinished = steps.every(({ container, activity }) => container.role !== 'main' || activity.state === 'exited');
-  return steps.map((step) =>
-    isFinished && step.activity.state === 'running' ? { ...step, activity: COMPLETED } : step,
-  );
+  verdict: Verdict,
+  history: History,
+): { steps: Step[]; hasRestartedAll: boolean } {
+  const context = { ...history, pod, script: scriptOf(pod) };
+  const first = inOrder(context, containers, verdict);
+  const hasRestartedAll = first.some(restartsAll);
+  const steps = hasRestartedAll ? inOrder(context, containers.map(interrupted), verdict) : first;
+  return { steps: hasEnded(steps) ? steps.map(stopped) : steps, hasRestartedAll };
 }

@@ -5,15 +5,13 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, condition, int, mapOf, objects, texts } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { qosClass } from '../../../machinery/api/qos.ts';
-import { listOf, sameList } from '../../../machinery/api/resource-lists.ts';
 import { isCopiedNode } from '../../../machinery/meta/simulation.ts';
 import { increase } from '../../../util/counts.ts';
 import { conditionsOf } from '../nodes/objects.ts';
 import { selectsNode, tolerationFinder, untoleratedTaints } from '../placement.ts';
 import { portCollision } from '../scheduler/filters.ts';
 import { amountsOf, featuresOf } from '../scheduler/summaries.ts';
-import { podContainers } from './containers.ts';
-import { CRITICAL_PRIORITY, type Demand, demandOf, type Resident } from './residents.ts';
+import { CRITICAL_PRIORITY, type Demand, demandOf, type Resident, summarizeResident } from './residents.ts';
 
 const OS = 'kubernetes.io/os';
 const PRESSURES = ['MemoryPressure', 'DiskPressure', 'PIDPressure'];
@@ -155,17 +153,20 @@ export function admit(pod: KubeObject, node: KubeObject, residents: readonly Res
   return lacking.length > 0 ? preempt(pod, lacking, admitted) : { type: 'admit', victims: [] };
 }
 
-export const isResizing = (pod: KubeObject): boolean =>
-  podContainers(pod).some(
-    ({ spec, before }) =>
-      at(before, 'state', 'running') !== undefined &&
-      before!.allocatedResources !== undefined &&
-      !sameList(listOf(before!.allocatedResources), listOf(at(spec, 'resources', 'requests'))),
-  );
-
+/** Resizes and new pods are handled side by side, so each leaves room for those that were written before it and fit. */
 export function resizeProblem(pod: KubeObject, node: KubeObject, residents: readonly Resident[]): Problem | undefined {
+  const turnOf = ({ turn, resize }: Resident): number => turn ?? resize?.turn ?? Infinity;
+  const holders = new Map(admittedAmong(residents).map((one) => [one.id, one]));
+  const own = summarizeResident(pod);
+  for (const earlier of residents
+    .filter((one) => turnOf(one) < Number(pod.metadata.resourceVersion))
+    .sort((a, b) => turnOf(a) - turnOf(b))) {
+    const demand = earlier.resize?.demand ?? earlier.demand!;
+    const others = [own, ...holders.values()].filter(({ id }) => id !== earlier.id);
+    if (shortages(demand, node, others).length === 0) holders.set(earlier.id, { ...earlier, demand });
+  }
   const demand = demandOf(pod);
-  const [shortage] = shortages(demand, node, admittedAmong(residents));
+  const [shortage] = shortages(demand, node, [...holders.values()]);
   return (
     shortage && {
       reason: shortages(demand, node, []).length > 0 ? 'Infeasible' : 'Deferred',

@@ -1,9 +1,11 @@
 /** What a kubelet checks when it creates and probes a container, in its order. */
+
 import { containersOf } from '../../../apiserver/admission/pods.ts';
 import { inNamespace } from '../../../apiserver/resources/change.ts';
 import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { parseImageName } from '../../../machinery/meta/image-name.ts';
+import { SIMULATE } from '../../../machinery/meta/simulation.ts';
 import { quote } from '../../../machinery/status/status.ts';
 import { type Check, DATA_KINDS, dataCheck, type Finding, hasKey } from './findings.ts';
 import { subPathCheck } from './sub-paths.ts';
@@ -13,6 +15,7 @@ const PROBES = [
   ['readinessProbe', 'Readiness', 'never-ready'],
   ['livenessProbe', 'Liveness', 'none'],
 ] as const;
+const KEY_REFERENCES = { secret: 'secretKeyRef', configMap: 'configMapKeyRef' };
 const MAX_SHOWN_IMAGE = 400;
 
 interface Subject {
@@ -20,6 +23,8 @@ interface Subject {
   container: JsonObject;
   /** Of the pod's containers. */
   names: ReadonlySet<string>;
+  /** The volumes that some container mounts. */
+  mounted: ReadonlySet<string>;
   /** The references of image volumes that do not parse, by volume. */
   invalidImages: ReadonlyMap<string, string>;
 }
@@ -57,6 +62,24 @@ function imageCheck({ container, invalidImages }: Subject): Check {
   };
 }
 
+/** For `fail-pull`. */
+export function pullFailure({ name, image, imagePullPolicy }: JsonObject): Finding {
+  const [shown, held] = [
+    quote(text(image).slice(0, MAX_SHOWN_IMAGE)),
+    { effect: 'hold-container', container: text(name) } as const,
+  ];
+  if (imagePullPolicy === 'Never') {
+    const absent = {
+      reason: 'ErrImageNeverPull',
+      message: `Container image ${shown} is not present with pull policy of Never`,
+    };
+    return { ...held, ...absent, waiting: absent };
+  }
+  const cause = `the pod has the annotation ${SIMULATE}: fail-pull`;
+  const waiting = { reason: 'ImagePullBackOff', message: `Back-off pulling image ${shown}: ErrImagePull: ${cause}` };
+  return { ...held, reason: 'Failed', message: `Failed to pull image ${shown}: ${cause}`, waiting };
+}
+
 function* deviceChecks(subject: Subject): Generator<Check> {
   for (const { devicePath } of objects(subject.container.volumeDevices))
     if (!text(devicePath).startsWith('/'))
@@ -74,7 +97,7 @@ function* environmentChecks(subject: Subject): Generator<Check> {
     for (const kind of DATA_KINDS) yield dataCheck(kind, source[`${kind}Ref`], describe);
   for (const { valueFrom } of objects(subject.container.env)) {
     for (const kind of DATA_KINDS) {
-      const reference = at(valueFrom, `${kind}KeyRef`);
+      const reference = at(valueFrom, KEY_REFERENCES[kind]);
       const key = at(reference, 'key');
       yield dataCheck(kind, reference, describe, (object) =>
         hasKey(object.data, key) ? undefined : `couldn't find key ${key} in ${object.kind} ${inNamespace(object)}`,
@@ -82,6 +105,9 @@ function* environmentChecks(subject: Subject): Generator<Check> {
     }
     const error = resourceFieldError(valueFrom, subject.names);
     if (error !== undefined) yield describe(error);
+    const { volumeName, optional } = mapOf(at(valueFrom, 'fileKeyRef'));
+    if (volumeName !== undefined && optional !== true && !subject.mounted.has(text(volumeName)))
+      yield { ...describe(`cannot find the volume "${volumeName}" referenced by FileKeyRef`), isUncertain: true };
   }
 }
 
@@ -122,8 +148,12 @@ export function* containerChecks(pod: KubeObject): Generator<Check> {
     const error = image === undefined ? undefined : imageError(text(at(image, 'reference')));
     if (error !== undefined) invalidImages.set(text(name), error);
   }
-  for (const container of containersOf(mapOf(pod.spec))) {
-    const subject = { pod, container, names, invalidImages };
+  const containers = containersOf(mapOf(pod.spec));
+  const mounted = new Set(
+    containers.flatMap(({ volumeMounts }) => objects(volumeMounts).map(({ name }) => text(name))),
+  );
+  for (const container of containers) {
+    const subject = { pod, container, names, mounted, invalidImages };
     yield imageCheck(subject);
     yield* deviceChecks(subject);
     yield* environmentChecks(subject);

@@ -10,7 +10,10 @@ import { type ControllerClient, core } from '../../runtime/client.ts';
 export interface Finding extends Problem {
   /** What a kubelet does with the pod, or with the container. */
   effect: 'reject' | 'hold-pod' | 'hold-container' | 'crash' | 'never-started' | 'never-ready' | 'none';
-  /** A Job, an operator or a kubelet's configuration may remove the cause, so only a strict simulation has the effect. */
+  /**
+   * Only a strict simulation has the effect: a Job, an operator or a kubelet's configuration may remove the cause, or a
+   * release ran such a pod.
+   */
   isUncertain?: boolean;
   container?: string;
   /** The container suffers from a fault in one of the pod's volumes. */
@@ -28,8 +31,11 @@ interface Lookup {
   judge(object: KubeObject | undefined): Check;
 }
 
+/** A check of objects whose names are not known. */
+type Search = (cluster: ControllerClient) => Promise<Finding | undefined>;
+
 /** Undefined if it has passed. */
-export type Check = Finding | Lookup | undefined;
+export type Check = Finding | Lookup | Search | undefined;
 
 /** The name of a field, as in `secretKeyRef`. */
 export type DataKind = 'secret' | 'configMap';
@@ -54,7 +60,7 @@ export function dataCheck(
 export const hasKey = (map: JsonValue | undefined, key: JsonValue | undefined): boolean =>
   Object.hasOwn(mapOf(map), text(key));
 
-const isLookup = (check: Check): check is Lookup => check !== undefined && 'judge' in check;
+const isLookup = (check: Check): check is Lookup => typeof check === 'object' && 'judge' in check;
 const READS_PER_PAUSE = 16;
 
 /** Reads each object once, and keeps none. The findings are in the order of the checks. */
@@ -64,7 +70,12 @@ export async function evaluate(
   checks: readonly Check[],
 ): Promise<Finding[]> {
   const lookups = checks.flatMap((check, index) => (isLookup(check) ? [{ ...check, index }] : []));
-  if (lookups.length === 0) return checks.filter((check): check is Finding => check !== undefined);
+  if (lookups.length === 0) {
+    const findings: (Finding | undefined)[] = [];
+    for (const check of checks)
+      findings.push(typeof check === 'function' ? await check(cluster) : (check as Finding | undefined));
+    return findings.filter((finding) => finding !== undefined);
+  }
   const results = [...checks];
   let reads = 0;
   for (const group of Map.groupBy(lookups, ({ resource, name }) => `${resource.kind}/${name}`).values()) {

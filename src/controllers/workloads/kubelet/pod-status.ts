@@ -1,12 +1,16 @@
 /** The status that a kubelet would report for a simulated pod. */
+
 import { isDeleting, isTerminal, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { lineOf, type Problem, SANDBOX_READY, WARNINGS } from '../../../apiserver/resources/pod-warnings.ts';
 import { at, int, mapOf, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { compareText } from '../../../util/go-strings.ts';
 import { firstByKey } from '../../../util/lists.ts';
 import { conditionsOf, stamp, timeOf, withCondition } from '../nodes/objects.ts';
-import { planContainers, type Step, type Times } from './activities.ts';
-import { type Container, containerStatus, podContainers, stoppedStatus } from './containers.ts';
+import { type History, planContainers, type Step, sleepOf } from './activities.ts';
+import { COMPLETED, type Container, containerStatus, type Exit, podContainers, stoppedStatus } from './containers.ts';
+import { afterResize, podLevelStatus } from './resize.ts';
+import { isServer } from './restarts.ts';
 import type { Verdict } from './verdict.ts';
 
 const TRUE = { status: 'True' };
@@ -15,7 +19,9 @@ const PAST_DEADLINE = {
   message: 'Pod was active on the node longer than the specified deadline',
 };
 
-export interface Situation extends Times {
+export interface Situation extends History {
+  /** Whether the API keeps the pod's own resources in its status. */
+  reportsResources: boolean;
   hostIPs: readonly string[];
   podIPs: readonly string[];
   verdict: Verdict;
@@ -28,6 +34,10 @@ export interface Situation extends Times {
 type Reported = Container & { status: JsonObject };
 
 function phaseFor(pod: KubeObject, containers: readonly Reported[]): string {
+  if (
+    containers.some(({ role, status }) => role === 'init' && int(at(status, 'state', 'terminated', 'exitCode')) !== 0)
+  )
+    return 'Failed';
   const states = containers.filter(({ role }) => role === 'main').map(({ status }) => mapOf(status.state));
   if (states.every(({ terminated }) => terminated !== undefined))
     return states.every(({ terminated }) => int(at(terminated, 'exitCode')) === 0) ? 'Succeeded' : 'Failed';
@@ -74,6 +84,7 @@ function podConditions(
   phase: string,
   containers: readonly Reported[],
   { verdict: { holds, warnings }, resize, now }: Situation,
+  hasRestartedAll: boolean,
 ): JsonObject[] {
   const ready = containersReady(phase, containers);
   const sandbox = holds.length > 0 ? { status: 'False', message: listed(holds) } : TRUE;
@@ -84,6 +95,7 @@ function podConditions(
     ContainersReady: ready,
     PodScheduled: TRUE,
     PodResizePending: resize && { ...TRUE, ...resize },
+    ...(hasRestartedAll && { AllContainersRestarting: { status: 'False' } }),
     ...(warnings && { [WARNINGS]: warnings[0] && { ...TRUE, reason: warnings[0].reason, message: listed(warnings) } }),
   };
   const observedGeneration = pod.metadata.generation;
@@ -103,16 +115,34 @@ const STATUS_FIELDS = {
   ephemeral: 'ephemeralContainerStatuses',
 } as const;
 
+/** A kubelet sorts them by name, except those of init containers. */
 function statusLists(containers: readonly Reported[]): JsonObject {
   const lists = Map.groupBy(containers, ({ role }) => STATUS_FIELDS[role]);
+  for (const [field, list] of lists) if (field !== STATUS_FIELDS.init) list.sort((a, b) => compareText(a.name, b.name));
   return Object.fromEntries([...lists].map(([field, list]) => [field, list.map(({ status }) => status)]));
 }
 
-/** Undefined unless the pod is being stopped. */
-function exitCodeOf(pod: KubeObject, kill: Problem | undefined): number | undefined {
+function exitOnStop(pod: KubeObject, container: Container): Exit {
+  if (container.role === 'sidecar' || container.role === 'ephemeral') return COMPLETED;
+  if (!isDeleting(pod)) return { exitCode: 137, reason: 'Error' };
   // A server exits cleanly on SIGTERM. An interrupted task must not count as completed.
-  if (isDeleting(pod)) return at(pod, 'spec', 'restartPolicy') === 'Always' ? 0 : 143;
-  return kill && 137;
+  return isServer(pod, container) ? COMPLETED : { exitCode: 143, reason: 'Error' };
+}
+
+/** How long the `preStop` hooks of the running containers sleep. They run side by side. */
+function preStopOf(containers: readonly Container[], graceSeconds: number): number {
+  const running = containers.filter(({ before }) => at(before, 'state', 'running') !== undefined);
+  return Math.min(
+    running.reduce((longest, one) => Math.max(longest, sleepOf(one, 'preStop')), 0),
+    graceSeconds * 1000,
+  );
+}
+
+/** When the containers of a deleted pod have stopped. Until then a kubelet leaves its status as it is. */
+export function stopTimeOf(pod: KubeObject): number {
+  const grace = int(pod.metadata.deletionGracePeriodSeconds);
+  const sleep = preStopOf(podContainers(pod), grace);
+  return sleep === 0 ? 0 : timeOf(pod.metadata.deletionTimestamp) - grace * 1000 + sleep;
 }
 
 /** For a pod that has not finished. `due` is when the status changes next. */
@@ -121,20 +151,18 @@ export function simulatedStatus(
   situation: Situation,
 ): { status: JsonObject; due: number; steps: Step[] } {
   const { hostIPs, podIPs, verdict, resize, now } = situation;
-  const before = mapOf(pod.status);
+  const [before, spec] = [mapOf(pod.status), mapOf(pod.spec)];
   const startTime = before.startTime ?? stamp(now);
-  const deadline = timeOf(startTime) + (int(at(pod, 'spec', 'activeDeadlineSeconds')) || Infinity) * 1000;
+  const all = podContainers(pod).map((one) => (resize === undefined ? afterResize(pod, one) : one));
+  const lifetime = (int(spec.activeDeadlineSeconds) || Infinity) * 1000;
+  const deadline = timeOf(startTime) + lifetime + preStopOf(all, int(spec.terminationGracePeriodSeconds));
   const kill = deadline <= now && !isDeleting(pod) ? PAST_DEADLINE : situation.kill;
-  const exitCode = exitCodeOf(pod, kill);
-  const all = podContainers(pod);
-  const steps = exitCode === undefined ? planContainers(pod, all, verdict, situation) : [];
-  const containers = all.map((one, i) => ({
-    ...one,
-    status:
-      exitCode === undefined
-        ? containerStatus(pod, one, steps[i]!.activity, now, resize !== undefined)
-        : stoppedStatus(pod, one, exitCode, now),
-  }));
+  const plan = kill || isDeleting(pod) ? undefined : planContainers(pod, all, verdict, situation);
+  const containers =
+    plan?.steps.map(({ container, activity }) => ({
+      ...container,
+      status: containerStatus(pod, container, activity, now, resize !== undefined),
+    })) ?? all.map((one) => ({ ...one, status: stoppedStatus(pod, one, exitOnStop(pod, one), now) }));
   const outcome = kill ? { phase: 'Failed', ...kill } : { phase: phaseFor(pod, containers) };
   const status = {
     ...before,
@@ -144,9 +172,11 @@ export function simulatedStatus(
     hostIP: hostIPs[0],
     hostIPs: hostIPs.map((ip) => ({ ip })),
     ...(podIPs.length > 0 && { podIP: podIPs[0], podIPs: podIPs.map((ip) => ({ ip })) }),
-    conditions: podConditions(pod, outcome.phase, containers, situation),
+    conditions: podConditions(pod, outcome.phase, containers, situation, plan?.hasRestartedAll === true),
     ...statusLists(containers),
+    ...(situation.reportsResources && plan && resize === undefined && podLevelStatus(pod)),
   };
+  const steps = plan?.steps ?? [];
   const due = steps.reduce((first, step) => Math.min(first, step.due ?? Infinity), deadline);
   return { status, steps, due: isTerminal({ ...pod, status }) ? Infinity : due };
 }

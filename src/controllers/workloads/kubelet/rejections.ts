@@ -3,8 +3,8 @@
  * The note for that is the kubelet's only one, and is safe to lose.
  */
 
+import { controllerOf } from '../../../apiserver/resources/controlled.ts';
 import { KUBELET, type Problem } from '../../../apiserver/resources/pod-warnings.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { mapOf } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { ControllerClient } from '../../runtime/client.ts';

@@ -1,16 +1,17 @@
 /** The pods of a simulated node, as far as admission and addresses depend on them. */
+
 import { inNamespace } from '../../../apiserver/resources/change.ts';
-import { isTerminal, nodeNameOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
+import { controllerOf, isTerminal, nodeNameOf, phaseOf } from '../../../apiserver/resources/controlled.ts';
 import { containerStatusesOf } from '../../../apiserver/resources/pod-warnings.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { podResources } from '../../../machinery/api/pod-resources.ts';
+import { hasPodLevelResources, podResources } from '../../../machinery/api/pod-resources.ts';
 import { firstByKey } from '../../../util/lists.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { readView } from '../../runtime/views.ts';
 import { pods } from '../pods.ts';
 import { amountsOf, hostPortsOf } from '../scheduler/summaries.ts';
+import { isResizing } from './resize.ts';
 
 /** Of `system-cluster-critical`. */
 export const CRITICAL_PRIORITY = 2_000_000_000;
@@ -32,6 +33,8 @@ export interface Resident {
   turn?: number;
   /** The uid of its controller, while it waits. */
   owner?: string | undefined;
+  /** What it asks for instead, and its resourceVersion, while a resize is not carried out. */
+  resize?: { demand: Demand; turn: number };
 }
 
 export const isAdmitted = (pod: KubeObject): boolean =>
@@ -56,13 +59,16 @@ function asAllocated(pod: KubeObject): KubeObject {
       const requests = statuses.get(one.name)?.allocatedResources;
       return requests === undefined ? one : { ...one, resources: { requests } };
     });
+  const [spec, whole] = [mapOf(pod.spec), at(pod, 'status', 'allocatedResources')];
+  // It includes the overhead.
+  const own = hasPodLevelResources(spec) && whole !== undefined && { resources: { requests: whole }, overhead: {} };
   return {
     ...pod,
-    spec: { ...mapOf(pod.spec), containers: allocated('containers'), initContainers: allocated('initContainers') },
+    spec: { ...spec, containers: allocated('containers'), initContainers: allocated('initContainers'), ...own },
   };
 }
 
-function summarize(pod: KubeObject): Resident {
+export function summarizeResident(pod: KubeObject): Resident {
   const resident = { id: inNamespace(pod), addresses: addressesOf(pod) };
   if (isTerminal(pod)) return resident;
   const turn = Number(pod.metadata.resourceVersion);
@@ -71,6 +77,7 @@ function summarize(pod: KubeObject): Resident {
     demand: demandOf(asAllocated(pod)),
     priority: int(at(pod, 'spec', 'priority')),
     ...(!isAdmitted(pod) && { turn, owner: controllerOf(pod)?.uid }),
+    ...(isAdmitted(pod) && isResizing(pod) && { resize: { demand: demandOf(pod), turn } }),
   };
 }
 
@@ -80,7 +87,7 @@ export async function readResidents(cluster: ControllerClient, pod: KubeObject):
     name: 'residents',
     resource: pods,
     filter: { term: `node:${nodeNameOf(pod)}` },
-    summarize,
+    summarize: summarizeResident,
   });
   const own = inNamespace(pod);
   return [...view.values()].filter(({ id }) => id !== own);

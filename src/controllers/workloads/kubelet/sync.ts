@@ -4,13 +4,23 @@
  */
 
 import { isIP } from 'node:net';
-import { builtinRow } from '../../../apiserver/admission/lookup.ts';
-import { claimNames, configMapNames, secretNames } from '../../../apiserver/authz/node-relations.ts';
+import {
+  claimNames,
+  configMapNames,
+  resourceClaimNames,
+  secretNames,
+} from '../../../apiserver/authz/node-relations.ts';
 import { familiesOf } from '../../../apiserver/config/fields/pod-ranges.ts';
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
-import { isDeleting, isTerminal, nodeNameOf, readinessOf } from '../../../apiserver/resources/controlled.ts';
+import {
+  controllerOf,
+  isDeleting,
+  isTerminal,
+  nodeNameOf,
+  readinessOf,
+} from '../../../apiserver/resources/controlled.ts';
 import { awaitingTerm } from '../../../apiserver/resources/pod-warnings.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import {
@@ -24,28 +34,20 @@ import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';
-import { nodes, timeOf } from '../nodes/objects.ts';
+import { nodes } from '../nodes/objects.ts';
 import { withFreeAddress } from '../nodes/simulated-addresses.ts';
 import { pods } from '../pods.ts';
-import { type Admission, admit, isResizing, resizeProblem } from './admission.ts';
+import { type Admission, admit, resizeProblem } from './admission.ts';
+import { historyOf } from './history.ts';
 import { sandboxFailure } from './pod-checks.ts';
-import type { Situation } from './pod-status.ts';
+import { type Situation, stopTimeOf } from './pod-status.ts';
 import { rejectedOwners, rejectPod } from './rejections.ts';
 import { addressesOf, freeHosts, isAdmitted, type Resident, readResidents } from './residents.ts';
+import { isResizing } from './resize.ts';
 import { checkPod, skipsChecks, type Verdict } from './verdict.ts';
 import { preemptPod, runPod, writeStatus } from './writes.ts';
 
-const jobs = builtinRow('batch/v1', 'jobs');
 const NO_ADDRESS = sandboxFailure('no IP addresses available: a simulated node has 253');
-
-/** When the pod's Job was created, or else the pod. */
-async function submittedAt(cluster: ControllerClient, pod: KubeObject): Promise<number> {
-  const owner = controllerOf(pod);
-  if (owner?.kind !== jobs.kind) return timeOf(pod.metadata.creationTimestamp);
-  // A pod that only starts does not finish yet anyway.
-  if (at(pod, 'status', 'startTime') === undefined || isDeleting(pod)) return 0;
-  return timeOf((await cluster.get(jobs, pod.metadata.namespace!, owner.name))?.metadata.creationTimestamp);
-}
 
 function hostAddresses(node: KubeObject, families: readonly (4 | 6)[]): string[] {
   const internal = objects(at(node, 'status', 'addresses')).flatMap(({ type, address }) =>
@@ -125,13 +127,17 @@ function start(cluster: ControllerClient, pod: KubeObject, node: KubeObject, sit
 
 async function syncPod(cluster: ControllerClient, pod: KubeObject, node: KubeObject): Promise<Outcome> {
   if (isTerminal(pod)) return writeStatus(cluster, pod, undefined).then(() => 'done');
-  const hostIPs = hostAddresses(node, familiesOf(cluster.connection.config));
+  const stopsIn = isDeleting(pod) ? stopTimeOf(pod) - cluster.now : 0;
+  if (stopsIn > 0) return againIn(stopsIn);
+  const { config } = cluster.connection;
+  const hostIPs = hostAddresses(node, familiesOf(config));
+  const verdict = await checkPod(cluster, pod, node);
   const situation: Situation = {
     hostIPs,
     podIPs: addressesOf(pod).length === 0 && at(pod, 'spec', 'hostNetwork') === true ? hostIPs : addressesOf(pod),
-    verdict: await checkPod(cluster, pod, node),
-    submittedAt: await submittedAt(cluster, pod),
-    now: cluster.now,
+    verdict,
+    reportsResources: isEnabled(config, 'InPlacePodLevelResourcesVerticalScaling'),
+    ...(await historyOf(cluster, pod, verdict)),
   };
   if (isDeleting(pod)) return run(cluster, pod, situation);
   if (!isAdmitted(pod) || situation.podIPs.length === 0) return start(cluster, pod, node, situation);
@@ -152,6 +158,7 @@ async function wakeWaiting(cluster: ControllerClient, namespace: string, name: s
           ...secretNames(pod),
           ...configMapNames(pod),
           ...claimNames(pod),
+          ...resourceClaimNames(pod),
           text(at(pod, 'spec', 'serviceAccountName')),
         ]),
       ],
@@ -173,8 +180,8 @@ export async function syncSimulatedPods(cluster: ControllerClient, item: string)
   const pod = await cluster.get(pods, namespace, name);
   const node = pod && (await cluster.get(nodes, '', nodeNameOf(pod)));
   if (pod === undefined || node === undefined || !isSimulated(node)) return 'done';
-  // The node lifecycle controller has the last word on the pods of an unreachable node.
-  const isLeftAlone =
-    subnetOf(node) === undefined || readinessOf(node) === 'Unknown' || pod.metadata.annotations?.[SIMULATE] === 'keep';
+  // The kubelet of an unreachable node does nothing, so its deleted pods stay Terminating.
+  if (readinessOf(node) === 'Unknown') return 'done';
+  const isLeftAlone = subnetOf(node) === undefined || pod.metadata.annotations?.[SIMULATE] === 'keep';
   return isLeftAlone && !isDeleting(pod) ? 'done' : syncPod(cluster, pod, node);
 }

@@ -1,20 +1,14 @@
 /** Runs the kubelet's checks, and decides which findings stop the pod and which only warn. */
-import { isDeleting, phaseOf } from '../../../apiserver/resources/controlled.ts';
-import {
-  lineOf,
-  type Problem,
-  problemLines,
-  SANDBOX_READY,
-  WARNINGS,
-} from '../../../apiserver/resources/pod-warnings.ts';
-import { condition } from '../../../machinery/api/fields.ts';
+
+import { isDeleting } from '../../../apiserver/resources/controlled.ts';
+import { lineOf, type Problem, problemLines, WARNINGS } from '../../../apiserver/resources/pod-warnings.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { SIMULATE } from '../../../machinery/meta/simulation.ts';
+import { SIMULATE, SIMULATE_CONTAINER } from '../../../machinery/meta/simulation.ts';
 import { firstByKey } from '../../../util/lists.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
-import { conditionsOf } from '../nodes/objects.ts';
+import { resourceClaimChecks } from './claim-checks.ts';
 import { containerChecks } from './container-checks.ts';
-import { type Container, podContainers } from './containers.ts';
+import { type Container, hasSandbox, podContainers } from './containers.ts';
 import { evaluate, type Finding } from './findings.ts';
 import { hostnameCheck, pullSecretChecks, sysctlChecks } from './pod-checks.ts';
 import { isAdmitted } from './residents.ts';
@@ -35,7 +29,8 @@ export interface Verdict {
   warnings?: Finding[];
 }
 
-export const skipsChecks = ({ metadata }: KubeObject): boolean => metadata.annotations?.[SIMULATE] === 'run';
+export const skipsChecks = ({ metadata: { annotations } }: KubeObject): boolean =>
+  annotations?.[SIMULATE] === 'run' && annotations[SIMULATE_CONTAINER] === undefined;
 
 export const distinct = <T extends Problem>(problems: readonly T[]): T[] =>
   [...firstByKey(problems, lineOf).values()].slice(0, MAX_PROBLEMS);
@@ -44,9 +39,6 @@ const bounded = <T extends Problem>(problem: T): T => ({
   ...problem,
   message: problem.message.slice(0, MAX_MESSAGE).toWellFormed().replaceAll('\n', ' '),
 });
-
-const hasSandbox = (pod: KubeObject): boolean =>
-  phaseOf(pod) === 'Running' || condition(conditionsOf(pod), SANDBOX_READY)?.status === 'True';
 
 /** What has passed a check keeps running, whatever has changed since. */
 function hasPassed(
@@ -70,6 +62,7 @@ export async function checkPod(cluster: ControllerClient, pod: KubeObject, node:
     : [
         ...sysctlChecks(pod, config),
         ...volumeChecks(pod, node),
+        ...resourceClaimChecks(pod),
         ...pullSecretChecks(pod),
         hostnameCheck(pod),
         ...containerChecks(pod),

@@ -1,18 +1,17 @@
 /** What a kubelet checks when it mounts a pod's volumes. */
+
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { containersOf } from '../../../apiserver/admission/pods.ts';
-import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
-import { phaseOf } from '../../../apiserver/resources/controlled.ts';
-import { volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
-import { at, mapOf, objects, text } from '../../../machinery/api/fields.ts';
+import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
+import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { podResources } from '../../../machinery/api/pod-resources.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
 import { quote } from '../../../machinery/status/status.ts';
 import { core } from '../../runtime/client.ts';
-import { matchesNodeSelector } from '../placement.ts';
-import { wasBound } from '../volumes/binding.ts';
-import { claims, csiDrivers, volumes } from '../volumes/store.ts';
+import { readList } from '../../runtime/views.ts';
+import { csiDrivers } from '../volumes/store.ts';
+import { claimCheck, failedMount, type Use, unprocessedVolume } from './claim-checks.ts';
 import { containerNames, resourceFieldError } from './container-checks.ts';
 import { type Check, DATA_KINDS, type DataKind, type Describe, dataCheck, type Finding, hasKey } from './findings.ts';
 
@@ -22,7 +21,23 @@ const MISSING_KEY = {
   configMap: 'configmap references non-existent config key',
 } as const;
 
-const failedMount: Describe = (message) => ({ reason: 'FailedMount', message, effect: 'hold-pod' });
+const REMOVED_TYPES = [
+  'cephfs',
+  'flocker',
+  'glusterfs',
+  'photonPersistentDisk',
+  'quobyte',
+  'rbd',
+  'scaleIO',
+  'storageos',
+];
+const NO_GIT =
+  'git-repo volume plugin has been disabled; if necessary, it may be re-enabled by enabling the feature-gate `GitRepoVolumeDriver`';
+
+interface Bundle {
+  signer: string;
+  labels: Record<string, string>;
+}
 
 function itemsCheck(kind: DataKind, source: JsonValue | undefined, describe: Describe): Check {
   const items = objects(at(source, 'items'));
@@ -61,22 +76,45 @@ function* sourceChecks(
       account,
       describe(`failed to fetch token: serviceaccounts ${quote(account)} not found`),
     );
-  const bundle = text(at(source, 'clusterTrustBundle', 'name'));
-  if (bundle !== '' && at(source, 'clusterTrustBundle', 'optional') !== true)
-    yield existenceCheck(
+  if (source.clusterTrustBundle !== undefined) yield trustBundleCheck(mapOf(source.clusterTrustBundle), describe);
+}
+
+function trustBundleCheck({ name, signerName, labelSelector, optional }: JsonObject, describe: Describe): Check {
+  if (optional === true) return undefined;
+  const missing = (cause: string): Finding => describe(`while getting ClusterTrustBundle: ${cause}`);
+  if (name !== undefined)
+    return existenceCheck(
       trustBundles,
-      bundle,
-      describe(`while getting ClusterTrustBundle: clustertrustbundle.certificates.k8s.io ${quote(bundle)} not found`),
+      text(name),
+      missing(`clustertrustbundle.certificates.k8s.io ${quote(text(name))} not found`),
     );
+  return async (cluster) => {
+    const summarize = ({ spec, metadata }: KubeObject): Bundle => ({
+      signer: text(at(spec, 'signerName')),
+      labels: metadata.labels ?? {},
+    });
+    const all = await readList(cluster, { name: 'trust bundles', resource: trustBundles, filter: {}, summarize });
+    const isSelected = ({ signer, labels }: Bundle): boolean =>
+      signer === signerName && labelSelector !== undefined && matchesLabelSelector(labelSelector, labels);
+    if (await cluster.meter.measure(() => all.some(isSelected))) return undefined;
+    return {
+      ...describe('combination of signerName and labelSelector matched zero ClusterTrustBundles'),
+      isUncertain: true,
+    };
+  };
 }
 
 function* driverChecks({ driver, nodePublishSecretRef }: JsonObject, describe: Describe): Generator<Check> {
-  const cause = `driver name ${driver} not found in the list of registered CSI drivers`;
-  yield existenceCheck(
-    csiDrivers,
-    text(driver),
-    describe(`kubernetes.io/csi: mounter.SetUpAt failed to get CSI client: ${cause}`),
-  );
+  const judge = (object: KubeObject | undefined): Check => {
+    const modes = texts(at(object, 'spec', 'volumeLifecycleModes'));
+    if (modes.includes('Ephemeral')) return undefined;
+    const cause =
+      object === undefined
+        ? `SetUpAt failed to get CSI client: driver name ${driver} not found in the list of registered CSI drivers`
+        : `SetupAt failed to check volume lifecycle mode: volume mode "Ephemeral" not supported by driver ${driver} (only supports ${JSON.stringify(modes)})`;
+    return { ...describe(`kubernetes.io/csi: mounter.${cause}`), isUncertain: true };
+  };
+  yield { resource: csiDrivers, name: text(driver), judge };
   yield dataCheck('secret', nodePublishSecretRef, describe);
 }
 
@@ -95,42 +133,13 @@ function pageSizesOf(pod: KubeObject): Set<string> {
   return new Set(names.filter((name) => name.startsWith('hugepages-')).map((name) => name.toLowerCase()));
 }
 
-/** The scheduler, too, goes ahead once the binder has marked the claim, before it has written the phase. */
-const isBound = (claim: KubeObject): boolean =>
-  phaseOf(claim) === 'Bound' || (wasBound(claim) && phaseOf(claim) !== 'Lost');
-
-type Use = 'volumeMounts' | 'volumeDevices';
-
-function claimCheck(
-  pod: KubeObject,
-  node: KubeObject,
-  { name, persistentVolumeClaim }: JsonObject,
-  uses: readonly Use[],
-): Check {
-  const claimName = text(at(persistentVolumeClaim, 'claimName')) || `${nameOf(pod)}-${name}`;
-  const unprocessed: Describe = (cause) =>
-    failedMount(
-      `Unable to attach or mount volumes: unmounted volumes=[${name}], unattached volumes=[], failed to process volumes=[${name}]: ${cause}`,
-    );
-  const unusable: Describe = (cause) => unprocessed(`error processing PVC ${inNamespace(pod, claimName)}: ${cause}`);
-  const judgeVolume = (volume: KubeObject | undefined): Check => {
-    if (volume === undefined) return unusable('PVC is not bound');
-    const mode = at(volume, 'spec', 'volumeMode');
-    const misuse = uses.find((use) => (use === 'volumeDevices') !== (mode === 'Block'));
-    if (misuse !== undefined)
-      return unprocessed(`volume ${name} has volumeMode ${mode}, but is specified in ${misuse}`);
-    if (matchesNodeSelector(at(volume, 'spec', 'nodeAffinity', 'required'), node)) return undefined;
-    return failedMount(
-      `MountVolume.NodeAffinity check failed for volume "${nameOf(volume)}" : no matching NodeSelectorTerms`,
-    );
-  };
-  const judge = (claim: KubeObject | undefined): Check => {
-    if (claim === undefined)
-      return unusable(`failed to fetch PVC from API server: persistentvolumeclaims ${quote(claimName)} not found`);
-    if (volumeNameOf(claim) === '' || !isBound(claim)) return unusable('PVC is not bound');
-    return { resource: volumes, name: volumeNameOf(claim), judge: judgeVolume };
-  };
-  return { resource: claims, name: claimName, judge };
+/** For a type of volume that a kubelet no longer mounts by itself. */
+function pluginCheck(volume: JsonObject, describe: Describe): Check {
+  const name = text(volume.name);
+  if (volume.gitRepo !== undefined) return { ...describe(NO_GIT), isUncertain: true };
+  if (!REMOVED_TYPES.some((type) => volume[type] !== undefined)) return undefined;
+  const cause = `failed to get Plugin from volumeSpec for volume "${name}" err=no volume plugin matched`;
+  return { ...unprocessedVolume(name, cause), isUncertain: true };
 }
 
 /** A kubelet ignores a volume that no container uses. */
@@ -147,6 +156,7 @@ export function* volumeChecks(pod: KubeObject, node: KubeObject): Generator<Chec
       failedMount(`MountVolume.SetUp failed for volume "${volume.name}" : ${cause}`);
     for (const source of [volume, ...objects(at(volume, 'projected', 'sources'))])
       yield* sourceChecks(pod, source, names, describe);
+    yield pluginCheck(volume, describe);
     if (volume.csi !== undefined) yield* driverChecks(mapOf(volume.csi), describe);
     if ((volume.persistentVolumeClaim ?? volume.ephemeral) !== undefined) yield claimCheck(pod, node, volume, uses);
     const error = mediumError(text(at(volume, 'emptyDir', 'medium')), () => (pageSizes ??= pageSizesOf(pod)));

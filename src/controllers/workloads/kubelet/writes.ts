@@ -1,4 +1,5 @@
 /** The statuses and events that the simulated kubelet writes. */
+
 import { isDeleting, isShutDown, isTerminal } from '../../../apiserver/resources/controlled.ts';
 import {
   KUBELET,
@@ -10,16 +11,20 @@ import {
   WORKLOAD,
   workloadOf,
 } from '../../../apiserver/resources/pod-warnings.ts';
-import { at, objects } from '../../../machinery/api/fields.ts';
+import { at, condition, objects } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { tryWrite } from '../../runtime/write.ts';
+import { conditionsOf } from '../nodes/objects.ts';
 import { pods } from '../pods.ts';
 import type { Step } from './activities.ts';
+import { podLabel } from './container-checks.ts';
+import { isCrashing } from './containers.ts';
 import type { Finding } from './findings.ts';
 import { type Situation, simulatedStatus } from './pod-status.ts';
 import type { Resident } from './residents.ts';
+import { isResizing, resizeEvent } from './resize.ts';
 import { distinct, type Verdict } from './verdict.ts';
 
 const STATE = { component: KUBELET, once: true };
@@ -57,14 +62,24 @@ export async function preemptPod(cluster: ControllerClient, { id }: Resident, si
   await warn(cluster, pod, { ...STATE, ...PREEMPTED });
 }
 
+/** A kubelet follows these with an event that names only the reason. */
+const IMAGE_REASONS = ['InvalidImageName', 'ImagePullBackOff', 'ErrImageNeverPull'];
+
 /** The events of a container's failure, unless its status already shows it. */
 function failureEvents({ container: { before, hasStarted }, failure }: Step): Finding[] {
   if (failure === undefined) return [];
   const { waiting } = failure;
-  if (waiting === undefined ? hasStarted : at(before, 'state', 'waiting', 'message') === waiting.message) return [];
-  return waiting?.reason === 'InvalidImageName'
-    ? [failure, { ...failure, isOfVolume: false, reason: 'Failed', message: 'Error: InvalidImageName' }]
+  const isShown = waiting === undefined ? hasStarted : at(before, 'state', 'waiting', 'message') === waiting.message;
+  if (isShown) return [];
+  return waiting !== undefined && IMAGE_REASONS.includes(waiting.reason)
+    ? [failure, { ...failure, isOfVolume: false, reason: 'Failed', message: `Error: ${waiting.reason}` }]
     : [failure];
+}
+
+function backOffEvents(pod: KubeObject, { container: { name, before }, activity }: Step): Finding[] {
+  if (activity.state !== 'crashed' || isCrashing(before)) return [];
+  const message = `Back-off restarting failed container ${name} in pod ${podLabel(pod)}`;
+  return [{ reason: 'BackOff', message, effect: 'none', container: name }];
 }
 
 function eventOf({ spec }: KubeObject, { reason, message, container, isOfVolume }: Finding): EventText {
@@ -83,7 +98,7 @@ async function recordChanges(
   const [held, warned] = [problemLines(pod, SANDBOX_READY), problemLines(pod, WARNINGS)];
   for (const finding of distinct([
     ...holds.filter((one) => !held.includes(lineOf(one))),
-    ...steps.flatMap(failureEvents),
+    ...steps.flatMap((step) => [...failureEvents(step), ...backOffEvents(pod, step)]),
   ]))
     await warn(cluster, pod, eventOf(pod, finding));
   if (warnings === undefined) return;
@@ -95,11 +110,20 @@ async function recordChanges(
     await inform(cluster, pod, { ...STATE, ...event });
 }
 
+async function recordResize(cluster: ControllerClient, pod: KubeObject, { resize }: Situation): Promise<void> {
+  if (isDeleting(pod) || !isResizing(pod)) return;
+  const shown = condition(conditionsOf(pod), 'PodResizePending');
+  if (resize === undefined) await inform(cluster, pod, { ...STATE, ...resizeEvent(pod, resize) });
+  else if (shown?.observedGeneration !== pod.metadata.generation)
+    await warn(cluster, pod, { ...STATE, ...resizeEvent(pod, resize) });
+}
+
 /** Returns when the status changes next. */
 export async function runPod(cluster: ControllerClient, pod: KubeObject, situation: Situation): Promise<number> {
   const { status, due, steps } = simulatedStatus(pod, situation);
   // Before the status, which says that they are recorded.
   await recordChanges(cluster, pod, situation.verdict, steps);
+  await recordResize(cluster, pod, situation);
   await writeStatus(cluster, pod, status);
   return due;
 }

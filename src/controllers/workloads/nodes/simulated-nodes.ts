@@ -1,4 +1,5 @@
 /** Generates the nodes of `--simulated-nodes`, and reports the status of every node that is labelled as simulated. */
+
 import { MAX_SIMULATED_NODES } from '../../../apiserver/config/fields/workloads.ts';
 import type { Config } from '../../../apiserver/config/index.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';
@@ -24,6 +25,7 @@ import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { readList } from '../../runtime/views.ts';
 import { tryWrite, writeAll } from '../../runtime/write.ts';
 import { isRenewed } from '../standby.ts';
+import { syncMetricsRole } from './metrics-role.ts';
 import { assignSubnets, type Candidate } from './node-subnets.ts';
 import { generatedNode, healthyConditions, kubeletVersion, registered } from './node-template.ts';
 import { conditionsOf, nodes, stamp, timeOf, withCondition } from './objects.ts';
@@ -182,6 +184,7 @@ export async function syncSimulatedNodes(cluster: ControllerClient): Promise<Out
     const node = generatedNode(index, config, cluster.now);
     await tryWrite(cluster, node, KUBELET, () => cluster.api.create(pathOf(nodes, ''), node));
   });
+  await syncMetricsRole(cluster);
   if (missing.size > 0 || !isMonitored)
     await cluster.enqueue([controllerWork('simulated-volume'), controllerWork('simulated-load-balancer')]);
   return againIn(due - cluster.now);

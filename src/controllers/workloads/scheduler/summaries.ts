@@ -1,10 +1,9 @@
 /** What the scheduler keeps of pods and nodes. */
 
-import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.ts';
-import { controllerOf } from '../../../apiserver/resources/workload-triggers/types.ts';
+import { controllerOf, isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.ts';
 import { at, condition, int, mapOf, objects, quantity, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
-import { podResources } from '../../../machinery/api/pod-resources.ts';
+import { hasPodLevelResources, podResources } from '../../../machinery/api/pod-resources.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
@@ -183,6 +182,7 @@ function resourceFields(pod: KubeObject): { spec: JsonObject; status: JsonObject
       initContainers: slim(spec.initContainers),
     },
     status: {
+      ...(hasPodLevelResources(spec) && pick(status, 'resources', 'allocatedResources')),
       containerStatuses: slim(status.containerStatuses),
       initContainerStatuses: slim(status.initContainerStatuses),
       conditions: resize ? [pick(resize, 'type', 'reason')] : [],
@@ -231,7 +231,8 @@ function decodeShape(json: string): Shape {
     { spec: JsonObject; status: JsonObject; release?: Release },
   ];
   const gates = { kubernetesVersion: release };
-  const requestsOf = (of: JsonObject): Amounts => amountsOf(podResources(of, { whole: true, status, gates }).requests);
+  const requestsOf = (of: JsonObject): Amounts =>
+    amountsOf(podResources(of, { whole: true, status, ownStatus: true, gates }).requests);
   spend(stepsOfBytes(json.length));
   return {
     ...plain,

@@ -8,7 +8,13 @@ import { wakeDiskOfClaim, wakeDiskOfVolume, wakeDisksOfDriver, wakeDisksOfNode }
 import { syncClaim, wakeClaimsOfClass } from './claims.ts';
 import { attachments } from './disk-state.ts';
 import { announceExpansion, expandSimulatedVolume } from './expand.ts';
-import { deleteSpentVolume, provisionVolume, syncDefaultClass, wakeUnprovisioned } from './simulated.ts';
+import {
+  deleteSpentVolume,
+  syncDefaultClass,
+  syncSimulatedClaim,
+  wakeAwaitingClaims,
+  wakeUnprovisioned,
+} from './simulated.ts';
 import { syncVolume, wakeReservedVolumes } from './volumes.ts';
 
 /** Claims that run side by side pick the same volume. More than the items that run at once. */
@@ -34,7 +40,8 @@ const attacher = bySubject({
 
 const simulator = bySubject({
   '': syncDefaultClass,
-  claim: provisionVolume,
+  claim: syncSimulatedClaim,
+  awaiting: wakeAwaitingClaims,
   claims: wakeUnprovisioned,
   expand: expandSimulatedVolume,
   volume: deleteSpentVolume,

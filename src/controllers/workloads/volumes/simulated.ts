@@ -8,13 +8,18 @@ import {
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import { isServed } from '../../../apiserver/config/served-apis.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';
+import { lineOf, type Problem, problemLines, WARNINGS } from '../../../apiserver/resources/pod-warnings.ts';
 import {
+  AWAITING_CLAIM,
   annotation,
+  awaitsModification,
   awaitsProvisioner,
+  isRefused,
   isSpentSimulatedVolume,
   provisionWork,
   SIMULATED_DRIVER,
   SIMULATED_PROVISIONER,
+  volumeNameOf,
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import { at, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
@@ -22,14 +27,20 @@ import { isSimulated, SIMULATED_LABEL } from '../../../machinery/meta/simulation
 import { PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER } from '../../../machinery/meta/volumes.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
-import { type EventText, inform } from '../../runtime/events.ts';
+import { type EventText, inform, warn } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';
+import { filterSliced } from '../../runtime/step-meter.ts';
 import { readView } from '../../runtime/views.ts';
 import { tryWrite } from '../../runtime/write.ts';
+import { conditionsOf, withCondition } from '../nodes/objects.ts';
 import { copiedNodeCount } from '../nodes/simulated-nodes.ts';
-import { claimReference } from './binding.ts';
-import { delaysBinding, requestOf } from './matching.ts';
-import { claims, csiDrivers, deleteVolume, readClasses, storageClasses, volumes } from './store.ts';
+import { matchesNodeSelector } from '../placement.ts';
+import { modifySimulatedVolume } from './attributes.ts';
+import { claimReference, reserved } from './binding.ts';
+import { allVolumes } from './candidates.ts';
+import { canHave, compareVolumes, delaysBinding, requestOf } from './matching.ts';
+import { refusalOf } from './refusals.ts';
+import { claims, csiDrivers, deleteVolume, readClasses, save, storageClasses, volumes } from './store.ts';
 
 const csiNodes = builtinRow('storage.k8s.io/v1', 'csinodes');
 const CLASS_NAME = 'standard';
@@ -119,25 +130,69 @@ async function signOfRealStorage(
 export const wakeUnprovisioned = (cluster: ControllerClient): Promise<void> =>
   cluster.enqueueFor(claims, {}, (claim) => (awaitsProvisioner(claim) ? [provisionWork(claim)] : []));
 
-export async function provisionVolume(cluster: ControllerClient, item: string): Promise<Outcome> {
-  const claim = await cluster.getItem(claims, item);
-  if (cluster.connection.config.simulatedNodes === 0 || claim === undefined || !awaitsProvisioner(claim)) return 'done';
+export const wakeAwaitingClaims = (cluster: ControllerClient): Promise<void> =>
+  cluster.enqueueFor(claims, { term: AWAITING_CLAIM }, (claim) => [provisionWork(claim)]);
+
+/** Keeps a refusal in the claim's conditions, because events expire. */
+async function showRefusal(cluster: ControllerClient, claim: KubeObject, refusal: Problem | undefined): Promise<void> {
+  if (problemLines(claim, WARNINGS)[0] === (refusal && lineOf(refusal))) return;
+  const others = conditionsOf(claim).filter(({ type }) => type !== WARNINGS);
+  const own = refusal && { type: WARNINGS, status: 'True', reason: refusal.reason, message: lineOf(refusal) };
+  if (refusal !== undefined) await warn(cluster, claim, { ...event(refusal.reason, refusal.message), once: true });
+  const conditions = own ? withCondition(others, own, cluster.now) : others;
+  await tryWrite(cluster, claim, SIMULATED_PROVISIONER, () =>
+    cluster.updateStatus(claims, claim, { ...mapOf(claim.status), conditions }),
+  );
+}
+
+/** Once the scheduler has chosen a node for a claim, neither it nor the binder looks for a volume that its selector matches. */
+async function reserveSelected(cluster: ControllerClient, claim: KubeObject): Promise<void> {
+  const node = await cluster.get(core('nodes'), '', annotation(claim, SELECTED_NODE) ?? '');
+  if (node === undefined || at(claim, 'spec', 'selector') === undefined) return;
+  const suitable = await cluster.meter.run(
+    filterSliced(await allVolumes(cluster), (one) => canHave(claim, one, false)),
+  );
+  for (const found of suitable.sort(compareVolumes)) {
+    const volume = await cluster.get(volumes, '', nameOf(found));
+    if (volume === undefined || !canHave(claim, volume, false)) continue;
+    if (!matchesNodeSelector(at(volume, 'spec', 'nodeAffinity', 'required'), node)) continue;
+    await save(cluster, volume, reserved(volume, claim));
+    return;
+  }
+}
+
+async function provisionVolume(cluster: ControllerClient, claim: KubeObject): Promise<void> {
   const storageClass = await cluster.get(storageClasses, '', storageClassOf(claim) ?? '');
-  if (storageClass === undefined || (delaysBinding(storageClass) && !annotation(claim, SELECTED_NODE))) return 'done';
+  if (storageClass === undefined || (delaysBinding(storageClass) && !annotation(claim, SELECTED_NODE))) return;
   const volume = volumeFor(claim, storageClass, await topologyOf(cluster, claim, storageClass));
-  if ((await cluster.get(volumes, '', nameOf(volume))) !== undefined) return 'done';
+  if ((await cluster.get(volumes, '', nameOf(volume))) !== undefined) return;
   const sign = await signOfRealStorage(cluster, claim, storageClass);
   if (sign !== undefined) {
     const message = `No volume is simulated, because ${sign}. For one that stores nothing, label the StorageClass ${SIMULATED_LABEL}=true`;
-    await inform(cluster, claim, { ...event('NotSimulated', message), once: true });
-    return 'done';
+    return inform(cluster, claim, { ...event('NotSimulated', message), once: true });
   }
+  const refusal = await refusalOf(cluster, claim);
+  await showRefusal(cluster, claim, refusal);
+  if (refusal !== undefined && cluster.connection.config.strictSimulation) return reserveSelected(cluster, claim);
   const describe = (cause: string): EventText =>
     event('ProvisioningFailed', `failed to provision volume with StorageClass "${nameOf(storageClass)}": ${cause}`);
   await tryWrite(cluster, claim, describe, async () => {
     await cluster.api.create(pathOf(volumes, ''), volume);
     await inform(cluster, claim, event('ProvisioningSucceeded', `Successfully provisioned volume ${nameOf(volume)}`));
   });
+}
+
+export async function syncSimulatedClaim(cluster: ControllerClient, item: string): Promise<Outcome> {
+  const claim = await cluster.getItem(claims, item);
+  if (cluster.connection.config.simulatedNodes === 0 || claim === undefined) return 'done';
+  if (awaitsProvisioner(claim)) await provisionVolume(cluster, claim);
+  else if (isRefused(claim)) {
+    // It stands as long as the claim has a volume that a real provisioner would not have made.
+    const isProvisioned = volumeNameOf(claim) === `pvc-${claim.metadata.uid}`;
+    await showRefusal(cluster, claim, isProvisioned ? await refusalOf(cluster, claim) : undefined);
+  }
+  const current = awaitsModification(claim) ? await cluster.getItem(claims, item) : undefined;
+  if (current !== undefined) await modifySimulatedVolume(cluster, current);
   return 'done';
 }
 

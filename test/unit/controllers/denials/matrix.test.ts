@@ -24,6 +24,7 @@ const MAX_ATTEMPTS = 20;
 const UNDENIABLE = [
   'standby',
   'adoption',
+  'workload-health',
   'taint-eviction',
   'persistentvolume-expander',
   'validatingadmissionpolicy-status',

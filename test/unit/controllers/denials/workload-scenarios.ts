@@ -116,6 +116,7 @@ export const workloadScenarios: Record<WorkloadQueue, Scenario> = {
     ],
   },
   adoption: replicaSets,
+  'workload-health': { settings: NO_NODES, steps: [[pod('unschedulable')]] },
   replicaset: replicaSets,
   replicationcontroller: replicas(`${NS}/replicationcontrollers`, labels),
   deployment: {

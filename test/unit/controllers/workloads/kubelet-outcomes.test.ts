@@ -13,7 +13,9 @@ beforeAll(async () => {
   for (const [path, object] of referencedObjects('on-twin')) await cluster.api.create(path, object);
   await cluster.settle();
   for (const pod of podCases('busybox', 'simulated-0')) await cluster.api.create(`${BASE}/pods`, pod);
-  await cluster.idle(60_000);
+  await cluster.settle();
+  await cluster.pass(60_000);
+  expect((await cluster.work()).filter((item) => item.includes('simulated-'))).toEqual([]);
   outcomes = outcomesOf(await items(cluster, `${BASE}/pods`), await items(cluster, `${BASE}/events`));
 });
 

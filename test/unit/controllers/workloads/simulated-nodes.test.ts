@@ -191,7 +191,7 @@ test('deletions finish, and an interrupted task has failed', async () => {
   await cluster.idle(60_000);
 });
 
-test('a node that a user reports as Unknown loses its pods, and others recover with it', async () => {
+test('the evicted pods of an Unknown node stay Terminating until it is back, and others recover with it', async () => {
   const report = async (status: string) => {
     await cluster.api.mergePatch(`${NODES}/simulated-1/status`, {
       status: { conditions: [{ type: 'Ready', status }] },
@@ -202,10 +202,11 @@ test('a node that a user reports as Unknown loses its pods, and others recover w
   await run('agent', { tolerations: [{ operator: 'Exists' }] });
   await report('Unknown');
   await cluster.idle(400_000);
-  expect([await cluster.names(PODS), readyOf(await statusOf('agent'))?.status]).toEqual([['agent'], 'False']);
+  expect([await cluster.names(PODS), readyOf(await statusOf('agent'))?.status]).toEqual([['agent', 'web'], 'False']);
+  expect((await cluster.find(`${PODS}/web`)).metadata.deletionTimestamp).toBeDefined();
   await report('True');
   await cluster.idle();
-  expect(readyOf(await statusOf('agent'))?.status).toBe('True');
+  expect([await cluster.names(PODS), readyOf(await statusOf('agent'))?.status]).toEqual([['agent'], 'True']);
 });
 
 test('a pod whose status is rejected backs off, and holds up no other', async () => {

@@ -51,7 +51,7 @@ test.each([
   ['--password=secret', 'Unknown argument --password:'],
   ['--event-ttl', 'needs a value'],
   ['--event-ttl=5', '"5" for --event-ttl'],
-  ['--event-ttl=1d', 'must be a duration'],
+  ['--event-ttl=1w', 'must be a duration'],
   ['--request-timeout=9999999h', 'must be a duration'],
   ['--request-timeout=-1s', 'negative'],
   ['--secure-port=1e3', '"1e3" for --secure-port'],

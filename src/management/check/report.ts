@@ -1,7 +1,7 @@
-/** Finds the workloads of a cluster that are not ready, and the warnings of its simulated kubelets. */
+/** Finds the workloads of a cluster that are not ready, and what else is wrong in it. The command and the console share it. */
 
 import { inNamespace, nameOf } from '../../apiserver/resources/change.ts';
-import { isDeleting, isReady, isTerminal, phaseOf } from '../../apiserver/resources/controlled.ts';
+import { controllerOf, isDeleting, isReady, isTerminal, phaseOf } from '../../apiserver/resources/controlled.ts';
 import {
   type Problem,
   problemLines,
@@ -10,12 +10,8 @@ import {
   WORKLOAD,
   workloadOf,
 } from '../../apiserver/resources/pod-warnings.ts';
-import { controllerOf } from '../../apiserver/resources/workload-triggers/types.ts';
-import { at, text } from '../../machinery/api/fields.ts';
-import type { KubeObject } from '../../machinery/api/object.ts';
-import { type IngressReport, readIngresses } from './ingresses.ts';
-import { type Get, listAll } from './read.ts';
 import {
+  conditionWith,
   describeProblem,
   podCauses,
   podState,
@@ -23,7 +19,12 @@ import {
   WORKLOAD_PATHS,
   withoutPodName,
   workloadCauses,
-} from './readiness.ts';
+} from '../../apiserver/resources/readiness.ts';
+import { at, objects, size, text } from '../../machinery/api/fields.ts';
+import type { KubeObject } from '../../machinery/api/object.ts';
+import { type IngressReport, readIngresses } from './ingresses.ts';
+import { type Get, listAll } from './read.ts';
+import { autoscalerWarnings, claimWarnings, type Warnings } from './warnings.ts';
 
 const MAX_CAUSES = 5;
 const NO_NODES = 'the cluster has no nodes (see --simulated-nodes)';
@@ -61,7 +62,13 @@ function subjectOf(id: string): Subject {
   return { kind, namespace, name: name.join('/') };
 }
 
-async function readPods(get: Get): Promise<Groups> {
+const claimsOf = (pod: KubeObject): string[] =>
+  objects(at(pod, 'spec', 'volumes')).map(({ name, persistentVolumeClaim }) =>
+    text(at(persistentVolumeClaim, 'claimName') ?? `${nameOf(pod)}-${name}`),
+  );
+
+/** Adds `NAMESPACE/NAME` of the pods' claims to `claims`. */
+async function readPods(get: Get, claims: Set<string>): Promise<Groups> {
   const groups: Groups = new Map();
   for await (const pod of listAll(get, '/api/v1/pods')) {
     if (isDeleting(pod)) continue;
@@ -69,6 +76,9 @@ async function readPods(get: Get): Promise<Groups> {
     const group = groups.get(id) ?? { unready: [], warnings: new Set() };
     groups.set(id, group);
     for (const line of problemLines(pod, WARNINGS)) group.warnings.add(withoutPodName(line));
+    const resize = conditionWith(pod, 'PodResizePending', 'True');
+    if (resize !== undefined) group.warnings.add(`Resize${describeProblem(resize)}`);
+    for (const name of claimsOf(pod)) claims.add(inNamespace(pod, name));
     if (isReady(pod) || phaseOf(pod) === 'Succeeded') continue;
     group.unready.push({
       uid: pod.metadata.uid!,
@@ -84,7 +94,7 @@ interface Events {
   /** By the uid of their object. */
   causes: Map<string, string[]>;
   /** By workload. They tell of pods that are gone, such as a chart's hooks. */
-  warnings: Map<string, Set<string>>;
+  warnings: Warnings;
 }
 
 async function readEvents(get: Get): Promise<Events> {
@@ -167,9 +177,13 @@ function unreadyOthers(groups: Groups, events: Events): Report['notReady'] {
   });
 }
 
-function warningsOf(groups: Groups, events: Events): Report['warnings'] {
+function warningsOf(groups: Groups, events: Events, others: readonly Warnings[]): Report['warnings'] {
   // A workload's present pods overrule its events.
-  const all = new Map([...events.warnings, ...[...groups].map(([id, { warnings }]) => [id, warnings] as const)]);
+  const all = new Map([
+    ...events.warnings,
+    ...[...groups].map(([id, { warnings }]) => [id, warnings] as const),
+    ...others.flatMap((one) => [...one]),
+  ]);
   return [...all.keys()].sort().flatMap((id) =>
     [...all.get(id)!].map((line) => {
       const [reason = '', ...rest] = line.split(': ');
@@ -179,13 +193,24 @@ function warningsOf(groups: Groups, events: Events): Report['warnings'] {
 }
 
 export async function readReport(get: Get): Promise<Report> {
-  const [groups, events, edge] = await Promise.all([readPods(get), readEvents(get), readIngresses(get)]);
+  const claims = new Set<string>();
+  const [groups, events, edge, ofAutoscalers] = await Promise.all([
+    readPods(get, claims),
+    readEvents(get),
+    readIngresses(get),
+    autoscalerWarnings(get),
+  ]);
   const ofKinds = Object.entries(WORKLOAD_PATHS).map(([kind, path]) => unreadyOfKind(get, kind, path, groups, events));
-  const notReady = [...(await Promise.all(ofKinds)).flat(), ...unreadyOthers(groups, events)];
+  const [ofClaims, ...unready] = await Promise.all([claimWarnings(get, claims, events.causes), ...ofKinds]);
+  const notReady = [...unready.flat(), ...unreadyOthers(groups, events)];
   const unexplained = notReady.filter(({ causes }) => causes.length === 0);
-  if (unexplained.length > 0 && (await listAll(get, '/api/v1/nodes').next()).done)
-    for (const { causes } of unexplained) causes.push(NO_NODES);
-  return { notReady, warnings: [...warningsOf(groups, events), ...edge.warnings], ingresses: edge.ingresses };
+  const nodes = unexplained.length > 0 ? ((await get('/api/v1/nodes?limit=1')) as KubeObject | undefined) : undefined;
+  if (nodes !== undefined && size(nodes.items) === 0) for (const { causes } of unexplained) causes.push(NO_NODES);
+  return {
+    notReady,
+    warnings: [...warningsOf(groups, events, [ofClaims, ofAutoscalers]), ...edge.warnings],
+    ingresses: edge.ingresses,
+  };
 }
 
 /** Leaves the workloads out. */

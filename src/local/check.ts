@@ -1,11 +1,11 @@
 /** The report of `gunwale run` and `gunwale cluster check`. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { lineOf } from '../../apiserver/resources/pod-warnings.ts';
-import { oneLine } from '../terminal.ts';
-import { NO_ADDRESS } from './ingresses.ts';
-import type { Get } from './read.ts';
-import { type Report, readIngressReport, readReport, type Subject } from './report.ts';
+import { lineOf } from '../apiserver/resources/pod-warnings.ts';
+import { NO_ADDRESS } from '../management/check/ingresses.ts';
+import type { Get } from '../management/check/read.ts';
+import { type Report, readIngressReport, readReport, type Subject } from '../management/check/report.ts';
+import { oneLine } from './terminal.ts';
 
 const POLL_MS = 250;
 /** How long a report must stay the same: longer if a problem has no cause yet, and so may only be starting. */

@@ -1,13 +1,11 @@
 /** Finds the URLs of the Ingresses that the edge serves, what it cannot honor in them, and the routes that nothing serves. */
 
-import { isEdgeClass } from '../../apiserver/config/ingress-names.ts';
 import {
   hasOtherController,
   type IngressSource,
   otherClassProblem,
   servingProblems,
 } from '../../apiserver/ingress/review.ts';
-import { SERVICE_LABEL } from '../../apiserver/outbound/service.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
 import type { Problem } from '../../apiserver/resources/pod-warnings.ts';
@@ -18,11 +16,15 @@ import {
   type IngressState,
   ingressClassOf,
   ingressUrls,
+  isEdgeClass,
   ruleHostsOf,
+  SERVICE_LABEL,
 } from '../../machinery/meta/ingress.ts';
 import { type Get, listAll } from './read.ts';
 
 export const INGRESSES_PATH = '/apis/networking.k8s.io/v1/ingresses';
+const GATEWAY_GROUP = 'gateway.networking.k8s.io';
+const GATEWAY_API = `/apis/${GATEWAY_GROUP}/v1`;
 const GATEWAY_ROUTES = { HTTPRoute: 'httproutes', GRPCRoute: 'grpcroutes' };
 
 /** For an Ingress that may only be new. A server of 0.3.0 does not say whether it serves any. */
@@ -107,8 +109,10 @@ async function problemsOf(context: Context, ingress: KubeObject, isListed: boole
 
 async function unservedRoutes(get: Get): Promise<IngressReport['warnings']> {
   const warnings: IngressReport['warnings'] = [];
+  if (!objects(at((await get('/apis')) as KubeObject | undefined, 'groups')).some(({ name }) => name === GATEWAY_GROUP))
+    return warnings;
   for (const [kind, resource] of Object.entries(GATEWAY_ROUTES))
-    for await (const route of listAll(get, `/apis/gateway.networking.k8s.io/v1/${resource}`)) {
+    for await (const route of listAll(get, `${GATEWAY_API}/${resource}`)) {
       const conditions = objects(at(route, 'status', 'parents')).flatMap((parent) => objects(parent.conditions));
       if (!isDeleting(route) && !conditions.some(({ type, status }) => type === 'Accepted' && status === 'True'))
         warnings.push({ kind, ...namedOf(route), ...NO_GATEWAY });

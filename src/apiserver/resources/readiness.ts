@@ -1,9 +1,9 @@
 /** Whether workloads and pods are ready, and what their own statuses give as the cause. */
 
-import { nodeNameOf, phaseOf } from '../../apiserver/resources/controlled.ts';
-import { containerStatusesOf, problemLines, SANDBOX_READY } from '../../apiserver/resources/pod-warnings.ts';
-import { at, condition, int, mapOf, text } from '../../machinery/api/fields.ts';
+import { at, condition, int, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
+import { nodeNameOf, phaseOf } from './controlled.ts';
+import { containerStatusesOf, problemLines, SANDBOX_READY } from './pod-warnings.ts';
 
 export const WORKLOAD_PATHS = {
   Deployment: '/apis/apps/v1/deployments',
@@ -19,7 +19,7 @@ const STARTING: readonly string[] = ['ContainerCreating', 'PodInitializing'];
 export const describeProblem = (problem: JsonValue | undefined): string =>
   [text(at(problem, 'reason')), text(at(problem, 'message'))].filter(Boolean).join(': ');
 
-function conditionWith({ status }: KubeObject, type: string, value: string): JsonObject | undefined {
+export function conditionWith({ status }: KubeObject, type: string, value: string): JsonObject | undefined {
   const found = condition(at(status, 'conditions'), type);
   return found?.status === value ? found : undefined;
 }
@@ -59,11 +59,29 @@ export function shortfallOf(kind: string, workload: KubeObject, hasUnreadyPod: b
 export const workloadCauses = (workload: KubeObject): string[] =>
   ['ReplicaFailure', 'Failed'].flatMap((type) => conditionWith(workload, type, 'True') ?? []).map(describeProblem);
 
-function containerCause({ name, state }: JsonObject): string[] {
-  const { waiting, terminated } = mapOf(state);
-  const code = int(at(terminated, 'exitCode'));
-  if (code !== 0) return [`${text(at(terminated, 'reason')) || 'Error'}: container ${name} exited with code ${code}`];
-  return waiting === undefined || STARTING.includes(text(at(waiting, 'reason'))) ? [] : [describeProblem(waiting)];
+function exitCause(name: string, state: JsonValue | undefined): string[] {
+  const { exitCode, reason } = mapOf(at(state, 'terminated'));
+  return int(exitCode) === 0 ? [] : [`${text(reason) || 'Error'}: container ${name} exited with code ${exitCode}`];
+}
+
+function containerCause({ name, state, lastState }: JsonObject): string[] {
+  const waiting = at(state, 'waiting');
+  if (waiting === undefined) return exitCause(text(name), state);
+  const reason = text(at(waiting, 'reason'));
+  if (STARTING.includes(reason)) return [];
+  return [describeProblem(waiting), ...(reason === 'CrashLoopBackOff' ? exitCause(text(name), lastState) : [])];
+}
+
+/** For a pod that is meant to end, and whose other containers have. */
+function neverEnds({ spec, status }: KubeObject): string[] {
+  const states = objects(at(status, 'containerStatuses'));
+  if (at(spec, 'restartPolicy') === 'Always' || !states.some(({ state }) => at(state, 'terminated'))) return [];
+  return objects(at(spec, 'containers'))
+    .filter(({ restartPolicy }) => restartPolicy === 'Always')
+    .map(
+      ({ name }) =>
+        `the pod never ends, because container ${name} has restartPolicy Always. Move a sidecar to initContainers`,
+    );
 }
 
 /** Empty if only events can tell. */
@@ -72,7 +90,7 @@ export function podCauses(pod: KubeObject): string[] {
   const [unscheduled, unready] = [conditionWith(pod, 'PodScheduled', 'False'), conditionWith(pod, 'Ready', 'False')];
   if (unscheduled !== undefined) return [describeProblem(unscheduled)];
   if (unready?.reason === 'ReadinessGatesNotReady') return [describeProblem(unready)];
-  return [...problemLines(pod, SANDBOX_READY), ...containerStatusesOf(pod).flatMap(containerCause)];
+  return [...problemLines(pod, SANDBOX_READY), ...containerStatusesOf(pod).flatMap(containerCause), ...neverEnds(pod)];
 }
 
 /** For a pod without a cause or an event. Undefined if it may only be starting. */

@@ -1,0 +1,48 @@
+/** Wakes the count of failing workloads, which the cluster's Cluster object shows. */
+import { text } from '../../../machinery/api/fields.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import { controllerWork } from '../../../protocol/controller-work.ts';
+import { groupKindOf, type Triggered } from '../change.ts';
+import { controllerOf, isDeleting, isReady, isTerminal, phaseOf } from '../controlled.ts';
+import { conditionWith, podCauses } from '../readiness.ts';
+import type { Triggers, WorkloadChange } from './types.ts';
+
+/** The index term of the objects for which {@link failsFrom} gives a time. */
+export const FAILING = 'failing';
+/** A pod that runs may only be starting for so long. */
+const STARTING_MS = 60_000;
+/** Changes within this interval share an item, and so one write in `system`. */
+const BATCH_MS = 5_000;
+
+function podFailsFrom(pod: KubeObject): number | undefined {
+  if (isReady(pod) || conditionWith(pod, 'PodScheduled', 'False')?.reason === 'SchedulingGated') return undefined;
+  if (isTerminal(pod)) return phaseOf(pod) === 'Failed' && controllerOf(pod) === undefined ? 0 : undefined;
+  if (podCauses(pod).length > 0) return 0;
+  if (phaseOf(pod) !== 'Running') return undefined;
+  return (Date.parse(text(conditionWith(pod, 'Ready', 'False')?.lastTransitionTime)) || 0) + STARTING_MS;
+}
+
+const RULES: ReadonlyMap<string, (object: KubeObject) => number | undefined> = new Map([
+  ['/Pod', podFailsFrom],
+  [
+    'apps/Deployment',
+    (one) => (conditionWith(one, 'ReplicaFailure', 'True') ?? conditionWith(one, 'Progressing', 'False')) && 0,
+  ],
+  // A later run of a CronJob makes up for one that has failed.
+  [
+    'batch/Job',
+    (job) => (controllerOf(job)?.kind === 'CronJob' ? undefined : conditionWith(job, 'Failed', 'True') && 0),
+  ],
+]);
+
+/** From when the object shows that its workload is failing, unless it changes. */
+export const failsFrom = (object: KubeObject): number | undefined =>
+  isDeleting(object) ? undefined : RULES.get(groupKindOf(object))?.(object);
+
+function health({ object, old, gone, now }: WorkloadChange): Triggered {
+  const [before, after] = gone ? [failsFrom(object), undefined] : [old && failsFrom(old), failsFrom(object)];
+  const due = now === undefined ? 0 : Math.ceil(now.getTime() / BATCH_MS) * BATCH_MS;
+  return [before !== after && controllerWork('workload-health', '', due)];
+}
+
+export const healthTriggers: Triggers = Object.fromEntries([...RULES.keys()].map((kind) => [kind, health]));

@@ -1,0 +1,38 @@
+import { afterAll, expect, test, vi } from 'vitest';
+import { Host } from '../hosted.ts';
+import { APPS, template } from './support.ts';
+
+afterAll(() => vi.useRealTimers());
+
+test('a Cluster counts its failing workloads, and names none', async () => {
+  const host = await Host.start();
+  const loops = await host.create('shop', { settings: { simulatedNodes: 1 } });
+  const deploy = (name: string, simulate: string, spec = {}) =>
+    loops.api.create(`${APPS}/deployments`, {
+      metadata: { name },
+      spec: {
+        replicas: 3,
+        selector: { matchLabels: { name } },
+        template: {
+          ...template({}, spec),
+          metadata: { labels: { name }, annotations: { 'gunwale.dev/simulate': simulate } },
+        },
+      },
+    });
+  const shownAfter = async (milliseconds: number) => {
+    await loops.poke();
+    await loops.pass(milliseconds);
+    const condition = await host.condition('shop', 'WorkloadsFailing');
+    return condition && `${condition.status} ${condition.message}`;
+  };
+  await deploy('sound', '');
+  expect(await shownAfter(10_000)).toBeUndefined();
+  await deploy('crashing', 'fail');
+  await deploy('homeless', '', { nodeSelector: { absent: 'label' } });
+  await deploy('slow', 'unready');
+  expect(await shownAfter(10_000)).toBe('True 2 workloads are failing');
+  expect(await shownAfter(60_000)).toBe('True 3 workloads are failing');
+  for (const name of ['crashing', 'homeless', 'slow']) await loops.api.delete(`${APPS}/deployments/${name}`, {});
+  expect(await shownAfter(60_000)).toBe('False ');
+  expect(await loops.outbox()).toEqual([]);
+});
