@@ -14,14 +14,16 @@ import { Facts, Phase } from './clusters/summary.tsx';
 import { ServedVersion } from './clusters/version.tsx';
 import { Loaded, Notice } from './components/states.tsx';
 import { type Tab, Tabs } from './components/tabs.tsx';
+import { Expiry } from './components/values.tsx';
 import { EventsPage } from './contents/events.tsx';
 import { INGRESSES, isIngresses } from './contents/ingresses.tsx';
 import { Nodes } from './contents/nodes.tsx';
+import { OverviewPage } from './contents/overview.tsx';
 import { ResourceIndex } from './contents/resource-index.tsx';
 import { ResourcePage } from './contents/resource-page.tsx';
 import { WORKLOADS } from './contents/rollout.ts';
 import { Workloads } from './contents/workloads.tsx';
-import { OverviewPage } from './overview/page.tsx';
+import { ReplicasPage } from './replicas/page.tsx';
 import { href, param } from './route.ts';
 
 interface Props {
@@ -34,11 +36,17 @@ interface Props {
 export function ClusterPage(props: Props): VNode {
   const { system } = props.access;
   if (system !== undefined) return <ManagedCluster {...props} system={system} />;
+  const { expiresAt } = props.access.session;
   return (
     <>
       <div class="heading">
         <h1>{props.name}</h1>
         <ServedVersion api={props.access.own} />
+        {expiresAt && (
+          <span class="muted end">
+            Your session ends <Expiry time={expiresAt} />
+          </span>
+        )}
       </div>
       <Sections {...props} />
     </>
@@ -109,20 +117,22 @@ function Sections({ access, name, path }: Props): VNode {
   const query = { namespace: param('namespace') };
   const tab = (id: string, label: string): Tab => ({ id, label, href: href(['clusters', name, id], query) });
   const tabs = [
-    { id: 'overview', label: 'Overview', href: href(['clusters', name]) },
+    { id: 'overview', label: 'Overview', href: href(['clusters', name], query) },
     tab('workloads', 'Workloads'),
     { id: 'pods', label: 'Pods', href: listHref(api, core('pods'), query) },
     { id: 'ingresses', label: 'Ingresses', href: listHref(api, INGRESSES, query) },
     tab('events', 'Events'),
     tab('resources', 'Resources'),
     tab('nodes', 'Nodes'),
+    tab('replicas', 'Replicas and cost'),
     ...(access.system ? [tab('credentials', 'Credentials')] : []),
   ];
   const isWorkload = object !== undefined && WORKLOADS.some((one) => one.group === group && one.resource === resource);
   const hasOwnTab = (group === 'core' && resource === 'pods') || isIngresses({ group, resource });
   const current = hasOwnTab ? resource! : isWorkload ? 'workloads' : section;
   const content = (): VNode => {
-    if (section === 'overview') return <OverviewPage access={access} name={name} />;
+    if (section === 'overview') return <OverviewPage access={access} api={api} />;
+    if (section === 'replicas') return <ReplicasPage access={access} name={name} />;
     if (section === 'workloads') return <Workloads api={api} />;
     if (section === 'events') return <EventsPage api={api} />;
     if (section === 'nodes') return <Nodes api={api} />;

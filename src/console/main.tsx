@@ -4,7 +4,8 @@ import './styles/layout.css';
 import './styles/components.css';
 import './styles/tables.css';
 import './styles/forms.css';
-import './styles/overview.css';
+import './styles/replicas.css';
+import './styles/report.css';
 import { render } from 'preact';
 import { App } from './app.tsx';
 

@@ -25,6 +25,8 @@ export interface Session {
   token: string;
   user: string;
   signedInAt: number;
+  /** Known only for a link. */
+  expiresAt?: string;
   /** It came from a sign-in link, and can be revoked. */
   fromLink: boolean;
   /** By any tab, oldest first. */
@@ -115,8 +117,8 @@ export function apiOf({ cluster, token }: Session): Api {
 
 export async function signInWithLink(cluster: string, code: string): Promise<void> {
   const api = new Api(cluster, { token: () => code });
-  const { token, user } = await api.json<NewCredential>(SESSION_PATH, { method: 'POST' });
-  begin({ cluster, token, user, fromLink: true });
+  const { token, user, expiresAt } = await api.json<NewCredential>(SESSION_PATH, { method: 'POST' });
+  begin({ cluster, token, user, expiresAt, fromLink: true });
 }
 
 export async function signInWithToken(cluster: string, token: string): Promise<void> {

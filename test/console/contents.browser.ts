@@ -49,7 +49,7 @@ test('workloads show their rollout live, and lead to their pods and events', asy
   );
   for (const [name, text] of Object.entries({
     web: /Available\s+3\/3/,
-    gpu: /Progressing 0 of 1 available/,
+    gpu: /Failing 0 of 1 available\s+Unschedulable/,
     db: /Available\s+1\/1/,
     logs: /Available\s+2\/2/,
     migrate: /Complete/,
@@ -197,12 +197,11 @@ test("a user has the console's pages as far as RBAC allows, and is told what to 
   await admin.json('POST', `${APPS}/deployments`, workload('anns'));
   const { page, expectErrors } = await open('shop', '--cluster=shop', '--user=ann');
   expectErrors(/403/);
+  await sees(page, 'cannot list resource "pods" in API group "" in the namespace "default"');
+  await audit(page, 'forbidden');
+  await link(page, 'Replicas and cost').click();
   await sees(page, 'cannot get path "/gunwale/overview"');
   await link(page, 'Workloads').click();
-  await sees(page, 'If you have access to only some namespaces');
-  await audit(page, 'forbidden');
-  await page.getByRole('textbox', { name: 'Namespace' }).fill('default');
-  await page.keyboard.press('Enter');
   await link(page, 'anns').waitFor();
   await sees(page, 'StatefulSets are left out');
   await go(page, '/clusters/shop/resources/core/v1/configmaps/kube-root-ca.crt?namespace=default');

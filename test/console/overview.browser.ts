@@ -1,114 +1,115 @@
 import type { Page } from 'playwright-core';
-import { expect, onTestFinished, test } from 'vitest';
-import { tenantUidOf } from '../../src/protocol/placement.ts';
-import { startRig } from '../edge/rig.ts';
-import { audit, link, row, sees, visit } from './browser.ts';
-import { Deployment, startServer } from './server.ts';
+import { expect, test } from 'vitest';
+import type { Client } from '../../src/cli/client.ts';
+import { gunwale } from '../support/agents.ts';
+import { audit, button, link, row, sees, visit } from './browser.ts';
+import { startServer } from './server.ts';
 
-const MAPS = '/api/v1/namespaces/default/configmaps';
-
+const server = await startServer();
 const region = (page: Page, name: string) => page.getByRole('region', { name, exact: true });
-const legend = async (page: Page, chart: string) =>
-  (await page.getByRole('figure', { name: chart }).innerText()).replace(/\s+/g, ' ');
 
-test('the picture follows a failover and the return of the old leader', async () => {
-  const server = await startServer('--replicas=3', '--processes=3', '--shards=2');
-  const { page, expectErrors } = await visit(await server.link('--cluster=default'));
-  expectErrors(/50[034]/);
-  const admin = server.client('default', (await server.issue('default')).token);
-  const write = () => admin.json('POST', MAPS, { metadata: { generateName: 'a' } }).catch(() => undefined);
-  const writer = setInterval(write, 200);
-  onTestFinished(() => clearInterval(writer));
-  await region(page, 'Raft group volatile').waitFor();
-  const main = region(page, 'Raft group main');
-  const leadership = async () =>
-    /Replica (\d) leads in term (\d+)/
-      .exec((await main.getByRole('img').getAttribute('aria-label'))!)
-      ?.slice(1)
-      .map(Number);
-  await sees(main, /^Active$/);
-  const [leader, term] = (await leadership())!;
-  const pid = server.local.run().processes[`replica-${leader}`]!;
-  process.kill(pid, 'SIGSTOP');
-  try {
-    await sees(main, `took over from replica ${leader}`);
-    const [next, nextTerm] = (await leadership())!;
-    expect([next === leader, nextTerm! > term!]).toEqual([false, true]);
-    expect(await row(main, 'Unreachable').locator('td').first().textContent()).toBe(String(leader));
-    await audit(page, 'failover');
-  } finally {
-    process.kill(pid, 'SIGKILL');
-  }
-  await expect.poll(() => row(main, 'Follower').count()).toBe(2);
-  expectErrors(/net::ERR_/);
-  await page.context().setOffline(true);
-  await sees(main, 'This was the state at');
-  await page.context().setOffline(false);
-  await sees(main, /^Active$/);
+function deploy(admin: Client, namespace: string, name: string, pod: object = {}, annotations = {}) {
+  const labels = { app: name };
+  const template = {
+    metadata: { labels, annotations },
+    spec: { containers: [{ name: 'main', image: `example.com/${name}:1.4` }], ...pod },
+  };
+  return admin.json('POST', `/apis/apps/v1/namespaces/${namespace}/deployments`, {
+    metadata: { name },
+    spec: { replicas: 2, selector: { matchLabels: labels }, template },
+  });
+}
+
+async function preview(name: string): Promise<Client> {
+  const admin = await server.create(name, '--simulated-nodes=2', '--ingress=private', '--ttl=1d');
+  const backend = { service: { name: 'web', port: { number: 80 } } };
+  await deploy(admin, 'default', 'web');
+  await admin.json('POST', '/api/v1/namespaces/default/services', {
+    metadata: { name: 'web' },
+    spec: { selector: { app: 'web' }, ports: [{ port: 80 }] },
+  });
+  await admin.json('POST', '/apis/networking.k8s.io/v1/namespaces/default/ingresses', {
+    metadata: { name: 'web' },
+    spec: {
+      ingressClassName: 'gunwale',
+      rules: [{ host: 'shop.example', http: { paths: [{ path: '/', pathType: 'Prefix', backend }] } }],
+    },
+  });
+  return admin;
+}
+
+const [, broken] = await Promise.all([preview('pr-41'), preview('pr-42')]);
+await deploy(broken, 'default', 'worker', {}, { 'gunwale.dev/simulate': 'oom' });
+await deploy(broken, 'default', 'trainer', { nodeSelector: { gpu: 'yes' } });
+await broken.json('POST', '/apis/networking.k8s.io/v1/namespaces/default/ingresses', {
+  metadata: { name: 'admin' },
+  spec: { ingressClassName: 'nginx', rules: [{ host: 'admin.example' }] },
 });
 
-test('charts, storage and cost follow what the cluster does', async () => {
-  const server = await startServer();
-  const admin = await server.create('shop', '--storage-limit=4Mi', '--replicas=3', '--locations=weur,enam,apac');
-  const { page } = await visit(await server.link());
-  await link(page, 'shop').click();
-  await sees(page, 'No requests in this time');
-  await sees(row(page, 'Western Europe'), /Leader|Follower|Idle/);
-  const cost = () => region(page, 'Estimated cost').locator('.figure').textContent();
-  const before = await cost();
-  const write = (size: number) =>
-    admin.json('POST', MAPS, { metadata: { generateName: 'a' }, data: { a: 'a'.repeat(size) } });
-  for (let i = 0; i < 7; i++) await write(1);
-  for (let i = 0; i < 3; i++) await expect(admin.text('GET', `${MAPS}/absent`)).rejects.toThrow('404');
-  await expect.poll(() => legend(page, 'Requests')).toBe('Requests All 10 Writes 7');
-  expect(await legend(page, 'Errors')).toBe('Errors Client (4xx) 3 Server (5xx) 0');
-  expect(await legend(page, 'Latency')).toMatch(/p50 [\d.]+ m?s p99 [\d.]+ m?s/);
-  await sees(region(page, 'Storage'), 'of 4 MiB');
-  await sees(region(page, 'Estimated cost'), '10 requests');
-  expect(await cost()).not.toBe(before);
-  const fill = () =>
-    write(400_000)
-      .catch(() => undefined)
-      .then(() => region(page, 'Storage').textContent());
-  await expect.poll(fill).toContain('gunwale cluster update shop --storage-limit');
-  await link(page, '1 hour').click();
-  await page.getByRole('img', { name: 'Chart of requests' }).hover();
-  await expect.poll(() => legend(page, 'Requests')).toBe('Requests All 0/s Writes 0/s');
-  await audit(page, 'overview');
+test('a healthy preview opens on its URL', async () => {
+  const { page } = await visit(await server.link('--page=/clusters/pr-41'));
+  await sees(page, 'No workload is failing');
+  await link(region(page, 'URLs'), await server.run('cluster', 'check', 'pr-41', '--urls')).waitFor();
+  await audit(page, 'overview-healthy');
 });
 
-test('on the model of Cloudflare, the list calls no cluster, and the overview sums all isolates and wakes no replica', async () => {
-  const rig = await startRig({ rtt: 20 });
-  onTestFinished(() => rig.stop());
-  const server = new Deployment(rig.operatorKubeconfig);
-  const admin = await server.create('shop');
-  const uid = tenantUidOf((await server.object('shop')).metadata.uid!);
-  for (let i = 0; i < 9; i++) await admin.text('GET', MAPS);
+test('a broken preview shows in the list, says what the command says, and leads to the pod', async () => {
   const { page } = await visit(await server.link());
-  await link(page, 'shop').click();
-  await expect.poll(() => legend(page, 'Requests')).toMatch(/All 9 /);
-  await sees(page, 'No heartbeats are sent');
-  await audit(page, 'overview-edge');
+  await sees(row(page, 'pr-42'), '2 workloads are failing');
+  await sees(row(page, 'pr-41'), 'Ready');
+  await audit(page, 'clusters-failing');
+  await link(page, 'pr-42').click();
+  await sees(page, '2 workloads are not ready');
+  const { notReady, warnings } = JSON.parse((await gunwale(server, 'cluster', 'check', 'pr-42', '-ojson')).stdout);
+  const lines = [...notReady.flatMap(({ causes }: { causes: string[] }) => causes), warnings[0].message];
+  expect(lines).toHaveLength(4);
+  for (const line of lines) await sees(page, line.split(' no new claims')[0]);
+  await audit(page, 'overview-broken');
 
-  await link(page, 'All clusters').click();
-  await sees(page, '3 clusters');
-  await rig.restart();
-  await rig.resetCounts();
-  await page.reload();
-  await row(page, 'shop').waitFor();
-  // The cluster's usage meter may still have a reading due.
-  const operations = async () =>
-    new Set(
-      (await rig.trace({ from: /^(?!.*telemetry$)/, to: new RegExp(`^${uid}`) })).map(({ operation }) => operation),
-    );
-  expect(await operations()).toEqual(new Set());
+  await link(page, 'Ingresses').click();
+  await sees(row(page, 'admin.example'), 'its class is "nginx"');
+  await sees(row(page, 'shop.example'), 'Private');
+  await audit(page, 'ingresses-broken');
+  await link(page, 'Workloads').click();
+  await sees(row(page, 'worker'), 'OOMKilled');
+  await audit(page, 'workloads-broken');
+  await link(page, 'worker').click();
+  await expect.poll(() => region(page, 'State').innerText()).toMatch(/Failing.*12 restarts.*OOMKilled/s);
+  await audit(page, 'workload-broken');
+  await row(page, 'worker-').first().getByRole('link').click();
+  await expect
+    .poll(() => region(page, 'State').innerText())
+    .toMatch(/CrashLoopBackOff.*6 restarts.*OOMKilled, code 137/s);
+  await audit(page, 'pod-broken');
+});
 
-  await link(page, 'shop').click();
-  await sees(page, 'No heartbeats are sent');
-  for (let i = 0; i < 2; i++) await page.waitForResponse('**/overview');
-  expect(await legend(page, 'Requests')).toMatch(/All 9 /);
-  expect([...(await operations())].filter((operation) => !/peek|activity|report/.test(operation))).toEqual([]);
-  await sees(region(page, 'Raft group main'), /^Idle$/);
-  // A group in several regions keeps its leader while it sleeps.
-  expect([await row(page, 'Leader').count(), await row(page, 'Follower').count()]).toEqual([1, 2]);
+test('a user with a role in one namespace lands there, and sees it recover', async () => {
+  await broken.json('POST', '/api/v1/namespaces', { metadata: { name: 'team' } });
+  await broken.json('POST', '/apis/rbac.authorization.k8s.io/v1/namespaces/team/rolebindings', {
+    metadata: { name: 'view' },
+    roleRef: { kind: 'ClusterRole', name: 'view' },
+    subjects: [{ kind: 'User', name: 'ann' }],
+  });
+  await deploy(broken, 'team', 'api', {}, { 'gunwale.dev/simulate': 'fail-pull' });
+  const { page, expectErrors } = await visit(await server.link('--cluster=pr-42', '--user=ann'));
+  expectErrors(/403/);
+  await sees(region(page, 'Readiness'), 'ImagePullBackOff');
+  await sees(page, /Your session ends in [78]h/);
+  expect(await page.locator('main').innerText()).not.toMatch(/worker|trainer|Not checked/);
+  await audit(page, 'overview-namespace');
+  await broken.json('PATCH', '/apis/apps/v1/namespaces/team/deployments/api', {
+    spec: { template: { metadata: { annotations: null } } },
+  });
+  await sees(page, 'No workload is failing');
+});
+
+test('a new cluster can serve Ingresses, and last for days', async () => {
+  const { page } = await visit(await server.link());
+  await button(page, 'Create cluster').click();
+  await page.getByLabel('Name', { exact: true }).fill('pr-43');
+  await page.getByLabel('Time to live').fill('2d');
+  await page.getByLabel('Ingresses').selectOption('private');
+  await button(page, 'Create').click();
+  await sees(page, 'No workload is failing');
+  expect((await server.object('pr-43')).spec).toMatchObject({ ttl: '48h', settings: { ingress: 'private' } });
 });

@@ -9,6 +9,7 @@ import {
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { DEFAULT_RELEASE, RELEASES } from '../../machinery/api/releases.ts';
 import type { Location } from '../../protocol/placement.ts';
+import { daysAsHours } from '../../util/days.ts';
 import type { Access } from '../access.ts';
 import { NAME_RULE } from '../api/client.ts';
 import { commandLine, flag } from '../components/command.tsx';
@@ -25,6 +26,11 @@ const REPLICAS: [string, string][] = [
   ['5', '5: survives the loss of two'],
 ];
 
+const INGRESS: [string, string][] = [
+  ['private', 'Private: visitors need a link'],
+  ['public', 'Public: open to everyone'],
+];
+
 /** With a `cluster`, the new one is its clone. */
 export function CreateDialog({ access, cluster }: { access: Access; cluster?: ClusterObject }): VNode {
   const from = cluster?.metadata.name;
@@ -36,16 +42,18 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
   const [replicas, setReplicas] = useState('');
   const [locations, setLocations] = useState<Location[]>([]);
   const [simulated, setSimulated] = useState(false);
+  const [ingress, setIngress] = useState('');
   const [name, ttl] = [nameText.trim(), ttlText.trim()];
   const submit = async (): Promise<void> => {
     if (!CLUSTER_NAME.test(name)) throw new Error(NAME_RULE);
     const spec = {
       from,
       version,
-      ttl: ttl || undefined,
+      ttl: daysAsHours(ttl) || undefined,
       replicas: Number(replicas) || undefined,
       locations: locations.length > 0 ? locations : undefined,
-      settings: simulated ? { simulatedNodes: 3 } : undefined,
+      settings:
+        simulated || ingress ? { simulatedNodes: simulated ? 3 : undefined, ingress: ingress || undefined } : undefined,
     };
     const body = { apiVersion: TENANCY_VERSION, kind: 'Cluster', metadata: { name }, spec };
     await access.own.json(CLUSTERS_PATH, { method: 'POST', query: { fieldValidation: 'Strict' }, body });
@@ -60,6 +68,7 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
     ...flag('--replicas', replicas),
     ...flag('--locations', locations.join()),
     ...flag('--simulated-nodes', simulated ? '3' : ''),
+    ...flag('--ingress', ingress),
   );
   const toggle = (region: Location, chosen: boolean): void =>
     setLocations(chosen ? [...locations, region] : locations.filter((other) => other !== region));
@@ -92,7 +101,7 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
           value={ttlText}
           onChange={setTtl}
           placeholder="No expiry"
-          hint="Such as 90m or 48h."
+          hint="Such as 90m or 2d."
         />
         <Field label="Replicas" value={replicas} onChange={setReplicas} options={REPLICAS} />
       </div>
@@ -110,6 +119,12 @@ export function CreateDialog({ access, cluster }: { access: Access; cluster?: Cl
           ))}
         </fieldset>
       </details>
+      <Field
+        label="Ingresses"
+        value={ingress}
+        onChange={setIngress}
+        options={[['', from ? `As in ${from}` : 'Not served'], ...INGRESS]}
+      />
       <Check label="Roll workloads out on three simulated nodes" checked={simulated} onChange={setSimulated} />
     </Dialog>
   );

@@ -1,8 +1,10 @@
 /** The dialogs that decide when a cluster ends. */
+
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { parseDuration } from '../../apiserver/request/numbers.ts';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { daysAsHours } from '../../util/days.ts';
 import { type Access, clusterPath } from '../access.ts';
 import { commandLine } from '../components/command.tsx';
 import { Dialog } from '../components/dialog.tsx';
@@ -18,11 +20,11 @@ export interface ClusterProps {
 }
 
 const MAX_SECONDS = 3650 * 86_400;
-export const DURATION_HINT = 'Enter a duration such as 30m, 2h or 168h.';
+export const DURATION_HINT = 'Enter a duration such as 30m, 2h or 7d.';
 
 /** Undefined unless it is a duration from a second to ten years. */
 export function secondsOf(text: string): number | undefined {
-  const parsed = parseDuration(text.trim());
+  const parsed = parseDuration(daysAsHours(text.trim()));
   return typeof parsed === 'number' && parsed >= 1000 && parsed <= MAX_SECONDS * 1000
     ? Math.ceil(parsed / 1000)
     : undefined;

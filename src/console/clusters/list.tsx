@@ -15,7 +15,7 @@ import { bytes, count, plural } from '../format.ts';
 import { href } from '../route.ts';
 import { ActionMenu } from './actions.tsx';
 import { CreateDialog } from './create.tsx';
-import { Locations, ownerOf, Phase, placementOf } from './summary.tsx';
+import { failingOf, Locations, ownerOf, Phase, placementOf } from './summary.tsx';
 
 const locationsOf = (cluster: ClusterObject): string => placementOf(cluster).locations?.join(' ') ?? '';
 
@@ -23,6 +23,7 @@ const searchText = (cluster: ClusterObject): string =>
   [
     cluster.metadata.name,
     phaseOf(cluster),
+    failingOf(cluster),
     versionOf(cluster),
     locationsOf(cluster),
     ownerOf(cluster),
@@ -38,7 +39,11 @@ const COLUMNS: TableColumn<ClusterObject>[] = [
     order: ({ metadata }) => metadata.name,
     cell: ({ metadata: { name } }) => <a href={href(['clusters', name])}>{name}</a>,
   },
-  { title: 'State', order: phaseOf, cell: (cluster) => <Phase cluster={cluster} /> },
+  {
+    title: 'State',
+    order: (cluster) => `${phaseOf(cluster)} ${failingOf(cluster) ?? ''}`,
+    cell: (cluster) => <Phase cluster={cluster} />,
+  },
   { title: 'Version', class: 'optional', order: (cluster) => versionOf(cluster) ?? '', cell: versionOf },
   { title: 'Locations', class: 'optional', order: locationsOf, cell: (cluster) => <Locations cluster={cluster} /> },
   {

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { type ClusterObject, OWNER_ANNOTATION, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
-import { failureOf, phaseOf } from '../../apiserver/tenants/conditions.ts';
+import { conditionOf, failureOf, phaseOf, WORKLOADS_FAILING } from '../../apiserver/tenants/conditions.ts';
 import { Age, Badge, Expiry, type Tone } from '../components/values.tsx';
 import { REGIONS } from '../format.ts';
 
@@ -12,8 +12,21 @@ export const ownerOf = ({ metadata }: ClusterObject): string => metadata.annotat
 
 export const placementOf = ({ spec, status }: ClusterObject): ClusterObject['spec'] => status?.placement ?? spec;
 
+export function failingOf(cluster: ClusterObject): string | undefined {
+  const condition = conditionOf(cluster, WORKLOADS_FAILING);
+  return condition?.status === 'True' ? condition.message : undefined;
+}
+
 export function Phase({ cluster }: { cluster: ClusterObject }): VNode {
   const phase = phaseOf(cluster);
+  const failing = failingOf(cluster);
+  if (failing !== undefined && phase === 'Ready')
+    return (
+      <Badge tone="bad">
+        <span class="optional">{failing}</span>
+        <span class="narrow">{Number.parseInt(failing, 10)} failing</span>
+      </Badge>
+    );
   return <Badge tone={failureOf(cluster) ? 'bad' : (TONES[phase] ?? 'info')}>{phase}</Badge>;
 }
 
@@ -48,7 +61,7 @@ export function Facts({ cluster }: { cluster: ClusterObject }): VNode {
       {facts.map(
         ([name, value]) =>
           value && (
-            <div key={name} class={['Owner', 'API'].includes(name) ? 'optional' : undefined}>
+            <div key={name} class={['Replicas', 'Owner', 'API'].includes(name) ? 'optional' : undefined}>
               <dt>{name}</dt>
               <dd>{value}</dd>
             </div>

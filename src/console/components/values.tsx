@@ -34,3 +34,16 @@ export function Expiry({ time }: { time: string | undefined }): VNode {
 export function Meter({ label, value, max, tone }: { label: string; value: number; max: number; tone: Tone }): VNode {
   return <progress class={tone} aria-label={label} value={value} max={max || 1} />;
 }
+
+/** What the scheduler adds to every message, and a reader can rarely act on. */
+const PREEMPTION = / (?:no new claims to deallocate, )?preemption: 0\/.*/s;
+
+export const Causes = ({ lines }: { lines: readonly string[] }): VNode => (
+  <>
+    {lines.map((line) => (
+      <p key={line} class="cause" title={line}>
+        {line.replace(PREEMPTION, '')}
+      </p>
+    ))}
+  </>
+);

@@ -1,4 +1,5 @@
 /** One object: its YAML and events, a workload's pods, a pod's logs. */
+
 import type { VNode } from 'preact';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { selectorString } from '../../machinery/printers/format.ts';
@@ -19,10 +20,10 @@ import { Loaded, Notice } from '../components/states.tsx';
 import { Tabs } from '../components/tabs.tsx';
 import { param } from '../route.ts';
 import { Events } from './events.tsx';
+import { PodHealth, WorkloadHealth } from './health.tsx';
 import { Logs, type Pod } from './logs.tsx';
 import { ResourceTable } from './resource-table.tsx';
-import { rolloutOf, WORKLOADS, type Workload } from './rollout.ts';
-import { RolloutBadge, RolloutProgress } from './workloads.tsx';
+import { WORKLOADS, type Workload } from './rollout.ts';
 import { YamlView } from './yaml-view.tsx';
 
 const PODS = { ...core('pods'), namespaced: true };
@@ -66,7 +67,6 @@ export function ObjectPage(props: Props): VNode {
 function Views({ api, type, namespace, name, object }: Props & { object: KubeObject }): VNode {
   const kind = WORKLOADS.find((one) => qualifiedName(one) === qualifiedName(type))?.kind;
   const workload = object as unknown as Workload;
-  const rollout = kind && rolloutOf(kind, workload);
   const first = kind ? (['pods'] as const) : isCore(type, 'pods') ? (['logs'] as const) : [];
   const views = [...first, 'yaml', 'events'] as const;
   const view = views.find((one) => one === param('view')) ?? views[0];
@@ -75,13 +75,10 @@ function Views({ api, type, namespace, name, object }: Props & { object: KubeObj
   const fieldSelector = [fieldTerm('involvedObject.kind', type.kind), fieldTerm('involvedObject.name', name)].join();
   return (
     <>
+      {kind && <WorkloadHealth api={api} kind={kind} workload={workload} />}
+      {isCore(type, 'pods') && <PodHealth pod={object} />}
       <div class="toolbar">
         <Tabs label="View" style="segments" tabs={tabs} current={view!} />
-        {rollout && (
-          <span class="rollout" role="status">
-            <RolloutBadge {...rollout} /> <RolloutProgress {...rollout} /> <small>{rollout.message}</small>
-          </span>
-        )}
         {view === 'yaml' && (
           <Command
             text={commandLine(

@@ -15,8 +15,6 @@ interface Props {
   type: ResourceRef & { namespaced: boolean };
   namespace: string;
   labelSelector?: string;
-  /** They precede the server's. */
-  extraColumns?: TableColumn<Row>[];
 }
 
 const textOf = (cell: unknown): string =>
@@ -44,10 +42,10 @@ function dateColumn(title: string, text: (row: Row) => string): TableColumn<Row>
 
 const POD_TONES: [RegExp, Tone][] = [
   [/^(Running|Completed)$/, 'good'],
-  [/Err|BackOff|Killed|Failed|Evicted|Invalid|Unknown/, 'bad'],
+  [/Err|BackOff|Killed|Failed|OutOf|Deadline|Evicted|Invalid|Unknown/, 'bad'],
 ];
 
-const podStatus = (status: string): VNode => (
+export const podStatus = (status: string): VNode => (
   <Badge tone={POD_TONES.find(([pattern]) => pattern.test(status))?.[1] ?? 'warn'}>{status}</Badge>
 );
 
@@ -63,7 +61,7 @@ function serverColumns(columns: Column[], type: ResourceRef): TableColumn<Row>[]
   });
 }
 
-export function ResourceTable({ api, type, namespace, labelSelector, extraColumns = [] }: Props): VNode {
+export function ResourceTable({ api, type, namespace, labelSelector }: Props): VNode {
   const { group, version, resource } = type;
   const state = useSource(
     () => liveList<Row>(api, collectionPath(type, namespace), { table: true, query: { labelSelector } }),
@@ -86,12 +84,7 @@ export function ResourceTable({ api, type, namespace, labelSelector, extraColumn
           They appear here as soon as they are created, with kubectl apply for example.
         </Notice>
       );
-    const all = [
-      name,
-      ...scope,
-      ...extraColumns,
-      ...(columns.length > 0 ? serverColumns(columns, type) : [AGE_COLUMN]),
-    ];
+    const all = [name, ...scope, ...(columns.length > 0 ? serverColumns(columns, type) : [AGE_COLUMN])];
     return (
       <>
         {truncated && <Truncated />}

@@ -34,7 +34,16 @@ export interface Workload {
 }
 
 export interface Rollout {
-  state: 'Available' | 'Complete' | 'Progressing' | 'Running' | 'Waiting' | 'Paused' | 'Scaled to zero' | 'Failed';
+  state:
+    | 'Available'
+    | 'Complete'
+    | 'Progressing'
+    | 'Running'
+    | 'Waiting'
+    | 'Paused'
+    | 'Scaled to zero'
+    | 'Failing'
+    | 'Failed';
   ready: number;
   desired: number;
   message: string;
@@ -61,6 +70,12 @@ function jobRollout({ spec, status = {} }: Workload): Rollout {
     ? { ...counts, state: 'Running', message: `${status.active} active` }
     : { ...counts, state: 'Waiting', message: 'No pod is active.' };
 }
+
+/** A rollout whose pods have a known fault is not merely progressing. */
+export const withCauses = (rollout: Rollout, causes: readonly string[]): Rollout =>
+  causes.length > 0 && ['Progressing', 'Running', 'Waiting'].includes(rollout.state)
+    ? { ...rollout, state: 'Failing' }
+    : rollout;
 
 export function rolloutOf(kind: WorkloadKind, workload: Workload): Rollout {
   if (kind === 'Job') return jobRollout(workload);

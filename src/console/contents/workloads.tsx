@@ -1,16 +1,17 @@
 import type { VNode } from 'preact';
 import type { Api } from '../api/client.ts';
 import { keyOf, liveList } from '../api/live.ts';
+import { liveReport } from '../api/report.ts';
 import { collectionPath, objectHref } from '../api/resources.ts';
 import { useSource } from '../api/subscription.ts';
 import { commandLine, flag } from '../components/command.tsx';
 import { NoMatch, Search, searched, Truncated } from '../components/search.tsx';
 import { Failure, Loading, Notice } from '../components/states.tsx';
 import { AGE_COLUMN, Table, type TableColumn } from '../components/table.tsx';
-import { Badge, Meter, type Tone } from '../components/values.tsx';
+import { Badge, Causes, Meter, type Tone } from '../components/values.tsx';
 import { param } from '../route.ts';
 import { inNamespace, NamespacePicker, namespaceAdvice } from './namespace.tsx';
-import { type Rollout, rolloutOf, WORKLOADS, type Workload } from './rollout.ts';
+import { type Rollout, rolloutOf, WORKLOADS, type Workload, withCauses } from './rollout.ts';
 
 const TONES: Record<Rollout['state'], Tone> = {
   Available: 'good',
@@ -20,12 +21,14 @@ const TONES: Record<Rollout['state'], Tone> = {
   Waiting: 'warn',
   Paused: 'warn',
   'Scaled to zero': 'plain',
+  Failing: 'bad',
   Failed: 'bad',
 };
 
 interface Entry extends Workload {
   type: (typeof WORKLOADS)[number];
   rollout: Rollout;
+  causes: string[];
 }
 
 const imagesOf = ({ spec }: Workload): string =>
@@ -61,9 +64,12 @@ function columnsOf(api: Api): TableColumn<Entry>[] {
       title: 'Rollout',
       class: 'wrap',
       order: ({ rollout }) => rollout.state,
-      cell: ({ rollout }) => (
+      cell: ({ rollout, causes }) => (
         <>
           <RolloutBadge {...rollout} /> <small>{rollout.message}</small>
+          {TONES[rollout.state] === 'bad' && (
+            <Causes lines={causes.filter((one) => !one.endsWith(`: ${rollout.message}`)).slice(0, 2)} />
+          )}
         </>
       ),
     },
@@ -80,8 +86,18 @@ export function Workloads({ api }: { api: Api }): VNode {
     ...useSource(() => liveList<Workload>(api, collectionPath(type, namespace)), [api, namespace]),
   }));
   const failed = lists.filter(({ value, error }) => value === undefined && error !== undefined);
+  const { value: report } = useSource(() => liveReport(api, namespace), [api, namespace]);
+  const known = new Map(
+    report?.notReady.map(({ kind, namespace, name, causes }) => [
+      `${keyOf({ metadata: { namespace, name } })}/${kind}`,
+      causes,
+    ]),
+  );
   const entries = lists.flatMap(({ type, value }) =>
-    (value?.items ?? []).map((workload): Entry => ({ ...workload, type, rollout: rolloutOf(type.kind, workload) })),
+    (value?.items ?? []).map((workload): Entry => {
+      const causes = known.get(`${keyOf(workload)}/${type.kind}`) ?? [];
+      return { ...workload, type, causes, rollout: withCauses(rolloutOf(type.kind, workload), causes) };
+    }),
   );
   const found = searched(entries, (entry) => `${entryKey(entry)} ${entry.rollout.state} ${imagesOf(entry)}`);
   const content = (): VNode => {
@@ -99,7 +115,7 @@ export function Workloads({ api }: { api: Api }): VNode {
   return (
     <>
       <div class="toolbar">
-        <NamespacePicker api={api} />
+        <NamespacePicker api={api} isRefused={failed.length === lists.length && failed[0]!.error!.status === 403} />
         <Search label="Search workloads" />
       </div>
       {failed.length < lists.length &&

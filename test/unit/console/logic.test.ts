@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { redacted } from '../../../src/console/contents/redact.ts';
 import { rolloutOf } from '../../../src/console/contents/rollout.ts';
 import { bytes, goDuration, span } from '../../../src/console/format.ts';
-import { quantile, windowOf } from '../../../src/console/overview/series.ts';
+import { quantile, windowOf } from '../../../src/console/replicas/series.ts';
 import { selectorString } from '../../../src/machinery/printers/format.ts';
 import { emptyInterval } from '../../../src/protocol/activity.ts';
 

@@ -11,7 +11,7 @@ import { Cost, Storage } from './usage.tsx';
 
 const POLL_MS = 2_000;
 
-export function OverviewPage({ access, name }: { access: Access; name: string }): VNode {
+export function ReplicasPage({ access, name }: { access: Access; name: string }): VNode {
   const state = useSource(() => {
     const path = access.system ? clusterPath(name, 'overview') : OVERVIEW_PATH;
     return polled(POLL_MS, (signal) => access.own.json<Overview>(path, { signal }));

@@ -1,0 +1,152 @@
+/** What a reviewer wants first: whether the workloads run, and where the application is. */
+import type { ComponentChildren, VNode } from 'preact';
+import { lineOf } from '../../apiserver/resources/pod-warnings.ts';
+import type { Subject } from '../../management/check/report.ts';
+import type { Access } from '../access.ts';
+import type { Api } from '../api/client.ts';
+import { type LiveReport, liveReport } from '../api/report.ts';
+import { core, objectHref, type ResourceRef } from '../api/resources.ts';
+import { useSource } from '../api/subscription.ts';
+import { Command, commandLine } from '../components/command.tsx';
+import { Loaded } from '../components/states.tsx';
+import { Badge, Causes, type Tone } from '../components/values.tsx';
+import { count, plural } from '../format.ts';
+import { href, param } from '../route.ts';
+import { INGRESSES, IngressLink } from './ingresses.tsx';
+import { inNamespace, NamespacePicker, namespaceAdvice } from './namespace.tsx';
+import { WORKLOADS } from './rollout.ts';
+
+const MAX_ENTRIES = 50;
+const LINKED: ReadonlyMap<string, ResourceRef> = new Map<string, ResourceRef>([
+  ...WORKLOADS.map((one): [string, ResourceRef] => [one.kind, one]),
+  ['ReplicaSet', { group: 'apps', version: 'v1', resource: 'replicasets' }],
+  ['HorizontalPodAutoscaler', { group: 'autoscaling', version: 'v2', resource: 'horizontalpodautoscalers' }],
+  ['Pod', core('pods')],
+  ['PersistentVolumeClaim', core('persistentvolumeclaims')],
+  ['Ingress', INGRESSES],
+]);
+
+interface Props {
+  access: Access;
+  api: Api;
+}
+
+const idOf = ({ kind, namespace, name }: Subject): string => `${kind} ${namespace}/${name}`;
+
+function Finding({
+  api,
+  subject,
+  status,
+  lines,
+}: {
+  api: Api;
+  subject: Subject;
+  status?: string;
+  lines: string[];
+}): VNode {
+  const { kind, namespace, name } = subject;
+  const type = LINKED.get(kind);
+  return (
+    <li>
+      <p class="subject">
+        <strong>{type ? <a href={objectHref(api, type, { namespace, name })}>{name}</a> : name}</strong>
+        <span class="muted">
+          {kind} in {namespace}
+        </span>
+        {status && <Badge tone={lines.length > 0 ? 'bad' : 'info'}>{status}</Badge>}
+      </p>
+      <Causes lines={lines} />
+    </li>
+  );
+}
+
+function Card({
+  label,
+  title,
+  tone,
+  entries,
+  children,
+}: {
+  label: string;
+  title: string;
+  tone?: Tone;
+  entries: VNode[];
+  children?: ComponentChildren;
+}): VNode {
+  return (
+    <section class={`card findings ${tone ?? ''}`} aria-label={label}>
+      <h2>{title}</h2>
+      {entries.length > 0 && <ul>{entries.slice(0, MAX_ENTRIES)}</ul>}
+      {entries.length > MAX_ENTRIES && (
+        <p class="muted">The command above lists {count(entries.length - MAX_ENTRIES)} more.</p>
+      )}
+      {children}
+    </section>
+  );
+}
+
+function Readiness({ api, report: { notReady, forbidden } }: { api: Api; report: LiveReport }): VNode {
+  // Without a cause, a workload may only be starting.
+  const sorted = notReady.toSorted((a, b) => Math.sign(b.causes.length) - Math.sign(a.causes.length));
+  const entries = sorted.map((one) => (
+    <Finding key={idOf(one)} api={api} subject={one} status={one.status} lines={one.causes} />
+  ));
+  const isWell = notReady.length === 0;
+  const title = isWell
+    ? 'No workload is failing'
+    : `${plural(notReady.length, 'workload')} ${notReady.length === 1 ? 'is' : 'are'} not ready`;
+  const tone = isWell ? 'good' : sorted[0]!.causes.length > 0 ? 'bad' : 'info';
+  return (
+    <Card label="Readiness" title={title} tone={tone} entries={entries}>
+      {isWell && (
+        <p class="muted">
+          Whatever is deployed {inNamespace()} is ready.{' '}
+          <a href={href(['clusters', api.cluster, 'workloads'], { namespace: param('namespace') })}>
+            See the workloads
+          </a>
+          .
+        </p>
+      )}
+      {forbidden.length > 0 && <p class="note">Not checked, because you may not list them: {forbidden.join(', ')}.</p>}
+    </Card>
+  );
+}
+
+function Findings({ access, api, report }: Props & { report: LiveReport }): VNode {
+  const urls = report.ingresses.map((one) => (
+    <li key={one.url}>
+      <IngressLink access={access} api={api} {...one} />
+      <p class="muted">
+        {one.host || 'Any host'}, from the Ingress {one.name} in {one.namespace}
+      </p>
+    </li>
+  ));
+  const warnings = [...Map.groupBy(report.warnings, idOf)].map(([id, all]) => (
+    <Finding key={id} api={api} subject={all[0]!} lines={all.map(lineOf)} />
+  ));
+  return (
+    <div class="report">
+      <Readiness api={api} report={report} />
+      <Card label="URLs" title="URLs" entries={urls}>
+        {urls.length === 0 && <p class="muted">No Ingress {inNamespace()} has a URL.</p>}
+      </Card>
+      {warnings.length > 0 && <Card label="Warnings" title="Warnings" tone="warn" entries={warnings} />}
+    </div>
+  );
+}
+
+export function OverviewPage({ access, api }: Props): VNode {
+  const namespace = param('namespace');
+  const state = useSource(() => liveReport(api, namespace), [api, namespace]);
+  return (
+    <>
+      <div class="toolbar">
+        <NamespacePicker api={api} isRefused={state.error?.status === 403} />
+        <Command text={commandLine('gunwale', 'cluster', 'check', api.cluster)} />
+      </div>
+      <Loaded state={state} forbidden={namespaceAdvice()}>
+        {(report) => <Findings access={access} api={api} report={report} />}
+      </Loaded>
+    </>
+  );
+}
