@@ -38,6 +38,10 @@ export interface Target extends Partial<Connection> {
   plugin?: ExecPlugin | undefined;
   /** The `Impersonate-` headers of every request. */
   impersonation?: Record<string, string[]> | undefined;
+  /** Replaces the reason of a refused connection. */
+  ifUnreachable?: string;
+  /** Follows the message of a 401. */
+  ifUnauthorized?: string | undefined;
 }
 
 /** How a connection verifies the server. */
@@ -129,7 +133,13 @@ export class Client {
 
   /** A client of the same server with only these credentials. */
   withCredentials(credentials: Pick<Target, 'authorization' | 'identity'>): Client {
-    const anonymous = { ...this.target, authorization: '', identity: undefined, plugin: undefined };
+    const anonymous = {
+      ...this.target,
+      authorization: '',
+      identity: undefined,
+      plugin: undefined,
+      ifUnauthorized: undefined,
+    };
     return new Client({ ...anonymous, ...credentials }, this.#timeoutMs);
   }
 
@@ -176,7 +186,9 @@ export class Client {
     const decoded =
       response.headers['content-encoding'] === 'gzip' ? pipeline(response, createGunzip(), () => {}) : response;
     if (response.statusCode! < 300) return { headers: response.headers, body: decoded };
-    throw errorOf(response, await text(decoded).catch(this.#failed));
+    const error = errorOf(response, await text(decoded).catch(this.#failed));
+    if (hasStatus(error, 401) && this.target.ifUnauthorized) error.message += `. ${this.target.ifUnauthorized}`;
+    throw error;
   }
 
   #send(
@@ -218,6 +230,8 @@ export class Client {
 
   readonly #failed = (error: NodeJS.ErrnoException): never => {
     if (error instanceof UsageError) throw error;
+    if (error.code === 'ECONNREFUSED' && this.target.ifUnreachable)
+      throw new RequestError(undefined, this.target.ifUnreachable, error);
     const reason = error.name === 'AbortError' ? `no response within ${this.#timeoutMs / 1000} s` : error.message;
     throw new RequestError(undefined, reason || String(error.code), error);
   };

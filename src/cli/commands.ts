@@ -17,6 +17,7 @@ import { declareRotate } from './cluster/rotate.ts';
 import { declareGet, declareList } from './cluster/show.ts';
 import { declareResume, declareSuspend } from './cluster/suspend.ts';
 import { declareUpdate } from './cluster/update.ts';
+import { declareCompletion } from './completion/command.ts';
 import { declareConsole } from './console.ts';
 import { declareCredential } from './credential/command.ts';
 import { declareDoctor } from './doctor/command.ts';
@@ -31,6 +32,7 @@ import { declareRollbackCheck } from './rollback.ts';
 import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
 import { withTargetFlags } from './target.ts';
 import { declareUsage } from './usage.ts';
+import { declareVersion } from './version.ts';
 
 type Declare = (parent: Command) => void;
 
@@ -95,6 +97,8 @@ export function declareClientCommands(program: Command): void {
   addReplicas(
     program.command('replicas').description('list, replace, recover or abandon Raft replicas, or transfer leadership'),
   );
+  declareVersion(program);
+  declareCompletion(program);
 }
 
 function addReplicas(command: Command): void {

@@ -5,7 +5,7 @@ import { CLUSTER_NAME, CLUSTERS_PATH } from '../apiserver/tenants/cluster-resour
 import { UsageError } from '../local/usage.ts';
 import { Client } from './client.ts';
 import { ignoreClosedPipe } from './output.ts';
-import { clusterUrl, findTarget, type TargetFlags, withTargetFlags } from './target.ts';
+import { clusterAt, clusterUrl, findTarget, type TargetFlags, withTargetFlags } from './target.ts';
 
 /** `usage` is the name and arguments, such as `get <name>`. */
 export function managementCommand(parent: Command, usage: string, summary: string): Command {
@@ -17,8 +17,13 @@ export const repeatable = (value: string, values: string[] = []): string[] => [.
 
 /** A client of cluster `system`, whichever cluster of the deployment the kubeconfig's path names. */
 export function systemClient(flags: TargetFlags, timeoutMs?: number): Client {
-  const { connection } = findTarget(flags);
-  return new Client({ ...connection, server: clusterUrl(connection.server, 'system') }, timeoutMs);
+  const { file, connection } = findTarget(flags);
+  const own = clusterAt(connection.server);
+  const ifUnauthorized =
+    own === 'system'
+      ? undefined
+      : `${file} is a kubeconfig of cluster ${own}, but this command needs the operator's (operator.kubeconfig) or an owner's.`;
+  return new Client({ ...connection, server: clusterUrl(connection.server, 'system'), ifUnauthorized }, timeoutMs);
 }
 
 /** An empty name, as from an unset shell variable, would address every cluster. */

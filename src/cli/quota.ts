@@ -12,6 +12,7 @@ import {
   QUOTAS_PATH,
 } from '../apiserver/tenants/owner-quota.ts';
 import { names as commaList, UsageError } from '../local/usage.ts';
+import { daysAsHours } from '../util/days.ts';
 import { shellWord } from '../util/shell.ts';
 import type { Client } from './client.ts';
 import { managementCommand, ownerName, systemClient } from './management.ts';
@@ -44,7 +45,7 @@ export function declareQuota(parent: Command): void {
     .option('--replicas <count>', 'sum of their replicas', count)
     .option('--nodes <count>', 'sum of their container nodes', count)
     .option('--storage <quantity>', 'sum of their storage limits, such as 20Gi')
-    .option('--max-ttl <duration>', 'longest TTL, such as 72h, or "unlimited"')
+    .option('--max-ttl <duration>', 'longest TTL, such as 72h, or "unlimited"', daysAsHours)
     .option('--names <patterns>', 'names that the clusters may have, such as team-a-*,dev-{owner-id}', commaList)
     .option('--creations-per-day <count>', `clusters created in any 24 hours (${DEFAULT_CREATIONS_PER_DAY})`, count)
     .action(setQuota);

@@ -3,6 +3,7 @@
 import type { Command } from 'commander';
 import { UsageError } from '../local/usage.ts';
 import { declareClientCommands, emptyProgram } from './commands.ts';
+import { groupByTask } from './help-groups.ts';
 import { PACKAGE_COMMANDS } from './package-commands.ts';
 
 export function standaloneProgram(): Command {
@@ -17,5 +18,6 @@ export function standaloneProgram(): Command {
       .action(() => {
         throw new UsageError(`This is the standalone client. "${name}" needs the full package: see docs/install.md.`);
       });
+  groupByTask(program);
   return program;
 }

@@ -1,10 +1,13 @@
 /** Finds the deployment that a management command talks to. */
+
 import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
+import { DEVELOPMENT } from '../local/data-folder.ts';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig.ts';
 import { UsageError } from '../local/usage.ts';
+import type { Target } from './client.ts';
 import { type KubeconfigTarget, loadKubeconfig, readKubeconfig } from './kubeconfig.ts';
 
 export interface TargetFlags {
@@ -15,7 +18,7 @@ export interface TargetFlags {
 export interface FoundTarget {
   /** The kubeconfig. */
   file: string;
-  connection: KubeconfigTarget;
+  connection: KubeconfigTarget & Pick<Target, 'ifUnreachable'>;
   /** The data folder, if `gunwale start` runs this deployment. */
   localData: string | undefined;
 }
@@ -56,7 +59,7 @@ export function findTarget(flags: TargetFlags): FoundTarget {
   return { ...found, connection: { ...found.connection, server: clusterUrl(system, name) } };
 }
 
-/** In order: `--kubeconfig`, `--data`, `$GUNWALE_KUBECONFIG`, `.gunwale`. */
+/** In order: `--kubeconfig`, `--data`, `$GUNWALE_KUBECONFIG`, `.gunwale`, and the folder of `wrangler dev` in it. */
 function locate({ kubeconfig, data }: TargetFlags): FoundTarget {
   const named = kubeconfig ?? (data === undefined ? process.env.GUNWALE_KUBECONFIG || undefined : undefined);
   if (named !== undefined) return read(named);
@@ -66,9 +69,13 @@ function locate({ kubeconfig, data }: TargetFlags): FoundTarget {
   const found = files[0] === undefined ? undefined : read(files[0]);
   // Only `start` writes a client certificate.
   const stopped = found?.localData === undefined && files.some((file) => readKubeconfig(file).identity);
-  if (found === undefined || stopped)
+  if (found !== undefined && !stopped) return found;
+  const development = join(folder, DEVELOPMENT, OPERATOR_KUBECONFIG);
+  if (!existsSync(development))
     throw new UsageError(`No cluster runs on ${folder}. Start or deploy one, or pass --kubeconfig.`);
-  return found;
+  const { connection, ...rest } = read(development);
+  const ifUnreachable = `No cluster runs on ${folder}, and its wrangler dev does not respond. Start or deploy one, or pass --kubeconfig.`;
+  return { ...rest, connection: { ...connection, ifUnreachable } };
 }
 
 /** For commands about one cluster: `--cluster`, else the kubeconfig's own, where `system` stands for `default`. */

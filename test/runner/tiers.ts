@@ -54,7 +54,7 @@ const SLOW_E2E = [
   'suspension',
   'watches',
 ].map((name) => `test/e2e/${name}.e2e.ts`);
-const SLOW_CONSOLE = ['clusters', 'contents', 'overview', 'sign-in'].map((name) => `test/console/${name}.browser.ts`);
+const SLOW_CONSOLE = ['clusters', 'contents', 'replicas', 'sign-in'].map((name) => `test/console/${name}.browser.ts`);
 const SLOW_SCENARIOS = [
   'apiserver/releases-side-by-side',
   'apiserver/tenants/encryption/migration',

@@ -20,6 +20,7 @@ import type { KeyFlags } from '../snapshot/source.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
 import { checkedWrite } from '../version-check.ts';
 import { deleteCluster } from './delete.ts';
+import { interruptibly } from './interrupt.ts';
 import { explainUnknownProtection, patchSpec, unprotected } from './protection.ts';
 import { declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { untilNodesReady, untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
@@ -44,21 +45,26 @@ export function declareCreate(parent: Command): void {
   const change = declareSpecFlags(withSnapshotKeyFlags(withImportFlags(command)));
   command.action(async (name: string, flags: CreateFlags) => {
     const system = systemClient(flags);
-    if (flags.fromSnapshot !== undefined)
-      return report(system, await createFromSnapshot(system, name, change, flags), flags);
+    const remedy = `"gunwale cluster get ${clusterName(name)}" shows it, and "gunwale cluster delete ${name}" removes it.`;
+    if (flags.fromSnapshot !== undefined) {
+      const restore = (): Promise<ClusterObject> => createFromSnapshot(system, name, change, flags);
+      const note = `Cluster ${name} may exist without the objects of the snapshot. ${remedy}`;
+      return report(system, await interruptibly(note, restore), flags);
+    }
     if (flags.fromKubeconfig !== undefined) {
       const { importCluster } = await import('../import/index.ts');
       const post = (spec: ClusterSpec, dryRun?: true): Promise<ClusterObject> =>
         postCluster(system, name, spec, { dryRun });
       return report(system, await importCluster(system, post, change, flags), flags);
     }
-    const created = await postCluster(
-      system,
-      name,
-      change({}, flags.from === undefined ? undefined : 'unknown'),
-      flags,
-    );
-    report(system, flags.wait && !flags.dryRun ? await untilNodesReady(system, created, flags) : created, flags);
+    const spec = change({}, flags.from === undefined ? undefined : 'unknown');
+    const post = (): Promise<ClusterObject> => postCluster(system, name, spec, flags);
+    const created = await (flags.dryRun
+      ? post()
+      : interruptibly(`Cluster ${name} may have been created. ${remedy}`, post));
+    const wait = (): Promise<ClusterObject> => untilNodesReady(system, created, flags);
+    const note = `Cluster ${name} is still being created. ${remedy}`;
+    report(system, flags.wait && !flags.dryRun ? await interruptibly(note, wait) : created, flags);
   });
 }
 

@@ -1,40 +1,72 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { UsageError } from '../../local/usage.ts';
 import { ApiError, type Client, hasStatus } from '../client.ts';
 import { type ConfirmFlags, confirm, isInteractive, withConfirmFlags } from '../confirm.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
+import { clusterName, clusterPath, managementCommand, systemClient } from '../management.ts';
+import { say } from '../output.ts';
 import { clusterUrl, type TargetFlags } from '../target.ts';
+import { interruptibly } from './interrupt.ts';
 import { untilGone, type WaitFlags, withWaitFlags } from './wait.ts';
 
-export function declareDelete(parent: Command): void {
-  const summary = 'delete a cluster and wait until its storage is purged';
-  withConfirmFlags(withWaitFlags(managementCommand(parent, 'delete <name>', summary)))
-    .option('--ignore-not-found', 'succeed if there is no such cluster')
-    .action(async (name: string, flags: TargetFlags & WaitFlags & ConfirmFlags & { ignoreNotFound?: true }) => {
-      try {
-        const system = systemClient(flags);
-        // A script that names a cluster means to delete it, so it gets no warning.
-        const isChecked = flags.dryRun || (isInteractive() && !flags.yes);
-        const uid = isChecked ? await confirmDeletion(system, name, flags) : undefined;
-        if (flags.dryRun) return void process.stdout.write(`Dry run: cluster ${name} would be deleted.\n`);
-        await deleteCluster(system, { name, uid }, flags);
-        process.stdout.write(`Cluster ${name} is ${flags.wait ? 'deleted' : 'being deleted'}.\n`);
-      } catch (error) {
-        if (!(flags.ignoreNotFound && error instanceof ApiError && hasStatus(error, 404))) throw error;
-      }
-    });
+interface Flags extends TargetFlags, WaitFlags, ConfirmFlags {
+  ignoreNotFound?: true;
 }
 
-/** Asks only about a deletion that the server would accept. Returns the uid of the cluster in question. */
-async function confirmDeletion(system: Client, name: string, flags: ConfirmFlags): Promise<string | undefined> {
-  const result = await system.json<ClusterObject | { kind: 'Status' }>('DELETE', clusterPath(name), {
-    dryRun: ['All'],
+type Target = ClusterObject['metadata'];
+
+export function declareDelete(parent: Command): void {
+  const summary = 'delete clusters and wait until their storage is purged';
+  withConfirmFlags(withWaitFlags(managementCommand(parent, 'delete <name...>', summary)))
+    .option('--ignore-not-found', 'succeed if there is no such cluster')
+    .action(deleteClusters);
+}
+
+/** As in kubectl, a cluster that cannot be deleted does not spare the others. */
+async function deleteClusters(names: string[], flags: Flags): Promise<void> {
+  const system = systemClient(flags);
+  const errors: UsageError[] = [];
+  const note = (error: unknown): undefined => {
+    if (!(error instanceof UsageError)) throw error;
+    if (!(flags.ignoreNotFound && error instanceof ApiError && hasStatus(error, 404))) errors.push(error);
+  };
+  const named = [...new Set(names.map(clusterName))].map((name): Target => ({ name }));
+  // A script that names a cluster means to delete it, so it gets no warning.
+  const isChecked = flags.dryRun || (isInteractive() && !flags.yes);
+  const targets = isChecked ? await confirmDeletions(system, named, flags, note) : named;
+  const deleteOne = async ({ name, uid }: Target): Promise<void> => {
+    if (flags.dryRun) return void process.stdout.write(`Dry run: cluster ${name} would be deleted.\n`);
+    await deleteCluster(system, { name, uid }, flags);
+    process.stdout.write(`Cluster ${name} is ${flags.wait ? 'deleted' : 'being deleted'}.\n`);
+  };
+  await interruptibly('A deletion that has begun goes on. "gunwale cluster list" shows which.', async () => {
+    for (const target of targets) await deleteOne(target).catch(note);
   });
-  const { uid, creationTimestamp } = result.kind === 'Cluster' ? result.metadata : ({} as ClusterObject['metadata']);
-  const age = creationTimestamp === undefined ? '' : `, created at ${creationTimestamp},`;
+  for (const { message } of errors.slice(0, -1)) say(`gunwale: ${message}`);
+  if (errors.length > 0) throw errors.at(-1);
+}
+
+/** Asks once, and only about the deletions that the server would accept. Returns those clusters, with their uids. */
+async function confirmDeletions(
+  system: Client,
+  named: readonly Target[],
+  flags: ConfirmFlags,
+  note: (error: unknown) => undefined,
+): Promise<Target[]> {
+  const targets: Target[] = [];
+  for (const target of named) {
+    const result = await system
+      .json<ClusterObject | { kind: 'Status' }>('DELETE', clusterPath(target.name), { dryRun: ['All'] })
+      .catch(note);
+    if (result !== undefined) targets.push(result.kind === 'Cluster' ? result.metadata : target);
+  }
   const where = clusterUrl(system.target.server, 'default');
-  await confirm([`this deletes cluster ${name} of ${where}${age} with all its objects and keys.`], flags);
-  return uid;
+  const warnings = targets.map(({ name, creationTimestamp }) => {
+    const age = creationTimestamp === undefined ? '' : `, created at ${creationTimestamp},`;
+    return `this deletes cluster ${name} of ${where}${age} with all its objects and keys.`;
+  });
+  await confirm(warnings, flags);
+  return targets;
 }
 
 /** With a `uid`, a newer cluster of the same name is left alone. */

@@ -1,14 +1,23 @@
 /** `cluster list` and `cluster get`. They read only Cluster objects, so they wake no cluster. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { stateOf } from '../../apiserver/config/protections.ts';
 import {
   CLUSTERS_PATH,
   type ClusterObject,
+  isBuiltIn,
   TENANCY_VERSION,
   versionOf,
 } from '../../apiserver/tenants/cluster-resource.ts';
-import { conditionOf, isSettled, nodesWait, phaseOf, progressOf } from '../../apiserver/tenants/conditions.ts';
+import {
+  conditionOf,
+  isSettled,
+  nodesWait,
+  phaseOf,
+  progressOf,
+  WORKLOADS_FAILING,
+} from '../../apiserver/tenants/conditions.ts';
 import { isObject } from '../../machinery/api/object.ts';
 import { humanDuration } from '../../machinery/printers/format.ts';
 import type { Client } from '../client.ts';
@@ -20,6 +29,7 @@ type ShowFlags = TargetFlags & { output?: 'json'; selector?: string };
 type Fields = Record<string, (cluster: ClusterObject) => string | undefined>;
 
 const PAGE_SIZE = '500';
+const NEW_MS = 5_000;
 
 const COLUMNS: Fields = {
   Name: ({ metadata }) => metadata.name,
@@ -39,6 +49,7 @@ const PROTECTED: Fields = { Protected: ({ spec }) => (spec.deletionProtection ? 
 
 const DETAILS: Fields = {
   'Deletion protection': ({ spec }) => (spec.deletionProtection ? 'on' : undefined),
+  Workloads: (cluster) => conditionOf(cluster, WORKLOADS_FAILING)?.message,
   Jurisdiction: ({ spec }) => spec.jurisdiction,
   Shards: ({ status }) => status?.shards?.map(({ name }) => name).join(),
   Nodes: ({ spec, status }) =>
@@ -71,12 +82,24 @@ const leaves = (fields: object, prefix = ''): string[] =>
       : `${prefix}${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
   );
 
+/** The first request to `system` creates the objects of the built-in clusters, which get their versions a moment later. */
+async function listWithVersions(system: Client, selector: string | undefined): Promise<ClusterObject[]> {
+  const isNew = (cluster: ClusterObject): boolean =>
+    isBuiltIn(cluster.metadata.name) &&
+    versionOf(cluster) === undefined &&
+    Date.now() - Date.parse(cluster.metadata.creationTimestamp!) < NEW_MS;
+  for (const end = Date.now() + NEW_MS; ; await sleep(100)) {
+    const items = await listClusters(system, selector);
+    if (!items.some(isNew) || Date.now() > end) return items;
+  }
+}
+
 export function declareList(parent: Command): void {
   managementCommand(parent, 'list', 'list the clusters')
     .option('-l, --selector <labels>', 'only clusters with these labels')
     .addOption(outputOption())
     .action(async (flags: ShowFlags) => {
-      const items = await listClusters(systemClient(flags), flags.selector);
+      const items = await listWithVersions(systemClient(flags), flags.selector);
       if (flags.output === 'json') return printJson({ apiVersion: TENANCY_VERSION, kind: 'ClusterList', items });
       const columns = { ...COLUMNS, ...(items.some(({ spec }) => spec.deletionProtection) && PROTECTED) };
       const rows = items.map((cluster) => Object.values(columns).map((read) => read(cluster) ?? '-'));

@@ -6,6 +6,7 @@ import { SECRET_FORMATS, type SecretFormat } from '../../apiserver/tenants/clust
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { names, UsageError } from '../../local/usage.ts';
 import { LOCATIONS, type Placement } from '../../protocol/placement.ts';
+import { daysAsHours } from '../../util/days.ts';
 import { locationList, replicaCount, shardList } from '../deploy/flags.ts';
 import { locationWarning } from '../deploy/placement.ts';
 import { deploySettings } from '../deploy/settings.ts';
@@ -46,7 +47,7 @@ export type SpecChange = (current: ClusterSpec, existing?: ParsedFlags['existing
 export function declareSpecFlags(command: Command): SpecChange {
   command
     .option('--dry-run', 'let the server check the request, and a change of version; nothing is changed')
-    .option('--ttl <duration>', 'delete the cluster this long after its creation, such as 2h')
+    .option('--ttl <duration>', 'delete the cluster this long after its creation, such as 2h or 7d', daysAsHours)
     .option(
       '--nodes <n>',
       "nodes that a node host runs as containers (a clone's source's); implies --workload-controllers",
@@ -61,7 +62,7 @@ export function declareSpecFlags(command: Command): SpecChange {
       'give each of these resources its own Raft group: events, leases; a change needs a suspended cluster',
       shardList,
     )
-    .option('--snapshot-interval <duration>', "save snapshots to the deployment's bucket this often")
+    .option('--snapshot-interval <duration>', "save snapshots to the deployment's bucket this often", daysAsHours)
     .option('--snapshot-retain <n>', 'scheduled snapshots to keep', count)
     .option(
       '--kubeconfig-secret <namespace[/name]>',

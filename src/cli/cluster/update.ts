@@ -1,14 +1,17 @@
 import type { Command } from 'commander';
 import { type ClusterObject, type ClusterSpec, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
+import { expiryWarning } from '../../apiserver/tenants/ttl.ts';
 import { updateRecord } from '../../local/data-folder.ts';
+import { UsageError } from '../../local/usage.ts';
 import { changeBetween, changeText } from '../../local/version-report.ts';
 import { type Client, hasStatus } from '../client.ts';
-import { type ConfirmFlags, confirm, withYesFlag } from '../confirm.ts';
+import { type ConfirmFlags, confirm, isInteractive, withYesFlag } from '../confirm.ts';
 import { clusterPath, managementCommand, systemClient, writeQuery } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
 import { retry } from '../retry.ts';
 import { findTarget, type TargetFlags } from '../target.ts';
 import { checkedWrite } from '../version-check.ts';
+import { interruptibly } from './interrupt.ts';
 import { explainUnknownProtection } from './protection.ts';
 import { declareRemovalFlags, declareSpecFlags, type SpecChange } from './spec-flags.ts';
 import { updateWarnings } from './update-warnings.ts';
@@ -42,11 +45,21 @@ export function declareUpdate(parent: Command): void {
     const isAboutNodes =
       before.spec.nodes !== after.spec.nodes || before.metadata.generation === after.metadata.generation;
     const wait = isAboutNodes ? untilNodesReady : untilSettled;
-    const cluster = flags.wait && !flags.dryRun ? await wait(system, after, flags) : after;
+    const hasExpired = expiryWarning(before, after.spec, new Date()) !== undefined;
+    const waits = flags.wait && !flags.dryRun && !hasExpired;
+    const cluster = waits
+      ? await interruptibly(`Cluster ${name} is still being updated.`, () => wait(system, after, flags))
+      : after;
     const { localData } = findTarget(flags);
     if (name === 'default' && localData !== undefined && !flags.dryRun)
       updateRecord(localData, { kubernetesVersion: versionOf(cluster) });
     if (flags.output === 'json') printJson(cluster);
+    else if (hasExpired)
+      process.stdout.write(
+        flags.dryRun
+          ? `Dry run: cluster ${name} would be deleted.\n`
+          : `Cluster ${name} has expired, and is being deleted.\n`,
+      );
     else process.stdout.write(`${outcomeOf(before, after, flags)}\n`);
   });
 }
@@ -70,6 +83,11 @@ async function planUpdate(
 ): Promise<Update> {
   const before = await system.json<ClusterObject>('GET', clusterPath(name));
   const spec = change(before.spec, before.spec.version ?? versionOf(before) ?? 'unknown');
+  const expiry = expiryWarning(before, spec, new Date());
+  if (expiry !== undefined && !flags.yes && (flags.dryRun || !isInteractive()))
+    throw new UsageError(
+      `Nothing was changed, because ${expiry} Give a longer --ttl, or use "gunwale cluster delete ${name}".`,
+    );
   const warnings = updateWarnings(before, spec, new Date()).filter((warning) => !confirmed.includes(warning));
   await confirm(warnings, flags);
   confirmed.push(...warnings);

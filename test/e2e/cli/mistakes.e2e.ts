@@ -111,14 +111,18 @@ test('undone settings', async () => {
 });
 
 test('a TTL below the age of the cluster', async () => {
-  await expectWarning('cluster update dev --ttl 1s', /this deletes cluster dev at once/);
+  const line = 'cluster update dev --ttl 1s';
+  for (const flags of ['', ' --dry-run'])
+    expect(await failure(run(line + flags))).toContain('Nothing was changed, because this deletes cluster dev at once');
+  expect((await typing('\n', line)).stdout).toMatch(/deletes cluster dev at once.*\[y\/N\].*Nothing was changed/s);
   const { headers, body } = await system.transfer('PATCH', `${clusterPath('dev')}?dryRun=All`, {
     body: { spec: { ttl: '1s' } },
   });
   body.resume();
   expect(headers.warning).toContain('this deletes cluster dev at once');
   await follow('A TTL was too short');
-  expect((await ok('cluster update dev --ttl 1s --no-wait')).stderr.match(/Warning/g)).toHaveLength(1);
+  const { stdout, stderr } = await ok(`${line} --yes`);
+  expect([stdout, stderr.match(/Warning/g)]).toEqual(['Cluster dev has expired, and is being deleted.\n', ['Warning']]);
   await expect.poll(() => clusterNamed('dev'), POLL).toBeUndefined();
   await follow('A cluster was deleted');
   expect(await isOwn()).toBe(true);

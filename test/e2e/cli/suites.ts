@@ -19,6 +19,19 @@ export const previewSuites: readonly Suite[] = [
     isolate: true,
   },
   {
+    name: 'simulated-examples',
+    command: files('simulation.e2e'),
+    requires: [networkNamespace, helmSource],
+    prepare: [node('test/edge/acceptance/install-helm.ts')],
+    isolate: true,
+  },
+  {
+    name: 'habits',
+    command: files('habits.e2e'),
+    requires: [networkNamespace, program('zsh'), program('fish')],
+    isolate: true,
+  },
+  {
     name: 'rollout',
     command: withCluster(['--simulated-nodes=3'], vitest('acceptance', ROLLOUT)),
     requires: [networkNamespace, helmSource],

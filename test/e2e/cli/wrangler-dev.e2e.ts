@@ -15,8 +15,7 @@ const folder = mkdtempSync(join(tmpdir(), 'gunwale dev '));
 const read = (path: string): string => readFileSync(join(folder, path), 'utf8');
 const kubectl = (...args: string[]): Promise<string> => kubectlIn(folder, '.gunwale/dev/kubeconfig', ...args);
 const run = (...command: string[]): Promise<string> => outputOf(launch(command, folder, { PATH }));
-const cluster = (...args: string[]): Promise<string> =>
-  outputOf(gunwale(['cluster', ...args, '--data=.gunwale/dev'], folder));
+const cluster = (...args: string[]): Promise<string> => outputOf(gunwale(['cluster', ...args], folder));
 
 beforeAll(() => copyCheckout(folder));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
@@ -36,6 +35,7 @@ async function consolePage(port: number, headers: Record<string, string> = {}): 
 test('the first run names a kubeconfig that works, watches stream, and clusters can be created', async () => {
   expect(await serve('npx', 'wrangler', 'dev')).toContain('.gunwale/dev/kubeconfig');
   expect(await kubectl('create', 'configmap', 'plain')).toContain('created');
+  expect(await cluster('list')).toMatch(/^default .* 1\.36$/m);
   expect(
     await outputOf(gunwale(['doctor', '--kubeconfig=.gunwale/dev/operator.kubeconfig', '--timeout=1m'], folder)),
   ).toMatch(/^ok +watch.*^ok +console/ms);

@@ -35,13 +35,18 @@ const descendantsOf = (command: Command): Command[] =>
 function titleOf(command: Command): string {
   if (command.configureHelp().formatHelp) return nameOf(command);
   const placeholders = command.registeredArguments.map((argument) =>
-    argument.required ? argument.name().toUpperCase() : `[${argument.name().toUpperCase()}]`,
+    argument.required
+      ? argument.name().toUpperCase() + (argument.variadic ? '...' : '')
+      : `[${argument.name().toUpperCase()}]`,
   );
   return [nameOf(command), ...placeholders].join(' ');
 }
 
 function linkTo(command: Command, text: string): string {
-  const anchor = titleOf(command).toLowerCase().replace(/[[\]]/g, '').replaceAll(' ', '-');
+  const anchor = titleOf(command)
+    .toLowerCase()
+    .replace(/[[\].]/g, '')
+    .replaceAll(' ', '-');
   return `[${code(text)}](#${anchor})`;
 }
 
