@@ -80,7 +80,7 @@ test('a cluster is created by keyboard alone; a rejected form keeps its input; i
   expect(command).toBe('gunwale cluster create made --kubernetes-version 1.37 --ttl 3h --replicas 1 --locations enam');
   await audit(page, 'create');
   await page.keyboard.press('Enter');
-  await sees(page, 'Raft group main');
+  await sees(page, 'No workload is failing');
   await server.run(...command.replace('made', 'typed').split(' ').slice(1));
   expect((await server.object('made')).spec).toEqual((await server.object('typed')).spec);
 });

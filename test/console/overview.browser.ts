@@ -57,6 +57,7 @@ test('a broken preview shows in the list, says what the command says, and leads 
   const { page } = await visit(await server.link());
   await sees(row(page, 'pr-42'), '2 workloads are failing');
   await sees(row(page, 'pr-41'), 'Ready');
+  expect(await server.run('cluster', 'list')).toMatch(/^pr-41 .* - *\npr-42 .* failing/m);
   await audit(page, 'clusters-failing');
   await link(page, 'pr-42').click();
   await sees(page, '2 workloads are not ready');
@@ -101,6 +102,18 @@ test('a user with a role in one namespace lands there, and sees it recover', asy
     spec: { template: { metadata: { annotations: null } } },
   });
   await sees(page, 'No workload is failing');
+});
+
+test("a workload's page has the cause also if it has no pod", async () => {
+  await deploy(broken, 'default', 'refused', { serviceAccountName: 'absent' });
+  const { spec } = await broken.json('GET', '/apis/apps/v1/namespaces/default/deployments/refused');
+  await broken.json('POST', '/apis/apps/v1/namespaces/default/statefulsets', {
+    metadata: { name: 'store' },
+    spec: { selector: spec.selector, template: spec.template },
+  });
+  const { page } = await visit(await server.link('--page=/clusters/pr-42'));
+  await link(page, 'store').click();
+  await expect.poll(() => region(page, 'State').innerText()).toMatch(/Failing.*FailedCreate.*absent/s);
 });
 
 test('a new cluster can serve Ingresses, and last for days', async () => {

@@ -158,7 +158,7 @@ test("a tenant's user sees that cluster alone, and a crafted link takes their to
   const { page } = await visit(await server.link('--kubeconfig', kubeconfig));
   const paths: string[] = [];
   page.on('request', (request) => paths.push(new URL(request.url()).pathname));
-  await sees(page, 'Raft group main');
+  await sees(page, 'No workload is failing');
   expect(await page.getByRole('button').allTextContents()).not.toContain('Delete');
   await audit(page, 'tenant');
   await go(page, '/clusters');
@@ -185,7 +185,7 @@ test('an owner starts with an empty list, and then sees only their own clusters'
   await row(page, 'Ready').waitFor();
   expect(await page.locator('td.name').allTextContents()).toEqual(['pr-7']);
   await link(page, 'pr-7').click();
-  await sees(page, 'Raft group main');
+  await sees(page, 'No workload is failing');
   await go(page, '/clusters/shop');
   await sees(page, 'This cluster does not exist');
   await audit(page, 'cluster-absent');
@@ -229,14 +229,14 @@ test('a slow response shows that it is loading, and the theme can be chosen', as
   const { page } = await visit(await server.link());
   await link(page, 'shop').waitFor();
   const { promise: released, resolve } = Promise.withResolvers<void>();
-  await page.route('**/overview', (route) => released.then(() => route.continue()));
+  await page.route('**/api/v1/pods?*', (route) => released.then(() => route.continue()));
   await link(page, 'shop').click();
   await link(page, 'Overview').waitFor();
   await sees(page, 'Loading…');
   await audit(page, 'loading');
   resolve();
   await button(page, 'Use dark theme').click();
-  await sees(page, 'Raft group main');
+  await sees(page, 'No workload is failing');
   await page.unrouteAll();
   await page.reload();
   expect(await page.evaluate('getComputedStyle(document.body).colorScheme')).toBe('dark');

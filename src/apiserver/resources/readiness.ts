@@ -24,11 +24,22 @@ export function conditionWith({ status }: KubeObject, type: string, value: strin
   return found?.status === value ? found : undefined;
 }
 
+/** Why a pod with this spec cannot end, although it is meant to. */
+function neverEnds(spec: JsonValue | undefined): string[] {
+  return objects(at(spec, 'containers'))
+    .filter(({ restartPolicy }) => restartPolicy === 'Always' && at(spec, 'restartPolicy') !== 'Always')
+    .map(
+      ({ name }) =>
+        `the pod never ends, because container ${name} has restartPolicy Always. Move a sidecar to initContainers`,
+    );
+}
+
 function jobShortfall(job: KubeObject, hasUnreadyPod: boolean): string | undefined {
   if (conditionWith(job, 'Failed', 'True') ?? conditionWith(job, 'FailureTarget', 'True')) return 'failed';
   const { suspend, parallelism } = mapOf(job.spec);
   const isDone = conditionWith(job, 'Complete', 'True') ?? conditionWith(job, 'SuccessCriteriaMet', 'True');
   if (isDone || suspend === true || parallelism === 0) return undefined;
+  if (neverEnds(at(job, 'spec', 'template', 'spec')).length > 0) return 'cannot complete';
   return hasUnreadyPod || int(at(job, 'status', 'active')) === 0 ? 'not running' : undefined;
 }
 
@@ -56,8 +67,10 @@ export function shortfallOf(kind: string, workload: KubeObject, hasUnreadyPod: b
     : undefined;
 }
 
-export const workloadCauses = (workload: KubeObject): string[] =>
-  ['ReplicaFailure', 'Failed'].flatMap((type) => conditionWith(workload, type, 'True') ?? []).map(describeProblem);
+export const workloadCauses = (workload: KubeObject): string[] => [
+  ...['ReplicaFailure', 'Failed'].flatMap((type) => conditionWith(workload, type, 'True') ?? []).map(describeProblem),
+  ...neverEnds(at(workload, 'spec', 'template', 'spec')),
+];
 
 function exitCause(name: string, state: JsonValue | undefined): string[] {
   const { exitCode, reason } = mapOf(at(state, 'terminated'));
@@ -72,25 +85,18 @@ function containerCause({ name, state, lastState }: JsonObject): string[] {
   return [describeProblem(waiting), ...(reason === 'CrashLoopBackOff' ? exitCause(text(name), lastState) : [])];
 }
 
-/** For a pod that is meant to end, and whose other containers have. */
-function neverEnds({ spec, status }: KubeObject): string[] {
-  const states = objects(at(status, 'containerStatuses'));
-  if (at(spec, 'restartPolicy') === 'Always' || !states.some(({ state }) => at(state, 'terminated'))) return [];
-  return objects(at(spec, 'containers'))
-    .filter(({ restartPolicy }) => restartPolicy === 'Always')
-    .map(
-      ({ name }) =>
-        `the pod never ends, because container ${name} has restartPolicy Always. Move a sidecar to initContainers`,
-    );
-}
-
 /** Empty if only events can tell. */
 export function podCauses(pod: KubeObject): string[] {
   if (text(at(pod, 'status', 'reason')) !== '') return [describeProblem(pod.status)];
   const [unscheduled, unready] = [conditionWith(pod, 'PodScheduled', 'False'), conditionWith(pod, 'Ready', 'False')];
   if (unscheduled !== undefined) return [describeProblem(unscheduled)];
   if (unready?.reason === 'ReadinessGatesNotReady') return [describeProblem(unready)];
-  return [...problemLines(pod, SANDBOX_READY), ...containerStatusesOf(pod).flatMap(containerCause), ...neverEnds(pod)];
+  const isWaitedFor = objects(at(pod, 'status', 'containerStatuses')).some(({ state }) => at(state, 'terminated'));
+  return [
+    ...problemLines(pod, SANDBOX_READY),
+    ...containerStatusesOf(pod).flatMap(containerCause),
+    ...(isWaitedFor ? neverEnds(pod.spec) : []),
+  ];
 }
 
 /** For a pod without a cause or an event. Undefined if it may only be starting. */

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { pathInNamespace } from '../../management/check/read.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { clusterName, managementCommand } from '../management.ts';
 import { outputOption, printJson } from '../output.ts';
@@ -7,12 +8,13 @@ import type { TargetFlags } from '../target.ts';
 import { accessCluster } from './access.ts';
 
 const THROTTLED_MS = 60_000;
-/** What only warnings depend on. */
+/** What only warnings and hints depend on. */
 const OPTIONAL =
-  /^\/(?:apis|gunwale\/ingress)$|\/(?:ingressclasses|services|endpointslices|httproutes|grpcroutes|persistentvolumeclaims|horizontalpodautoscalers)\?/;
+  /^\/(?:apis|gunwale\/ingress)$|\/(?:nodes|ingressclasses|services|endpointslices|httproutes|grpcroutes|persistentvolumeclaims|horizontalpodautoscalers)\?/;
 
 interface Flags extends TargetFlags {
   output?: 'json';
+  namespace?: string;
   urls?: true;
 }
 
@@ -22,6 +24,7 @@ export function declareCheck(parent: Command): void {
     'check <name>',
     'list the URLs of Ingresses, and the workloads that are not ready with their causes; exits with 1 if one is not',
   )
+    .option('-n, --namespace <name>', 'check only this namespace')
     .option('--urls', 'print only the URLs, one per line, and do not check the workloads')
     .addOption(outputOption())
     .action(check);
@@ -35,21 +38,25 @@ function read(client: Client, path: string, mayBeForbidden: boolean): Promise<un
     (error) => hasStatus(error, 429),
   ).catch((error: unknown) => {
     if (mayBeForbidden && hasStatus(error, 403)) return;
-    if (!hasStatus(error, 404) || path.startsWith('/api/v1/pods')) throw error;
+    if (!hasStatus(error, 404) || path.includes('/pods?')) throw error;
   });
 }
 
 async function check(name: string, flags: Flags): Promise<void> {
   const { formatReport, settledReport } = await import('../../local/check.ts');
   const { INGRESSES_PATH } = await import('../../management/check/ingresses.ts');
+  const { namespace = '' } = flags;
   const { client, issued } = await accessCluster({ ...flags, cluster: clusterName(name) }, 'gunwale-check');
   // A user who may not list these still gets the rest.
   const isOptional = (path: string): boolean => (path.startsWith(INGRESSES_PATH) ? !flags.urls : OPTIONAL.test(path));
-  const get = (path: string): Promise<unknown> => read(client, path, isOptional(path));
-  // A credential that is not revoked expires.
-  const report = await settledReport(get, flags.urls ? 'ingresses' : 'all').finally(() =>
-    issued?.revoke().catch(() => {}),
-  );
+  const get = (path: string): Promise<unknown> => read(client, pathInNamespace(path, namespace), isOptional(path));
+  // A misspelt namespace would look healthy.
+  const found = namespace && client.json('GET', `/api/v1/namespaces/${encodeURIComponent(namespace)}`);
+  const report = await Promise.resolve(found)
+    .catch((error: unknown) => (hasStatus(error, 403) ? undefined : Promise.reject(error)))
+    .then(() => settledReport(get, flags.urls ? 'ingresses' : 'all'))
+    // A credential that is not revoked expires.
+    .finally(() => issued?.revoke().catch(() => {}));
   const { notReady, warnings, ingresses } = report;
   const ready = notReady.length === 0;
   if (flags.output === 'json') printJson(flags.urls ? { warnings, ingresses } : { ready, ...report });

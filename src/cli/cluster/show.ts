@@ -44,8 +44,11 @@ const COLUMNS: Fields = {
   Version: versionOf,
 };
 
-/** A column only if a cluster has it. */
-const PROTECTED: Fields = { Protected: ({ spec }) => (spec.deletionProtection ? 'yes' : undefined) };
+/** Each is a column only if a cluster has it. */
+const OPTIONAL_COLUMNS: Fields = {
+  Protected: ({ spec }) => (spec.deletionProtection ? 'yes' : undefined),
+  Workloads: (cluster) => (conditionOf(cluster, WORKLOADS_FAILING)?.status === 'True' ? 'failing' : undefined),
+};
 
 const DETAILS: Fields = {
   'Deletion protection': ({ spec }) => (spec.deletionProtection ? 'on' : undefined),
@@ -101,7 +104,8 @@ export function declareList(parent: Command): void {
     .action(async (flags: ShowFlags) => {
       const items = await listWithVersions(systemClient(flags), flags.selector);
       if (flags.output === 'json') return printJson({ apiVersion: TENANCY_VERSION, kind: 'ClusterList', items });
-      const columns = { ...COLUMNS, ...(items.some(({ spec }) => spec.deletionProtection) && PROTECTED) };
+      const optional = Object.entries(OPTIONAL_COLUMNS).filter(([, read]) => items.some(read));
+      const columns = { ...COLUMNS, ...Object.fromEntries(optional) };
       const rows = items.map((cluster) => Object.values(columns).map((read) => read(cluster) ?? '-'));
       printTable([Object.keys(columns).map((name) => name.toUpperCase()), ...rows]);
     });

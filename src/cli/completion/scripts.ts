@@ -27,9 +27,10 @@ _gunwale() {
 if [ "$funcstack[1]" = _gunwale ]; then _gunwale "$@"; else compdef _gunwale gunwale; fi
 `,
   fish: `function __gunwale_complete
-  set -l words (commandline -opc) (commandline -ct | string collect -a)
-  command gunwale __complete -- $words[2..] 2>/dev/null | string match -r '.+'
-  or __fish_complete_path (commandline -ct)
+  set -l words (commandline -opc)
+  set -l current (commandline -ct)
+  command gunwale __complete -- $words[2..] "$current" 2>/dev/null | string match -r '.+'
+  or __fish_complete_path "$current"
 end
 complete -c gunwale -f -a '(__gunwale_complete)'
 `,

@@ -1,15 +1,13 @@
 /** Keeps the report of `gunwale cluster check` current. */
-import type { Get } from '../../management/check/read.ts';
+import { type Get, namespacedResourceOf, pathInNamespace } from '../../management/check/read.ts';
 import { type Report, readIngressReport, readReport } from '../../management/check/report.ts';
-import { type Api, hasStatus, pathOf } from './client.ts';
+import { type Api, hasStatus } from './client.ts';
 import { type Source, sleep } from './subscription.ts';
 
 /** It is read less and less often while it stays the same, because each reading wakes the cluster. */
 const INTERVAL_MS = { min: 1_500, max: 15_000 };
 /** So that a large cluster is not read without pause. */
 const IDLE_FACTOR = 5;
-const CLUSTER_WIDE = ['nodes', 'ingressclasses'];
-const COLLECTION = /^(\/api\/v1|\/apis\/[^/]+\/[^/]+)\/([a-z]+)(\?.*)$/;
 
 export interface LiveReport extends Report {
   /** The namespaced resources that the user may not list. */
@@ -19,13 +17,11 @@ export interface LiveReport extends Report {
 async function read(api: Api, namespace: string, scope: 'all' | 'ingresses', signal: AbortSignal): Promise<LiveReport> {
   const forbidden = new Set<string>();
   const get: Get = (path) => {
-    const [, root, resource = '', query] = COLLECTION.exec(path) ?? [];
-    const isNamespaced = resource !== '' && !CLUSTER_WIDE.includes(resource);
-    const target = isNamespaced && namespace ? root + pathOf('namespaces', namespace, resource) + query : path;
-    return api.json(target, { signal }).catch((error: unknown) => {
+    const resource = namespacedResourceOf(path);
+    return api.json(pathInNamespace(path, namespace), { signal }).catch((error: unknown) => {
       const isEssential = resource === (scope === 'all' ? 'pods' : 'ingresses');
       if (isEssential || !hasStatus(error, 403, 404)) throw error;
-      if (isNamespaced && hasStatus(error, 403)) forbidden.add(resource);
+      if (resource !== undefined && hasStatus(error, 403)) forbidden.add(resource);
     });
   };
   const report = await (scope === 'all' ? readReport : readIngressReport)(get);

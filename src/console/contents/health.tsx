@@ -9,6 +9,7 @@ import { selectorString } from '../../machinery/printers/format.ts';
 import { podPrinters } from '../../machinery/printers/pods.ts';
 import type { Api } from '../api/client.ts';
 import { liveList } from '../api/live.ts';
+import { liveReport } from '../api/report.ts';
 import { collectionPath, core } from '../api/resources.ts';
 import { useSource } from '../api/subscription.ts';
 import { Causes } from '../components/values.tsx';
@@ -33,14 +34,18 @@ const warningsOf = (pods: readonly KubeObject[]): string[] =>
   distinct(pods.flatMap((pod) => problemLines(pod, WARNINGS))).map((line) => `Warning: ${line}`);
 
 export function WorkloadHealth({ api, kind, workload }: { api: Api; kind: WorkloadKind; workload: Workload }): VNode {
-  const [{ namespace }, labelSelector] = [workload.metadata, selectorString(workload.spec.selector)];
+  const [{ namespace, name }, labelSelector] = [workload.metadata, selectorString(workload.spec.selector)];
   const { value } = useSource(
     () => liveList<KubeObject>(api, collectionPath(core('pods'), namespace), { query: { labelSelector } }),
     [api, namespace, labelSelector],
   );
+  const { value: report } = useSource(() => liveReport(api, namespace!), [api, namespace]);
+  const reported = report?.notReady.find((one) => one.kind === kind && one.name === name)?.causes;
   const [pods, own] = [value?.items ?? [], rolloutOf(kind, workload)];
-  // Failed pods may be long past.
-  const causes = distinct(pods.filter((pod) => own.state === 'Failed' || !isTerminal(pod)).flatMap(causesOf));
+  // Failed pods may be long past. The report comes later than the pods, but knows of events too.
+  const ofPods = pods.filter((pod) => own.state === 'Failed' || !isTerminal(pod)).flatMap(causesOf);
+  const isWell = own.state === 'Available' || own.state === 'Complete';
+  const causes = distinct(ofPods.length > 0 || isWell ? ofPods : (reported ?? []));
   const rollout = withCauses(own, causes);
   return (
     <section class="card health" aria-label="State">

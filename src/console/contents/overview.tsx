@@ -7,7 +7,7 @@ import type { Api } from '../api/client.ts';
 import { type LiveReport, liveReport } from '../api/report.ts';
 import { core, objectHref, type ResourceRef } from '../api/resources.ts';
 import { useSource } from '../api/subscription.ts';
-import { Command, commandLine } from '../components/command.tsx';
+import { Command, commandLine, flag } from '../components/command.tsx';
 import { Loaded } from '../components/states.tsx';
 import { Badge, Causes, type Tone } from '../components/values.tsx';
 import { count, plural } from '../format.ts';
@@ -142,7 +142,7 @@ export function OverviewPage({ access, api }: Props): VNode {
     <>
       <div class="toolbar">
         <NamespacePicker api={api} isRefused={state.error?.status === 403} />
-        <Command text={commandLine('gunwale', 'cluster', 'check', api.cluster)} />
+        <Command text={commandLine('gunwale', 'cluster', 'check', api.cluster, ...flag('-n', namespace))} />
       </div>
       <Loaded state={state} forbidden={namespaceAdvice()}>
         {(report) => <Findings access={access} api={api} report={report} />}

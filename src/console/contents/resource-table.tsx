@@ -81,7 +81,7 @@ export function ResourceTable({ api, type, namespace, labelSelector }: Props): V
     if (items.length === 0)
       return (
         <Notice title={`No ${resource} ${place}`}>
-          They appear here as soon as they are created, with kubectl apply for example.
+          They appear here as soon as they are created{labelSelector ? '' : ', with kubectl apply for example'}.
         </Notice>
       );
     const all = [name, ...scope, ...(columns.length > 0 ? serverColumns(columns, type) : [AGE_COLUMN])];

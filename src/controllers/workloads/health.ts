@@ -9,7 +9,12 @@ import { againIn, type Outcome } from '../runtime/outcome.ts';
 import { readList } from '../runtime/views.ts';
 import { pods } from './pods.ts';
 
-const RESOURCES = [pods, builtinRow('apps/v1', 'deployments'), builtinRow('batch/v1', 'jobs')];
+const RESOURCES = [
+  pods,
+  builtinRow('v1', 'replicationcontrollers'),
+  ...['deployments', 'replicasets', 'statefulsets', 'daemonsets'].map((name) => builtinRow('apps/v1', name)),
+  builtinRow('batch/v1', 'jobs'),
+];
 /** Pods that fail together are counted together. */
 const MIN_WAIT_MS = 5_000;
 

@@ -7,6 +7,20 @@ import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 export type Get = (path: string) => Promise<unknown>;
 
 const PAGE_OBJECTS = 250;
+const CLUSTER_WIDE = ['nodes', 'ingressclasses'];
+const COLLECTION = /^(\/api\/v1|\/apis\/[^/]+\/[^/]+)\/([a-z]+)(\?.*)$/;
+
+/** The resource that a path of the report lists, if that is namespaced. */
+export function namespacedResourceOf(path: string): string | undefined {
+  const resource = COLLECTION.exec(path)?.[2];
+  return resource === undefined || CLUSTER_WIDE.includes(resource) ? undefined : resource;
+}
+
+/** Narrows a path of the report to a namespace, unless that is empty. */
+export const pathInNamespace = (path: string, namespace: string): string =>
+  namespace !== '' && namespacedResourceOf(path) !== undefined
+    ? path.replace(COLLECTION, `$1/namespaces/${encodeURIComponent(namespace)}/$2$3`)
+    : path;
 
 export async function* listAll(
   get: Get,

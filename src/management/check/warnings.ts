@@ -3,7 +3,7 @@ import { inNamespace, nameOf } from '../../apiserver/resources/change.ts';
 import { isDeleting, phaseOf } from '../../apiserver/resources/controlled.ts';
 import { NO_METRICS, problemLines, WARNINGS } from '../../apiserver/resources/pod-warnings.ts';
 import { conditionWith, describeProblem } from '../../apiserver/resources/readiness.ts';
-import { at, mapOf } from '../../machinery/api/fields.ts';
+import { at, mapOf, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { type Get, listAll } from './read.ts';
 
@@ -42,6 +42,9 @@ export function claimWarnings(
         ? [...refusals, `${status}: the volume cannot get the VolumeAttributesClass ${target}. Does that exist?`]
         : refusals;
     if (refusals.length > 0) return refusals;
+    const volume = text(at(claim, 'spec', 'volumeName'));
+    if (volume !== '')
+      return events.get(claim.metadata.uid!) ?? [`Pending: it waits for the volume ${volume}. Does that exist?`];
     return events.get(claim.metadata.uid!) ?? (used.has(inNamespace(claim)) ? [] : [UNUSED]);
   });
 }

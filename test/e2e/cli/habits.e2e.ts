@@ -47,6 +47,7 @@ describe.each<[string, (line: string) => string[]]>([
   test.each([
     ['gunwale clu', 'cluster'],
     ['gunwale cluster delete team sh', 'shop'],
+    ['gunwale cluster list --output ', 'json'],
     ['gunwale start --simulated-m', '--simulated-metrics'],
     ['gunwale cluster create a --ingress pr', 'private'],
     ['gunwale cluster list --output=j', '--output=json'],
@@ -83,6 +84,18 @@ test('check says why an Ingress has no URL in an offline cluster', async () => {
   const create = 'kubectl --kubeconfig copy.kubeconfig create ingress web --class=gunwale --rule=/=web:80';
   await outputOf(launch(create.split(' '), folder));
   expect(await ok('cluster check copy')).toMatch(/it has no URL, because .*offline/);
+});
+
+test('check reads one namespace for a user who may read no other', async () => {
+  writeFileSync(join(folder, 'team.kubeconfig'), await ok('cluster kubeconfig team'));
+  writeFileSync(join(folder, 'ann.kubeconfig'), await ok('cluster kubeconfig team --user ann'));
+  for (const create of ['rolebinding view --clusterrole=view --user=ann', 'deployment web --image=web'])
+    await outputOf(launch(`kubectl --kubeconfig team.kubeconfig create ${create}`.split(' '), folder));
+  expect(await start('cluster check team -n default --kubeconfig ann.kubeconfig').ended).toMatchObject({
+    code: 1,
+    stdout: 'Not ready: Deployment default/web (0 of 1 ready)\n',
+  });
+  expect((await start('cluster check team -n absent').ended).stderr).toContain('"absent" not found');
 });
 
 test('an interrupted creation says that it goes on', async () => {

@@ -59,7 +59,7 @@ describe('events', () => {
     cluster.intercept = ({ path }) => (path.includes('/events') ? verdict() : undefined);
     await replicaSet(cluster, 'web', 3);
     const settled = cluster.settle();
-    await expect.poll(() => cluster.pass(100).then(() => cluster.work()), { timeout: 30_000 }).toEqual([]);
+    await expect.poll(() => cluster.pass(100).then(() => cluster.mainWork()), { timeout: 30_000 }).toEqual([]);
     cluster.outage(1_000);
     await settled;
     expect((await cluster.find(`${APPS}/replicasets/web`)).status.replicas).toBe(3);

@@ -217,10 +217,18 @@ export class Cluster {
     this.evict();
   }
 
+  /** Without the count of failing workloads, which is delayed on purpose. */
+  async mainWork(): Promise<string[]> {
+    return (await this.work()).filter((item) => !item.includes(' workload-health@'));
+  }
+
   /** Lets the loops work for this long, and checks that nothing then keeps the cluster awake. */
   async idle(milliseconds = 0): Promise<void> {
     await this.settle();
     await this.pass(milliseconds);
+    // The count of failing workloads follows their last change by a minute, and one batch at each end.
+    for (let waits = 14; waits > 0 && (await this.work()).length > 0 && (await this.mainWork()).length === 0; waits--)
+      await this.pass(5_000);
     expect({ work: await this.work(), alarm: this.alarm }).toEqual({ work: [], alarm: undefined });
   }
 

@@ -88,6 +88,15 @@ test('each workload that is not ready appears once, with its cause', async () =>
   `);
 });
 
+test('a Job that cannot end is reported before its pod exists, and a claim names the volume that it lacks', async () => {
+  await job('proxy', container({ restartPolicy: 'Always' }));
+  const spec = { volumeName: 'absent', accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
+  await cluster.api.create(`${NS}/persistentvolumeclaims`, { metadata: { name: 'data' }, spec });
+  const first = formatReport(await readReport((path) => cluster.find(path)));
+  expect(first).toMatch(/Job default\/proxy \(cannot complete\)\n {2}the pod never ends.*waits for the volume absent/s);
+  expect(await report()).toBe(first);
+});
+
 test('a warning outlasts its pod, but not its cause', async () => {
   for (const name of ['late', 'mended', 'removed']) await deploy('deployments', name, needs(name));
   await job('hook', needs('late'), '', { ttlSecondsAfterFinished: 0 });

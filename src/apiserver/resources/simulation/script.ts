@@ -8,6 +8,7 @@ import {
   SIMULATE_EXIT_CODE,
   SIMULATE_FAILURES,
 } from '../../../machinery/meta/simulation.ts';
+import { daysAsHours } from '../../../util/days.ts';
 import { parseDuration } from '../../request/numbers.ts';
 
 export const SCRIPT_ANNOTATIONS: readonly string[] = [
@@ -68,7 +69,7 @@ export const isFailing = ({ behavior }: Script): boolean => FAILING.some((one) =
 export function scriptOf({ metadata, spec }: JsonObject): Script {
   const annotations = mapOf(mapOf(metadata).annotations);
   const { [SIMULATE_CONTAINER]: names, [SIMULATE_DURATION]: given } = annotations;
-  const duration = given === undefined ? undefined : parseDuration(text(given));
+  const duration = given === undefined ? undefined : parseDuration(daysAsHours(text(given)));
   const script: Script = {
     behavior: text(annotations[SIMULATE]) as Script['behavior'],
     containers:

@@ -1,9 +1,15 @@
 /** Tells the writer of a pod or workload about simulation annotations that cannot have the effect that they ask for. */
-import { at, mapOf, pathKeys, text } from '../../../machinery/api/fields.ts';
+import { at, mapOf, objects, pathKeys, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { POD_SPEC_PATHS } from '../../../machinery/api/pod-spec-paths.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { SIMULATE, SIMULATE_LOAD, SIMULATE_USAGE } from '../../../machinery/meta/simulation.ts';
+import {
+  SIMULATE,
+  SIMULATE_CONTAINER,
+  SIMULATE_DURATION,
+  SIMULATE_LOAD,
+  SIMULATE_USAGE,
+} from '../../../machinery/meta/simulation.ts';
 import { runsWorkloads } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
 import { containerNamesOf, SCRIPT_ANNOTATIONS, scriptOf } from './script.ts';
@@ -18,10 +24,12 @@ const ownAnnotations = (holder: JsonValue | undefined): JsonObject =>
   );
 
 function amountsFault(value: string, template: JsonObject, { simulatedMetrics }: Config): string | undefined {
-  const [amounts, names] = [parseAmounts(value), containerNamesOf(template.spec)];
+  const initContainers = objects(at(template, 'spec', 'initContainers')).filter(({ restartPolicy }) => restartPolicy);
+  const [amounts, names] = [parseAmounts(value), containerNamesOf({ ...mapOf(template.spec), initContainers })];
   if (amounts === undefined) return AMOUNTS_RULE;
   const unknown = amounts.find(({ container }) => container !== undefined && !names.has(container));
-  if (unknown !== undefined) return `names the container ${unknown.container}, which the pod does not have`;
+  if (unknown !== undefined)
+    return `names the container ${unknown.container}, which is no container or sidecar of the pod`;
   return simulatedMetrics ? undefined : 'has no effect without --simulated-metrics';
 }
 
@@ -32,6 +40,9 @@ function faultsOf(holder: JsonObject, template: JsonObject, config: Config): str
     if (!POD_ANNOTATIONS.includes(key)) return fault(`is unknown. These are known: ${POD_ANNOTATIONS.join(', ')}`);
     if (holder !== template && (key !== SIMULATE_LOAD || !LOADED_KINDS.has(text(holder.kind))))
       return fault('has no effect here: it belongs in the metadata of the pod template');
+    const { behavior, duration } = scriptOf(template);
+    if (key === SIMULATE_CONTAINER && behavior === '' && duration === undefined)
+      return fault(`has no effect without ${SIMULATE} or ${SIMULATE_DURATION}`);
     return SCRIPT_ANNOTATIONS.includes(key) ? [] : fault(amountsFault(text(value), template, config));
   });
 }
@@ -41,8 +52,10 @@ export function simulationWarnings(config: Config, resource: Resource, object: K
   if (specPath === undefined) return [];
   const path = pathKeys(specPath).slice(0, -1);
   const template = mapOf(at(object, ...path));
-  const annotationsOf = (one: KubeObject): JsonObject[] => [ownAnnotations(one), ownAnnotations(at(one, ...path))];
-  if (deepEqual(annotationsOf(object), old === undefined ? [{}, {}] : annotationsOf(old))) return [];
-  const faults = [...new Set([object, template])].flatMap((holder) => faultsOf(holder, template, config));
+  // Between a CronJob and its pod template lies the template of its Jobs.
+  const holdersOf = (one: KubeObject | undefined): JsonObject[] =>
+    [[], path.slice(0, 2), path].map((keys) => mapOf(at(one, ...keys)));
+  if (deepEqual(holdersOf(object).map(ownAnnotations), holdersOf(old).map(ownAnnotations))) return [];
+  const faults = [...new Set(holdersOf(object))].flatMap((holder) => faultsOf(holder, template, config));
   return [scriptOf(template).error ?? [], faults].flat().slice(0, MAX_WARNINGS);
 }

@@ -10,8 +10,8 @@ import { fingerprint } from '../uptime.ts';
 import { COMPLETED, type Container, type Exit, podContainers } from './containers.ts';
 import { isServer, restartsAfter } from './restarts.ts';
 
-const NOTE = 'failed attempts';
-const MAX_OWNERS = 64;
+/** Owners are spread over 256 notes, each of which keeps the latest. */
+const OWNERS_PER_NOTE = 32;
 /** The Job controller counts these for a Job with `backoffLimitPerIndex`. */
 const INDEX_FAILURES = ['job-index-failure-count', 'job-index-ignored-failure-count'].map(
   (name) => `batch.kubernetes.io/${name}`,
@@ -65,12 +65,14 @@ export async function earlierAttempts(
     return INDEX_FAILURES.reduce((sum, key) => sum + (Number(annotations[key]) || 0), 0);
   const owner = (job && controllerOf(job)) ?? controllerOf(pod);
   const [key, own] = [fingerprint(owner?.uid ?? `${namespace}/${generateName ?? nameOf(pod)}`), fingerprint(uid)];
-  const byOwner = new Map(await cluster.notes.get<[string, string[]][]>(NOTE));
-  const failed = byOwner.get(key) ?? [];
-  if (failed.includes(own)) return failed.indexOf(own);
-  if (failed.length < script.failures) {
+  let earlier = 0;
+  await cluster.notes.update<[string, string[]][]>(`failed attempts ${key.slice(0, 2)}`, (note) => {
+    const byOwner = new Map(note);
+    const failed = byOwner.get(key) ?? [];
+    earlier = failed.includes(own) ? failed.indexOf(own) : failed.length;
+    if (earlier < failed.length || earlier >= script.failures) return note;
     byOwner.delete(key);
-    await cluster.notes.set(NOTE, [...byOwner.set(key, [...failed, own])].slice(-MAX_OWNERS));
-  }
-  return failed.length;
+    return [...byOwner.set(key, [...failed, own])].slice(-OWNERS_PER_NOTE);
+  });
+  return earlier;
 }

@@ -11,18 +11,21 @@ import { earlierAttempts } from './attempts.ts';
 import type { Verdict } from './verdict.ts';
 
 const jobs = builtinRow('batch/v1', 'jobs');
-/** After so many restarts and seconds, a kubelet's back-off is at its longest. */
-const LOOP = { restarts: 6, seconds: 310, backoffSeconds: 300 };
+/** The seconds at which a kubelet makes its first restarts. Later ones follow at its longest back-off. */
+const FIRST_RESTARTS = [0, 10, 30, 70, 150, 310];
+const MAX_BACKOFF_SECONDS = 300;
 /** More restarts would take over a month, so such a limit means none. */
 const MAX_BACKOFF_LIMIT = 10_000;
 
 /** An endless crash loop is reported as it will be in the end, so that the cluster can hibernate. For a Job, that is its limit. */
 function loopRestartsOf(job: KubeObject | undefined): number {
   const { backoffLimit, activeDeadlineSeconds } = mapOf(job?.spec);
+  const deadline = int(activeDeadlineSeconds) || Infinity;
   const inTime =
-    LOOP.restarts + Math.floor(((int(activeDeadlineSeconds) || Infinity) - LOOP.seconds) / LOOP.backoffSeconds);
+    FIRST_RESTARTS.filter((seconds) => seconds < deadline).length +
+    Math.max(0, Math.floor((deadline - FIRST_RESTARTS.at(-1)!) / MAX_BACKOFF_SECONDS));
   const limit = int(backoffLimit) > MAX_BACKOFF_LIMIT ? 0 : int(backoffLimit);
-  return Math.max(LOOP.restarts, Math.min(limit, inTime));
+  return Math.min(inTime, Math.max(FIRST_RESTARTS.length, limit));
 }
 
 export async function historyOf(cluster: ControllerClient, pod: KubeObject, { failures }: Verdict): Promise<History> {

@@ -55,6 +55,11 @@ test.each<[string, Parameters<typeof runJob>, string[]]>([
     [script('fail'), { backoffLimit: 10, activeDeadlineSeconds: 600 }, ON_FAILURE],
     ['DeadlineExceeded', '1 failed'],
   ],
+  [
+    'a short deadline comes before the default limit',
+    [script('fail'), { activeDeadlineSeconds: 20 }, ON_FAILURE],
+    ['DeadlineExceeded', '1 failed'],
+  ],
   ['it has no real limit', [script('fail'), { backoffLimit: 2 ** 31 - 1 }, ON_FAILURE], ['active', '0 failed']],
   [
     'a proxy keeps running',
@@ -63,6 +68,23 @@ test.each<[string, Parameters<typeof runJob>, string[]]>([
   ],
 ])('a Job: %s', async (_, given, expected) => {
   expect(await runJob(...given)).toEqual(expected);
+});
+
+test('each of many Jobs counts its own failures', async () => {
+  const own = { ...template({}, { restartPolicy: 'Never' }), metadata: script('fail', { failures: '1' }) };
+  for (let i = 0; i < 80; i++)
+    await cluster.api.create(JOBS, { metadata: { name: `task-${i}` }, spec: { backoffLimit: 1, template: own } });
+  await cluster.idle(900_000);
+  const counts = (await items(cluster, JOBS)).map(({ status }) => `${status.failed} ${status.succeeded}`);
+  expect(counts).toEqual(Array(80).fill('1 1'));
+});
+
+test("an annotation on a CronJob's Job template gets a warning", async () => {
+  const jobTemplate = { metadata: script('fail'), spec: { template: template({}, { restartPolicy: 'Never' }) } };
+  const body = JSON.stringify({ metadata: { name: 'daily' }, spec: { schedule: '@daily', jobTemplate } });
+  const init = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body };
+  const response = await cluster.connection.api(new Request(`https://a${JOBS.replace('jobs', 'cronjobs')}`, init));
+  expect(response.headers.get('Warning')).toContain('it belongs in the metadata of the pod template');
 });
 
 test('a pod that is created again under its name succeeds at the third time', async () => {
@@ -119,6 +141,7 @@ test.each([
   [{}, { 'gunwale.dev/simulate-exitcode': '1' }, 'gunwale.dev/simulate-exitcode is unknown'],
   [{ 'gunwale.dev/simulate-load': 'cpu=2' }, {}, 'has no effect without --simulated-metrics'],
   [{ 'gunwale.dev/simulate-load': '2' }, {}, 'must be amounts such as'],
+  [{}, { 'gunwale.dev/simulate-container': 'c' }, 'has no effect without gunwale.dev/simulate or'],
   [{}, { 'gunwale.dev/simulate-usage': 'proxy/cpu=1' }, 'names the container proxy'],
 ])('a Deployment with %j, and %j in its template, gets a warning', async (annotations, ofPods, message) => {
   const labels = { app: 'web' };

@@ -34,5 +34,19 @@ test('a Cluster counts its failing workloads, and names none', async () => {
   expect(await shownAfter(60_000)).toBe('True 3 workloads are failing');
   for (const name of ['crashing', 'homeless', 'slow']) await loops.api.delete(`${APPS}/deployments/${name}`, {});
   expect(await shownAfter(60_000)).toBe('False ');
+
+  const spec = {
+    selector: { matchLabels: { app: 'web' } },
+    template: template(undefined, { serviceAccountName: 'late' }),
+  };
+  for (const resource of ['statefulsets', 'daemonsets', 'replicasets'])
+    await loops.api.create(`${APPS}/${resource}`, { metadata: { name: resource }, spec });
+  await loops.api.create('/apis/batch/v1/namespaces/default/jobs', {
+    metadata: { name: 'task' },
+    spec: { template: template({}, { restartPolicy: 'Never', serviceAccountName: 'late' }) },
+  });
+  expect(await shownAfter(60_000)).toBe('True 4 workloads are failing');
+  await loops.api.create('/api/v1/namespaces/default/serviceaccounts', { metadata: { name: 'late' } });
+  expect(await shownAfter(300_000)).toBe('False ');
   expect(await loops.outbox()).toEqual([]);
 });

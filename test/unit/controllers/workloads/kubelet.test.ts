@@ -113,7 +113,7 @@ test('an object that is written between the check and the status starts the pod'
   };
   await createPod(cluster, 'p', NEEDS_KEY);
   await cluster.settle();
-  await vi.waitUntil(async () => (await cluster.work()).length === 0, 10_000);
+  await vi.waitUntil(async () => (await cluster.mainWork()).length === 0, 10_000);
   expect((await conditionOf('p', 'Ready')).status).toBe('True');
 });
 
