@@ -33,6 +33,16 @@ const lazyPackages = (filter) => ({
   },
 });
 
+/** A page checks few patterns, so it does without the isolate's cache and memory budget, and the library behind them. */
+const uncached = {
+  name: 'uncached',
+  setup(build) {
+    build.onLoad({ filter: /[\\/]compiled-cache\.ts$/ }, () => ({
+      contents: 'export const compiledByText = (compile) => compile;',
+    }));
+  },
+};
+
 const common = { bundle: true, format: 'esm', legalComments: 'none', loader: { '.sql': 'text' }, metafile: true };
 /** Every MB of a script costs workerd five MB of memory. Names stay as they are: stack traces are read by people. */
 const forWorkerd = {
@@ -80,7 +90,7 @@ const productsOf = (root) => [
   {
     output: 'assets/console/index.html',
     entry: 'src/console/main.tsx',
-    options: { ...common, minify: true, target: 'es2023', write: false },
+    options: { ...common, minify: true, target: 'es2023', write: false, plugins: [uncached] },
     assemble: consolePage,
     sources: [TEMPLATE, 'src/local/build/console-page.mjs'],
   },
