@@ -147,7 +147,7 @@ test("an aggregated API's 401 does not end the session", async () => {
   await go(page, '/clusters/tenant/resources/example.com/v1/locked');
   await sees(page, 'the backend wants a password');
   await link(page, 'Overview').click();
-  await sees(page, 'No workload is failing');
+  await sees(page, 'Pod in default');
 });
 
 test('through kubectl proxy a page keeps its origin, and the console takes no credential there', async () => {

@@ -45,7 +45,8 @@ function commandLines(command: Command, path: string): string[] {
     ...facts(path, { required }),
     ...command.aliases().map((alias) => `${path}: alias ${alias}`),
     ...registeredArguments.flatMap(({ variadic, defaultValue }, index) =>
-      facts(`${path} argument ${index}`, { variadic, default: defaultValue ?? null }),
+      // An argument may come to take several values.
+      facts(`${path} argument ${index}`, { ...(variadic && { variadic }), default: defaultValue ?? null }),
     ),
     ...options.flatMap(({ long, short, required, optional, envVar, defaultValue, argChoices = [] }) => [
       ...facts(`${path} ${long}`, { short, required, optional, envVar, default: defaultValue ?? null }),

@@ -5,10 +5,10 @@ import { projectFile, projectFolder } from '../../../src/local/project.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { launch } from './run.ts';
 import { ACTIONLINT } from './suites.ts';
-import { ACTION, codeBlocks } from './workflows.ts';
+import { ACTION, workflowTexts } from './workflows.ts';
 
 test('actionlint accepts the documented workflows, and rejects a branch name in a script', async () => {
-  const [local, hosted] = codeBlocks('yaml');
+  const [local, hosted] = workflowTexts();
   const injected = hosted!.replace('"$BRANCH"', () => `"\${{ github.head_ref }}"`);
   const folder = temporaryFolder({ 'local.yaml': local!, 'hosted.yaml': hosted!, 'injected.yaml': injected });
   const lint = (...files: string[]): Promise<unknown> => launch([ACTIONLINT, ...files], folder).ended;
@@ -18,7 +18,7 @@ test('actionlint accepts the documented workflows, and rejects a branch name in 
 
 test('actionlint accepts action.yml, and checks the documented inputs against it', async () => {
   // It reads the metadata of local actions only.
-  const [local, hosted] = codeBlocks('yaml').map((text) => text.replace(ACTION, './gunwale'));
+  const [local, hosted] = workflowTexts().map((text) => text.replace(ACTION, './gunwale'));
   const folder = temporaryFolder({
     '.git/HEAD': '',
     '.github/workflows/local.yaml': local!,

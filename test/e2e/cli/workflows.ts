@@ -11,9 +11,12 @@ export function codeBlocks(language: string, root?: string): string[] {
   return blocks.filter((block) => block.language === language).map(({ text }) => text);
 }
 
+export const workflowTexts = (root?: string): string[] =>
+  codeBlocks('yaml', root).filter((text) => /^jobs:/m.test(text));
+
 /** The steps of a workflow's job, except the checkout. */
 export function stepsOf(workflow: string, root?: string): Step[] {
-  const workflows = codeBlocks('yaml', root).map(
+  const workflows = workflowTexts(root).map(
     (text) => parse(text) as { name: string; jobs: Record<string, { steps: Step[] }> },
   );
   const [job] = Object.values(workflows.find(({ name }) => name === workflow)!.jobs);
