@@ -2,7 +2,7 @@
 import { builtinRow } from '../../apiserver/admission/lookup.ts';
 import { inNamespace, nameOf } from '../../apiserver/resources/change.ts';
 import { workloadOf } from '../../apiserver/resources/pod-warnings.ts';
-import { FAILING, failsFrom } from '../../apiserver/resources/workload-triggers/health.ts';
+import { countWork, FAILING, failsFrom } from '../../apiserver/resources/workload-triggers/health.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { ControllerClient } from '../runtime/client.ts';
 import { againIn, type Outcome } from '../runtime/outcome.ts';
@@ -15,6 +15,8 @@ const RESOURCES = [
   ...['deployments', 'replicasets', 'statefulsets', 'daemonsets'].map((name) => builtinRow('apps/v1', name)),
   builtinRow('batch/v1', 'jobs'),
 ];
+/** The count that was last reported. */
+const NOTE = 'failing workloads';
 /** Pods that fail together are counted together. */
 const MIN_WAIT_MS = 5_000;
 
@@ -23,9 +25,9 @@ const summarize = (object: KubeObject): [workload: string, from: number] => [
   failsFrom(object) ?? 0,
 ];
 
-export async function countFailingWorkloads(cluster: ControllerClient): Promise<Outcome> {
+export async function countFailingWorkloads(cluster: ControllerClient, item: string): Promise<Outcome> {
   const failing = new Set<string>();
-  let due = Infinity;
+  const later: [workload: string, from: number][] = [];
   for (const resource of RESOURCES)
     for (const [workload, from] of await readList(cluster, {
       name: FAILING,
@@ -34,7 +36,16 @@ export async function countFailingWorkloads(cluster: ControllerClient): Promise<
       summarize,
     }))
       if (from <= cluster.now) failing.add(workload);
-      else due = Math.min(due, from);
+      else later.push([workload, from]);
+  if (item === 'compare') {
+    if ((await cluster.notes.get(NOTE)) !== failing.size) await cluster.enqueue([countWork(cluster.now)]);
+    return 'done';
+  }
   await cluster.connection.reportFailing(failing.size);
+  await cluster.notes.set(NOTE, failing.size || undefined);
+  const due = later.reduce(
+    (first, [workload, from]) => (failing.has(workload) ? first : Math.min(first, from)),
+    Infinity,
+  );
   return againIn(Math.max(MIN_WAIT_MS, due - cluster.now));
 }

@@ -47,7 +47,7 @@ test('new work starts beside a step that waits, and the loops then come to rest'
   commit.resolve();
   await pass(STALL_MS);
   expect((await cluster.find(`${APPS}/replicasets/slow`)).status.replicas).toBe(1);
-  expect([created.length, await cluster.work()]).toEqual([2, []]);
+  expect([created.length, await cluster.mainWork()]).toEqual([2, []]);
   using work = vi.spyOn(cluster.keyspace, 'work');
   await pass(STALL_MS);
   expect(work).not.toHaveBeenCalled();

@@ -206,14 +206,15 @@ export class Cluster {
     this.evict();
   }
 
-  /** The keys of the controllers' notes. */
+  /** The keys of the controllers' notes, except the one that lasts as long as any workload fails. */
   get notes(): string[] {
-    return [...this.#stored.keys()].flatMap((key) => (key.startsWith('note ') ? [key.slice(5)] : []));
+    const keys = [...this.#stored.keys()].flatMap((key) => (key.startsWith('note ') ? [key.slice(5)] : []));
+    return keys.filter((key) => key !== 'failing workloads');
   }
 
   /** As a restore does. */
   loseNotes(): void {
-    for (const key of this.notes) this.#stored.delete(`note ${key}`);
+    for (const key of this.#stored.keys()) if (key.startsWith('note ')) this.#stored.delete(key);
     this.evict();
   }
 

@@ -2,6 +2,7 @@
 import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
+import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { groupKindOf, type Triggered } from '../change.ts';
 import { controllerOf, isDeleting, isReady, isTerminal, phaseOf } from '../controlled.ts';
 import { conditionWith, podCauses, shortfallOf } from '../readiness.ts';
@@ -65,10 +66,14 @@ const RULES: ReadonlyMap<string, (object: KubeObject) => number | undefined> = n
 export const failsFrom = (object: KubeObject): number | undefined =>
   isDeleting(object) ? undefined : RULES.get(groupKindOf(object))?.(object);
 
+export const countWork = (now = 0): WorkItem =>
+  controllerWork('workload-health', '', Math.ceil(now / BATCH_MS) * BATCH_MS);
+
 function health({ object, old, gone, now }: WorkloadChange): Triggered {
   const [before, after] = gone ? [failsFrom(object), undefined] : [old && failsFrom(old), failsFrom(object)];
-  const due = now === undefined ? 0 : Math.ceil(now.getTime() / BATCH_MS) * BATCH_MS;
-  return [before !== after && controllerWork('workload-health', '', due)];
+  if (before === after) return [];
+  // One more failing replica changes no count. Finding that out at once spares the cluster another alarm.
+  return [after === 0 ? controllerWork('workload-health', 'compare') : countWork(now?.getTime())];
 }
 
 export const healthTriggers: Triggers = Object.fromEntries([...RULES.keys()].map((kind) => [kind, health]));
