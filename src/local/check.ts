@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { lineOf } from '../apiserver/resources/pod-warnings.ts';
 import { NO_ADDRESS } from '../management/check/ingresses.ts';
 import type { Get } from '../management/check/read.ts';
-import { type Report, readIngressReport, readReport, type Subject } from '../management/check/report.ts';
+import { labelOf, type Report, readIngressReport, readReport } from '../management/check/report.ts';
 import { oneLine } from './terminal.ts';
 
 const POLL_MS = 250;
@@ -35,8 +35,6 @@ export async function settledReport(get: Get, scope: Scope, hurry?: AbortSignal)
 /** A GitHub runner obeys a line that begins with `::`, even after spaces, or that has `##[` anywhere. */
 const withoutCommands = (line: string): string =>
   line.replace(/^(\s*):(?=:)/, '$1\\u003a').replaceAll('##[', '##\\u005b');
-
-const labelOf = ({ kind, namespace, name }: Subject): string => `${kind} ${namespace}/${name}`;
 
 /** Empty if all is well and no Ingress is served. The action's summary finds the lines of Ingresses by their form. */
 export function formatReport({ notReady, warnings, ingresses }: Report): string {

@@ -24,6 +24,12 @@ export function conditionOf({ status }: ClusterObject, type: string): ClusterCon
   return status?.conditions?.find((condition) => condition.type === type);
 }
 
+/** Says how many workloads are failing, if any is. */
+export function failingOf(cluster: ClusterObject): string | undefined {
+  const condition = conditionOf(cluster, WORKLOADS_FAILING);
+  return condition?.status === 'True' ? condition.message : undefined;
+}
+
 /** Undefined until the controller has seen the current spec. */
 function reconciled(cluster: ClusterObject): ClusterCondition | undefined {
   const condition = conditionOf(cluster, 'Reconciled');

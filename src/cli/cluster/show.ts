@@ -12,11 +12,11 @@ import {
 } from '../../apiserver/tenants/cluster-resource.ts';
 import {
   conditionOf,
+  failingOf,
   isSettled,
   nodesWait,
   phaseOf,
   progressOf,
-  WORKLOADS_FAILING,
 } from '../../apiserver/tenants/conditions.ts';
 import { isObject } from '../../machinery/api/object.ts';
 import { humanDuration } from '../../machinery/printers/format.ts';
@@ -47,12 +47,12 @@ const COLUMNS: Fields = {
 /** Each is a column only if a cluster has it. */
 const OPTIONAL_COLUMNS: Fields = {
   Protected: ({ spec }) => (spec.deletionProtection ? 'yes' : undefined),
-  Workloads: (cluster) => (conditionOf(cluster, WORKLOADS_FAILING)?.status === 'True' ? 'failing' : undefined),
+  Workloads: (cluster) => failingOf(cluster) && 'failing',
 };
 
 const DETAILS: Fields = {
   'Deletion protection': ({ spec }) => (spec.deletionProtection ? 'on' : undefined),
-  Workloads: (cluster) => conditionOf(cluster, WORKLOADS_FAILING)?.message,
+  Workloads: failingOf,
   Jurisdiction: ({ spec }) => spec.jurisdiction,
   Shards: ({ status }) => status?.shards?.map(({ name }) => name).join(),
   Nodes: ({ spec, status }) =>

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { CLUSTERS_PATH, type ClusterObject, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
-import { phaseOf } from '../../apiserver/tenants/conditions.ts';
+import { failingOf, phaseOf } from '../../apiserver/tenants/conditions.ts';
 import type { Access } from '../access.ts';
 import { keyOf, liveList } from '../api/live.ts';
 import { useSource } from '../api/subscription.ts';
@@ -15,7 +15,7 @@ import { bytes, count, plural } from '../format.ts';
 import { href } from '../route.ts';
 import { ActionMenu } from './actions.tsx';
 import { CreateDialog } from './create.tsx';
-import { failingOf, Locations, ownerOf, Phase, placementOf } from './summary.tsx';
+import { Locations, ownerOf, Phase, placementOf } from './summary.tsx';
 
 const locationsOf = (cluster: ClusterObject): string => placementOf(cluster).locations?.join(' ') ?? '';
 

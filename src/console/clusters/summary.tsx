@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact';
 import { type ClusterObject, OWNER_ANNOTATION, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
-import { conditionOf, failureOf, phaseOf, WORKLOADS_FAILING } from '../../apiserver/tenants/conditions.ts';
+import { failingOf, failureOf, phaseOf } from '../../apiserver/tenants/conditions.ts';
 import { Age, Badge, Expiry, type Tone } from '../components/values.tsx';
 import { REGIONS } from '../format.ts';
 
@@ -11,11 +11,6 @@ const TONES: Record<string, Tone> = { Ready: 'good', Deleting: 'warn' };
 export const ownerOf = ({ metadata }: ClusterObject): string => metadata.annotations?.[OWNER_ANNOTATION] ?? '';
 
 export const placementOf = ({ spec, status }: ClusterObject): ClusterObject['spec'] => status?.placement ?? spec;
-
-export function failingOf(cluster: ClusterObject): string | undefined {
-  const condition = conditionOf(cluster, WORKLOADS_FAILING);
-  return condition?.status === 'True' ? condition.message : undefined;
-}
 
 export function Phase({ cluster }: { cluster: ClusterObject }): VNode {
   const phase = phaseOf(cluster);

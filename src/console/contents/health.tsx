@@ -9,9 +9,9 @@ import { selectorString } from '../../machinery/printers/format.ts';
 import { podPrinters } from '../../machinery/printers/pods.ts';
 import type { Api } from '../api/client.ts';
 import { liveList } from '../api/live.ts';
-import { liveReport } from '../api/report.ts';
+import { type LiveReport, liveReport } from '../api/report.ts';
 import { collectionPath, core } from '../api/resources.ts';
-import { useSource } from '../api/subscription.ts';
+import { once, useSource } from '../api/subscription.ts';
 import { Causes } from '../components/values.tsx';
 import { plural } from '../format.ts';
 import { podStatus } from './resource-table.tsx';
@@ -39,13 +39,17 @@ export function WorkloadHealth({ api, kind, workload }: { api: Api; kind: Worklo
     () => liveList<KubeObject>(api, collectionPath(core('pods'), namespace), { query: { labelSelector } }),
     [api, namespace, labelSelector],
   );
-  const { value: report } = useSource(() => liveReport(api, namespace!), [api, namespace]);
-  const reported = report?.notReady.find((one) => one.kind === kind && one.name === name)?.causes;
   const [pods, own] = [value?.items ?? [], rolloutOf(kind, workload)];
-  // Failed pods may be long past. The report comes later than the pods, but knows of events too.
+  // Failed pods may be long past.
   const ofPods = pods.filter((pod) => own.state === 'Failed' || !isTerminal(pod)).flatMap(causesOf);
-  const isWell = own.state === 'Available' || own.state === 'Complete';
-  const causes = distinct(ofPods.length > 0 || isWell ? ofPods : (reported ?? []));
+  // The report knows of events too, but polls the whole namespace.
+  const needsReport = ofPods.length === 0 && own.state !== 'Available' && own.state !== 'Complete';
+  const { value: report } = useSource<LiveReport | undefined>(
+    () => (needsReport ? liveReport(api, namespace!) : once(async () => undefined)),
+    [api, namespace, needsReport],
+  );
+  const reported = report?.notReady.find((one) => one.kind === kind && one.name === name)?.causes ?? [];
+  const causes = distinct(needsReport ? reported : ofPods);
   const rollout = withCauses(own, causes);
   return (
     <section class="card health" aria-label="State">

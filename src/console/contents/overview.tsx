@@ -1,7 +1,7 @@
 /** What a reviewer wants first: whether the workloads run, and where the application is. */
 import type { ComponentChildren, VNode } from 'preact';
 import { lineOf } from '../../apiserver/resources/pod-warnings.ts';
-import type { Subject } from '../../management/check/report.ts';
+import { labelOf, type Subject } from '../../management/check/report.ts';
 import type { Access } from '../access.ts';
 import type { Api } from '../api/client.ts';
 import { type LiveReport, liveReport } from '../api/report.ts';
@@ -30,8 +30,6 @@ interface Props {
   access: Access;
   api: Api;
 }
-
-const idOf = ({ kind, namespace, name }: Subject): string => `${kind} ${namespace}/${name}`;
 
 function Finding({
   api,
@@ -89,7 +87,7 @@ function Readiness({ api, report: { notReady, forbidden } }: { api: Api; report:
   // Without a cause, a workload may only be starting.
   const sorted = notReady.toSorted((a, b) => Math.sign(b.causes.length) - Math.sign(a.causes.length));
   const entries = sorted.map((one) => (
-    <Finding key={idOf(one)} api={api} subject={one} status={one.status} lines={one.causes} />
+    <Finding key={labelOf(one)} api={api} subject={one} status={one.status} lines={one.causes} />
   ));
   const isWell = notReady.length === 0;
   const title = isWell
@@ -121,7 +119,7 @@ function Findings({ access, api, report }: Props & { report: LiveReport }): VNod
       </p>
     </li>
   ));
-  const warnings = [...Map.groupBy(report.warnings, idOf)].map(([id, all]) => (
+  const warnings = [...Map.groupBy(report.warnings, labelOf)].map(([id, all]) => (
     <Finding key={id} api={api} subject={all[0]!} lines={all.map(lineOf)} />
   ));
   return (

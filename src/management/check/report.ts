@@ -35,6 +35,8 @@ export interface Subject {
   name: string;
 }
 
+export const labelOf = ({ kind, namespace, name }: Subject): string => `${kind} ${namespace}/${name}`;
+
 export interface Report {
   notReady: (Subject & { status: string; causes: string[] })[];
   warnings: (Subject & Problem)[];

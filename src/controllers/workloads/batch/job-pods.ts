@@ -18,6 +18,8 @@ import { handleOf } from './job-tracking.ts';
 const INDEX = 'batch.kubernetes.io/job-completion-index';
 const FAILURES = 'batch.kubernetes.io/job-index-failure-count';
 const IGNORED_FAILURES = 'batch.kubernetes.io/job-index-ignored-failure-count';
+/** On the pods of a Job with `backoffLimitPerIndex`. */
+export const INDEX_FAILURES: readonly string[] = [FAILURES, IGNORED_FAILURES];
 const INDEX_VARIABLE = 'JOB_COMPLETION_INDEX';
 const MAX_GENERATE_NAME = 58;
 

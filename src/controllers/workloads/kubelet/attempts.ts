@@ -6,16 +6,13 @@ import { type Script, scriptOf } from '../../../apiserver/resources/simulation/s
 import { at } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
+import { INDEX_FAILURES } from '../batch/job-pods.ts';
 import { fingerprint } from '../uptime.ts';
 import { COMPLETED, type Container, type Exit, podContainers } from './containers.ts';
 import { isServer, restartsAfter } from './restarts.ts';
 
 /** Owners are spread over 256 notes, each of which keeps the latest. */
 const OWNERS_PER_NOTE = 32;
-/** The Job controller counts these for a Job with `backoffLimitPerIndex`. */
-const INDEX_FAILURES = ['job-index-failure-count', 'job-index-ignored-failure-count'].map(
-  (name) => `batch.kubernetes.io/${name}`,
-);
 
 export interface Ending {
   exit: Exit;

@@ -147,8 +147,9 @@ async function showRefusal(cluster: ControllerClient, claim: KubeObject, refusal
 
 /** Once the scheduler has chosen a node for a claim, neither it nor the binder looks for a volume that its selector matches. */
 async function reserveSelected(cluster: ControllerClient, claim: KubeObject): Promise<void> {
+  if (at(claim, 'spec', 'selector') === undefined) return;
   const node = await cluster.get(core('nodes'), '', annotation(claim, SELECTED_NODE) ?? '');
-  if (node === undefined || at(claim, 'spec', 'selector') === undefined) return;
+  if (node === undefined) return;
   const suitable = await cluster.meter.run(
     filterSliced(await allVolumes(cluster), (one) => canHave(claim, one, false)),
   );
