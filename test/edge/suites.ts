@@ -75,6 +75,7 @@ const FEATURES = [
   'rules',
   'settings',
   'shards',
+  'simulation',
   'snapshots',
   'spending-limit',
   'suspension',
