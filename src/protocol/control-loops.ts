@@ -115,6 +115,7 @@ export const CONTROL_LOOPS = [
   workload('simulated-volume'),
   workload('simulated-load-balancer'),
   workload('workload-health'),
+  workload('device-taint-eviction'),
 ] as const;
 
 export type ControlLoop = (typeof CONTROL_LOOPS)[number];

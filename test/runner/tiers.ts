@@ -20,6 +20,7 @@ import { certificates } from '../upstream/certificates/suite.ts';
 import { integrationSuites } from '../upstream/integration/suites.ts';
 import { permissionsFull, permissionsShort } from '../upstream/permissions/suites.ts';
 import {
+  deviceComparison,
   downloadManifests,
   importFromMock,
   importFromReference,
@@ -309,7 +310,7 @@ export function fullTier(): Groups {
       ...autoscalerSuites(),
       ...permissionsFull(),
       ...forEachRelease([certificates]),
-      ...forEachRelease([dialing(workloadComparison())]),
+      ...forEachRelease([dialing(workloadComparison()), deviceComparison()]),
       dialing(workloadMutations()),
       {
         name: 'bench',

@@ -49,6 +49,10 @@ function comparison(name: string, command: Command): Suite {
 export const workloadComparison = (): Suite =>
   comparison('workloads', node('test/upstream/workloads/main.ts', '--seeds', '200'));
 
+/** Gunwale's allocation of devices against kube-scheduler's, and handovers between the two. */
+export const deviceComparison = (): Suite =>
+  comparison('devices', node('test/upstream/devices/main.ts', '--seeds', '300'));
+
 /** That the comparison detects known faults. */
 export const workloadMutations = (): Suite =>
   comparison('workloads-mutations', node('test/upstream/workloads/mutations.ts'));

@@ -85,7 +85,7 @@ function changedDrivers(status: JsonObject, old: JsonObject): string[] {
 }
 
 /** The one node that an allocation is for. */
-function allocatedNode(status: JsonObject): string | undefined {
+export function allocatedNode(status: JsonObject): string | undefined {
   const terms = objects(mapOf(mapOf(status.allocation).nodeSelector).nodeSelectorTerms);
   const [field, ...others] = objects(terms[0]?.matchFields);
   if (terms.length !== 1 || field === undefined || others.length > 0) return undefined;

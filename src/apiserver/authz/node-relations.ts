@@ -101,7 +101,7 @@ export function* resourceClaimNames(pod: KubeObject): Generator<string> {
 }
 
 /** With the claim that the scheduler made for extended resources. */
-function* allResourceClaimNames(pod: KubeObject): Generator<string> {
+export function* allResourceClaimNames(pod: KubeObject): Generator<string> {
   yield* resourceClaimNames(pod);
   yield text(mapOf(mapOf(pod.status).extendedResourceClaimStatus).resourceClaimName);
 }

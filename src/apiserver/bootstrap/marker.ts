@@ -64,7 +64,7 @@ export function syncedFor(config: Config): Synced {
         Object.keys(workloadFields)
           .filter((name) => (name !== 'strictSimulation' && name !== 'simulatedMetrics') || config[name])
           .map((name) => config[name as keyof Config]),
-        WORKLOAD_QUEUES.filter((queue) => queue !== 'workload-health'),
+        WORKLOAD_QUEUES.slice(0, WORKLOAD_QUEUES.indexOf('workload-health')),
       ),
     }),
     ...(config.ingress !== 'off' && { ingress: digest(servedDomain(config)) }),

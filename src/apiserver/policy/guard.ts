@@ -193,6 +193,11 @@ export class RequestPolicy {
     this.#requireSettings(this.#bundle);
   }
 
+  /** Whether the request is a controller's, and writes only while that record is unchanged. */
+  dependsOn(key: string): boolean {
+    return this.#causes.some((cause) => cause.key === key);
+  }
+
   #requireSettings(bundle: PolicyBundle): void {
     checkFence(this.#fence, bundle);
     if (this.#settingsRevision !== undefined && (bundle.settings?.modRevision ?? 0) !== this.#settingsRevision)

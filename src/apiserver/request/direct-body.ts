@@ -21,16 +21,19 @@ export class DirectBody {
   static readonly EMPTY: DirectBody = new DirectBody('', undefined);
 
   /** Returns `previous` if that is of the same object, which has not changed. */
-  static of(object: JsonObject, previous: DirectBody = DirectBody.EMPTY): DirectBody {
+  static of(object: JsonObject | JsonObject[], previous: DirectBody = DirectBody.EMPTY): DirectBody {
     const plain = textWithoutBigints(object);
     const text = plain ?? jsonText(object);
     if (object === previous.tree && text === previous.#text) return previous;
-    return new DirectBody(text, plain === undefined || SURROGATE.test(text) ? undefined : object);
+    return new DirectBody(
+      text,
+      plain === undefined || Array.isArray(object) || SURROGATE.test(text) ? undefined : object,
+    );
   }
 }
 
 /** A reader would turn a small bigint into a number. */
-function textWithoutBigints(object: JsonObject): string | undefined {
+function textWithoutBigints(object: JsonObject | JsonObject[]): string | undefined {
   try {
     return JSON.stringify(object);
   } catch (error) {

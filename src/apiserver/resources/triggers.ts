@@ -6,7 +6,7 @@ import { at, condition, list, mapOf, objects, text, texts } from '../../machiner
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
-import { claimNames, resourceClaimNames } from '../authz/node-relations.ts';
+import { allResourceClaimNames, claimNames } from '../authz/node-relations.ts';
 import {
   became,
   type Change,
@@ -73,7 +73,7 @@ const pod: Trigger = (change) => {
   const { object, gone } = change;
   const changesUse = tracksUnused(change) && (isNew(change) || became(change, hasStopped));
   const volumes = gone || changesUse || became(change, is.isShutDown) ? nonEmpty(claimNames(object)) : [];
-  const devices = gone || became(change, is.isPodDone) ? nonEmpty(resourceClaimNames(object)) : [];
+  const devices = gone || became(change, is.isPodDone) ? nonEmpty(allResourceClaimNames(object)) : [];
   const claimsDevices = list(at(object, 'spec', 'resourceClaims')).length > 0;
   return [
     became(change, is.isDeleting) && terminatingPod(object),

@@ -22,6 +22,7 @@ import { untilSettled, type WaitFlags } from '../cluster/wait.ts';
 import { readKubeconfig } from '../kubeconfig.ts';
 import { say, withoutFraction } from '../output.ts';
 import { restoreSnapshot } from '../snapshot/restore.ts';
+import { removeOmittedDevices } from './devices.ts';
 import type { ImportFlags } from './flags.ts';
 import { keepNodes, keepPodStates, nodeNames, subtractOmitted } from './nodes.ts';
 import { createFilled, type PostCluster } from './provisional.ts';
@@ -86,7 +87,7 @@ export async function importCluster(
   const staging = new Staging();
   const reader = new Reader(source, staging, { ...flags, settings });
   await reader.readAll().catch(unreadable);
-  const { notes, unread, omitted } = reader;
+  const { notes, unread, omitted, omittedDevices } = reader;
   const createdAt = withoutFraction(new Date().toISOString());
   addStandIns(staging, unread, kubernetesVersion, notes, createdAt);
   const nodes = nodeNames(staging);
@@ -105,6 +106,7 @@ export async function importCluster(
   addImpliedObjects(staging, createdAt);
   keepNodes(staging, new Set(nodes.slice(0, simulatedNodes)), notes);
   subtractOmitted(staging, omitted, notes);
+  removeOmittedDevices(staging, omittedDevices, notes);
   keepPodStates(staging, notes, Date.now());
   if (nodes.length > simulatedNodes)
     notes.add(

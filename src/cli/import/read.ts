@@ -7,6 +7,7 @@ import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { ResourceList } from '../../machinery/api/resource-lists.ts';
 import { hasStatus, RequestError } from '../client.ts';
 import { progressPrinter } from '../snapshot/source.ts';
+import { exclusiveDevices, SLICES } from './devices.ts';
 import {
   builtInCollections,
   type Collection,
@@ -57,6 +58,8 @@ export class Reader {
   readonly unread = new Set<string>();
   /** By node: the requests of the pods in the namespaces that are left out. */
   readonly omitted = new Map<string, ResourceList>();
+  /** The devices that the claims of those namespaces hold. */
+  readonly omittedDevices = new Set<string>();
   readonly #source: Source;
   readonly #staging: Staging;
   readonly #options: ReadOptions;
@@ -77,6 +80,8 @@ export class Reader {
     const { namespaces } = this.#options;
     const [node] = this.#staging.objects(NODES);
     if (namespaces !== undefined && node !== undefined) await this.#readOmittedPods(new Set(namespaces));
+    const [slice] = this.#staging.objects(SLICES);
+    if (namespaces !== undefined && slice !== undefined) await this.#readOmittedClaims(new Set(namespaces));
     for (const { object } of this.#staging.entries(DEFINITIONS)) {
       const collection = customCollection(object);
       groups.delete(text(at(object, 'spec', 'group')));
@@ -140,5 +145,19 @@ export class Reader {
     if (error === undefined) return;
     const reason = reasonOf(error, { kind: 'Pod' });
     this.notes.add(`Not read: the pods of other namespaces (${reason}), so nodes have more room than in the source`);
+  }
+
+  async #readOmittedClaims(namespaces: ReadonlySet<string>): Promise<void> {
+    const addAll = async (): Promise<void> => {
+      for await (const item of this.#source.list('/apis/resource.k8s.io/v1/resourceclaims'))
+        if (!namespaces.has(text(at(item, 'metadata', 'namespace'))))
+          for (const device of exclusiveDevices(item)) this.omittedDevices.add(device);
+    };
+    const error = await readWhole(addAll, () => this.omittedDevices.clear());
+    if (error === undefined) return;
+    const reason = reasonOf(error, { kind: 'ResourceClaim' });
+    this.notes.add(
+      `Not read: the ResourceClaims of other namespaces (${reason}), so their devices are free in the copy`,
+    );
   }
 }

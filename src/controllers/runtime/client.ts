@@ -41,7 +41,7 @@ export const pathTo = (resource: Resource, { metadata }: KubeObject, subresource
 
 export type Cause = readonly [resource: Resource, object: KubeObject];
 
-const revisionOf = ([resource, { metadata }]: Cause): [string, number] => [
+export const revisionOf = ([resource, { metadata }]: Cause): [string, number] => [
   keyOf(resource, metadata.namespace ?? '', metadata.name!),
   Number(metadata.resourceVersion),
 ];
@@ -195,7 +195,8 @@ export class ControllerClient {
   async delete(resource: Resource, object: KubeObject, options: JsonObject = {}, causes?: Cause[]): Promise<void> {
     const revisions = this.connection.run.reads.isOptimistic ? causes?.map(revisionOf) : undefined;
     const body = { preconditions: { uid: object.metadata.uid }, ...options };
-    await unlessMissing(this.api.delete(pathTo(resource, object), body, revisions)).catch((error: unknown) => {
+    const api = revisions === undefined ? this.api : this.api.conditionalOn(revisions);
+    await unlessMissing(api.delete(pathTo(resource, object), body)).catch((error: unknown) => {
       if (failedAs(error, 'conflict')) this.requireConfirmedReads();
       throw error;
     });

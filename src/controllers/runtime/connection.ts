@@ -125,8 +125,20 @@ export class ApiClient {
     };
   }
 
+  /** A client whose writes fail with a conflict if one of these records has changed; see {@link CAUSES_HEADER}. */
+  conditionalOn(causes: [key: string, revision: Revision][]): ApiClient {
+    const client = new ApiClient(this.#connection);
+    Object.assign(client.#identity, this.#identity, { [CAUSES_HEADER]: JSON.stringify(causes) });
+    return client;
+  }
+
   /** `object` must not change until the call has ended. */
-  async #send(method: string, path: string, object?: JsonObject, more: Record<string, string> = {}): Promise<Response> {
+  async #send(
+    method: string,
+    path: string,
+    object?: JsonObject | JsonObject[],
+    more: Record<string, string> = {},
+  ): Promise<Response> {
     const { api, run } = this.#connection;
     const body = object && DirectBody.of(object, this.#template);
     const isUnnamed = method === 'POST' && at(object, 'metadata', 'name') === undefined;
@@ -178,10 +190,15 @@ export class ApiClient {
   apply(path: string, object: JsonObject): Promise<void> {
     return this.#send('PATCH', path, object, { 'Content-Type': 'application/apply-patch+yaml' }).then(this.#discard);
   }
-  /** `causes`: see {@link CAUSES_HEADER}. */
-  delete(path: string, options: JsonObject, causes?: [key: string, revision: Revision][]): Promise<void> {
-    const headers = causes && { [CAUSES_HEADER]: JSON.stringify(causes) };
-    return this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }, headers).then(this.#discard);
+  jsonPatch(path: string, operations: JsonObject[]): Promise<void> {
+    return this.#send('PATCH', path, operations, { 'Content-Type': 'application/json-patch+json' }).then(this.#discard);
+  }
+  strategicPatch(path: string, patch: JsonObject): Promise<KubeObject> {
+    const type = 'application/strategic-merge-patch+json';
+    return this.#send('PATCH', path, patch, { 'Content-Type': type }).then(this.#parse);
+  }
+  delete(path: string, options: JsonObject): Promise<void> {
+    return this.#send('DELETE', path, { ...DELETE_OPTIONS, ...options }).then(this.#discard);
   }
 
   /** Deletes the page that follows a key, of a collection or of a definition's objects. Returns the next such key. */

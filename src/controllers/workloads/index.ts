@@ -1,11 +1,12 @@
 /** The controllers of `--workload-controllers`, by queue. */
 
 import type { WorkloadQueue } from '../../protocol/control-loops.ts';
-import { type Controller, managed, optimistic } from '../runtime/controller.ts';
+import { type Controller, managed, optimistic, retryingConflicts } from '../runtime/controller.ts';
 import { wakeAdopters } from './adoption.ts';
 import { autoscalingControllers } from './autoscaling/index.ts';
 import { batchControllers } from './batch/index.ts';
 import { deploymentControllers } from './deployments/index.ts';
+import { evictFromTaintedDevices } from './devices/taint-eviction.ts';
 import { collectFinishedPods } from './finished-pods.ts';
 import { countFailingWorkloads } from './health.ts';
 import { networkControllers } from './network/index.ts';
@@ -23,6 +24,7 @@ export const workloadControllers: Record<WorkloadQueue, Controller> = {
   replicationcontroller: optimistic(managed('replication-controller', syncReplicationController)),
   'finished-pods': managed('pod-garbage-collector', collectFinishedPods),
   'workload-health': { run: countFailingWorkloads },
+  'device-taint-eviction': managed('device-taint-eviction-controller', retryingConflicts(evictFromTaintedDevices)),
   ...deploymentControllers,
   ...autoscalingControllers,
   ...setControllers,

@@ -54,6 +54,12 @@ export async function isHeld(cluster: ControllerClient, lease: LeaderLease): Pro
   return false;
 }
 
+/** As {@link isHeld}, without relying on an earlier read. */
+export function isHeldNow(cluster: ControllerClient, lease: LeaderLease): Promise<boolean> {
+  freeUntil.get(cluster.connection.config)?.delete(lease);
+  return isHeld(cluster, lease);
+}
+
 /** Whether a process is running. A lease with a long duration is held for longer than that. */
 export const isRenewed = async (cluster: ControllerClient, lease: LeaderLease): Promise<boolean> =>
   ((await renewalAge(cluster, lease)) ?? Infinity) < RENEWAL_MS;

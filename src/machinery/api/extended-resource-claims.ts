@@ -6,7 +6,8 @@ import { addInto, growth, type ResourceList } from './resource-lists.ts';
 /** Follows the name of a DeviceClass in the quota entry for its devices. */
 export const CLASS_SUFFIX = '.deviceclass.resource.k8s.io/devices';
 const IMPLICIT_ENTRY = 'requests.deviceclass.resource.kubernetes.io/';
-const FOR_POD = 'resource.kubernetes.io/extended-resource-claim';
+/** The annotation of a claim that was made for a pod's extended resources. */
+export const FOR_POD = 'resource.kubernetes.io/extended-resource-claim';
 
 /** The quota entries of each DeviceClass, by its name. */
 type ClassEntries = ReadonlyMap<string, readonly string[]>;

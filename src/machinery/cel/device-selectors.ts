@@ -10,8 +10,9 @@ import { ANY, BOOL, type CelType, mapOf, STRING, struct } from './types.ts';
 
 const byDomain = (value: CelType): CelType => mapOf(STRING, mapOf(STRING, value));
 
-/** What a device selector may use: the variable `device`. */
-export const deviceEnvironment: Environment = environmentWith({
+export const MAX_SELECTOR_COST = 1_000_000;
+
+const withDevice = environmentWith({
   device: struct(
     'kubernetes.DRADevice',
     new Map([
@@ -22,6 +23,12 @@ export const deviceEnvironment: Environment = environmentWith({
     ]),
   ),
 });
+
+/** What a device selector may use: the variable `device`, and `cel.bind`. */
+export const deviceEnvironment: Environment = {
+  ...withDevice,
+  macros: (name, args, member) => (member && name === 'bind' && args === 3) || withDevice.macros(name, args, member),
+};
 
 interface Node {
   /** Most characters or entries. */

@@ -2,7 +2,7 @@ import { utf8Length } from '../../util/go-strings.ts';
 import { repeatedIndexes } from '../../util/lists.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
 import { check } from '../cel/check.ts';
-import { deviceEnvironment, deviceSelectorCost } from '../cel/device-selectors.ts';
+import { deviceEnvironment, deviceSelectorCost, MAX_SELECTOR_COST } from '../cel/device-selectors.ts';
 import { CompileError } from '../cel/environment.ts';
 import { shownType } from '../cel/expressions.ts';
 import { ANY, BOOL } from '../cel/types.ts';
@@ -19,7 +19,6 @@ const MAX_POOL = 253;
 const MAX_IDENTIFIER = 32;
 const MAX_SELECTORS = 32;
 const MAX_EXPRESSION = 10 * 1024;
-const MAX_COST = 1_000_000;
 const MAX_CONDITIONS = 4;
 const EFFECTS = ['NoExecute', 'NoSchedule', 'None'];
 const OPERATORS = ['Equal', 'Exists'];
@@ -141,7 +140,9 @@ function expressionFaults(expression: string, at: string): StatusCause[] {
       const why = `must evaluate to bool or the unknown type, not ${shownType(type)}`;
       return [causes.invalid(at, expression, why)];
     }
-    return deviceSelectorCost(expr) > MAX_COST ? [causes.forbidden(at, 'too complex, exceeds cost limit')] : [];
+    return deviceSelectorCost(expr) > MAX_SELECTOR_COST
+      ? [causes.forbidden(at, 'too complex, exceeds cost limit')]
+      : [];
   } catch (error) {
     if (!(error instanceof CompileError)) throw error;
     return [causes.invalid(at, expression, `compilation failed: ${error.message}`)];

@@ -3,6 +3,7 @@
  * its pods on those nodes would neither start nor stop.
  */
 
+import { allocatedNode } from '../../apiserver/admission/device-access.ts';
 import { MAX_SIMULATED_NODES } from '../../apiserver/config/fields/workloads.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { controllerOf, isDeleting, isTerminal, nodeNameOf, targetOf } from '../../apiserver/resources/controlled.ts';
@@ -108,6 +109,10 @@ function claim(object: KubeObject, isGone: IsGone): KubeObject {
   return { ...object, metadata: { ...metadata, annotations: without(metadata.annotations, SELECTED_NODE) } };
 }
 
+/** The devices go with their node. */
+const resourceClaim: Rule = (object, isGone) =>
+  isGone(allocatedNode(mapOf(object.status))) ? { ...object, status: {} } : object;
+
 /** Until these are gone a webhook counts as real, and could reject the very write that removes them. */
 const withoutMoved = (endpoints: JsonValue | undefined, isGone: IsGone): JsonObject[] =>
   objects(endpoints).filter((one) => !isGone(one.nodeName) || at(one, 'targetRef', 'kind') !== 'Pod');
@@ -143,6 +148,7 @@ export const PLACEMENT_RULES: ReadonlyMap<string, Rule> = new Map(
     Lease: (object, isGone) => (object.metadata.namespace === 'kube-node-lease' ? unlessGone(object, isGone) : object),
     VolumeAttachment: unlessOnGoneNode,
     ResourceSlice: unlessOnGoneNode,
+    ResourceClaim: resourceClaim,
     Pod: pod,
     PersistentVolumeClaim: claim,
     Endpoints: endpoints,

@@ -119,6 +119,14 @@ const CONTROL_FAILS: readonly ExclusionGroup[] = [
     ],
   },
   {
+    // They shorten a timeout in the configuration of the scheduler in the test.
+    tests: [
+      'dra/default TestDRA/default/FilterTimeout/enabled',
+      'dra/all TestDRA/all/FilterTimeout/enabled',
+      'dra/all TestDRA/all/DeviceBindingConditions/Timeout',
+    ],
+  },
+  {
     // It needs the node lifecycle controller without taint eviction.
     tests: ['node TestEvictionForNoExecuteTaintAddedByUser/not_started'],
   },

@@ -7,7 +7,7 @@ export interface Settings {
   ownProcess?: boolean;
   /** What replaces the controllers that a test starts. Without it, upstream's run in the test and judge the API. */
   builtIn?: readonly ('workloads' | 'scheduler' | LoopName)[];
-  /** For a test that switches many gates at once: the server starts without those that it refuses. */
+  /** For a test that switches many gates at once: the server starts without the gates and APIs that it refuses. */
   dropsGates?: boolean;
   /** It fails on a busy machine, since it measures speed or waits only briefly, so no other test runs beside it. */
   alone?: boolean;
@@ -53,6 +53,11 @@ export const PACKAGES: ReadonlyMap<string, Settings> = new Map([
   ),
   // Upstream's binder stays, because it provisions volumes through a plugin in the test.
   ['volumescheduling', SCHEDULER],
+  // Most of their configurations switch many gates at once.
+  ...each(
+    { builtIn: ['workloads', 'scheduler', 'resource-claim'], dropsGates: true },
+    'dra dra/all dra/api dra/default dra/ga',
+  ),
   ['garbagecollector', { builtIn: ['garbage-collector'] }],
   ['namespace', { builtIn: ['namespace'] }],
   ['podgc', { builtIn: ['podgc'] }],

@@ -12,7 +12,16 @@ import {
 } from './servers/controllers.ts';
 import { serverFlags } from './servers/flags.ts';
 import { newServerFolder } from './servers/folders.ts';
-import { type Flag, flagOf, Rejection, type Server, type StartServer, type Store, TOKEN } from './servers/server.ts';
+import {
+  type Flag,
+  flagOf,
+  lastValue,
+  Rejection,
+  type Server,
+  type StartServer,
+  type Store,
+  TOKEN,
+} from './servers/server.ts';
 import { startCluster } from './servers/shared.ts';
 import { startOwnProcess, startReference } from './servers/standalone.ts';
 
@@ -105,6 +114,12 @@ export class Session {
       const words = error.message.split(/\W+/);
       const kept = flags.filter(([name, value]) => name !== 'feature-gates' || !words.includes(value.split('=')[0]!));
       if (this.#options.dropsGates && kept.length < flags.length) return this.#serve(start, kept, store);
+      const apis = /--runtime-config: not supported: (.*); set each to false/.exec(error.message)?.[1]?.split(', ');
+      if (this.#options.dropsGates && apis !== undefined) {
+        const value = [lastValue(flags, 'runtime-config'), ...apis.map((api) => `${api}=false`)].join();
+        const others = flags.filter(([name]) => name !== 'runtime-config');
+        return this.#serve(start, [...others, ['runtime-config', value]], store);
+      }
       // Some flags apply only to a whole process. That would not have the objects of an earlier server.
       if (start === startCluster && store.settings === undefined && !UNSUPPORTED.test(error.message))
         return this.#serve(startOwnProcess, flags, store);

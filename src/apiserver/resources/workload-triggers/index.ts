@@ -8,6 +8,7 @@ import { attachmentTriggers } from './attachments.ts';
 import { autoscalingTriggers, scaleTarget } from './autoscaling.ts';
 import { batchTriggers } from './batch.ts';
 import { deploymentTriggers } from './deployments.ts';
+import { deviceTaintTriggers } from './device-taints.ts';
 import { healthTriggers } from './health.ts';
 import { ingressTrigger } from './ingresses.ts';
 import { leaseTriggers } from './leases.ts';
@@ -35,6 +36,7 @@ const byKind = Map.groupBy(
     attachmentTriggers,
     schedulerTriggers,
     nodeTriggers,
+    deviceTaintTriggers,
     simulationTriggers,
     healthTriggers,
   ].flatMap((triggers) => Object.entries(triggers)),

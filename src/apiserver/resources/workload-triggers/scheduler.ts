@@ -7,7 +7,7 @@ import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
 import { became, edited, type Triggered } from '../change.ts';
-import { isDeleting, isTerminal, nodeNameOf, phaseOf } from '../controlled.ts';
+import { isDeleting, isTerminal, nodeNameOf, owningPod, phaseOf } from '../controlled.ts';
 import { reportsResize } from '../resize-reports.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 import { claimKeyOf } from './volumes.ts';
@@ -52,7 +52,8 @@ function podMatters(change: WorkloadChange): boolean {
   if (old === undefined) return !isTerminal(object);
   if (isTerminal(old) || (writer === SCHEDULER_USER && !gone)) return false;
   if (isTerminal(object) || became(change, isDeleting) || edited(change, 'metadata', 'labels')) return true;
-  if (nodeNameOf(old) === '') return editedAny(change, ['spec', 'status.nominatedNodeName']);
+  if (nodeNameOf(old) === '')
+    return editedAny(change, ['spec', 'status.nominatedNodeName', 'status.resourceClaimStatuses']);
   return edited(change, 'spec', 'resources') || isResized(object, old);
 }
 
@@ -76,6 +77,20 @@ function claimWork(change: WorkloadChange): Triggered {
 const volumeWork = (change: WorkloadChange): Triggered =>
   watching('spec', 'metadata.labels', ...(claimKeyOf(change.object) === undefined ? ['status.phase'] : []))(change);
 
+function resourceClaimWork(change: WorkloadChange): Triggered {
+  const { object, old, gone, writer } = change;
+  const isAllocated = (claim: KubeObject): boolean => at(claim, 'status', 'allocation') !== undefined;
+  if (gone) return [isAllocated(object) && schedulerWork()];
+  if (old !== undefined && isAllocated(old) && !isAllocated(object)) return [schedulerWork()];
+  // A claim that is made from a template counts once the pod's status names it.
+  if (old === undefined && writer === 'system:apiserver' && owningPod(object) !== undefined) return [];
+  const hasConditions = objects(at(object, 'status', 'allocation', 'devices', 'results')).some(
+    ({ bindingConditions }) => size(bindingConditions) > 0,
+  );
+  const paths = ['metadata.ownerReferences', 'status.allocation', 'status.reservedFor'];
+  return watching(...paths, ...(hasConditions ? ['status.devices'] : []))(change);
+}
+
 const finishedPodWork = (change: WorkloadChange): WorkItem | false =>
   change.config.terminatedPodGCThreshold > 0 && became(change, isTerminal) && controllerWork('finished-pods');
 
@@ -95,5 +110,9 @@ export const schedulerTriggers: Triggers = {
   'storage.k8s.io/CSIDriver': watching('spec.storageCapacity', 'spec.preventPodSchedulingIfMissing'),
   'storage.k8s.io/CSIStorageCapacity': watching('capacity', 'maximumVolumeSize'),
   'storage.k8s.io/VolumeAttachment': ({ gone }) => [gone && schedulerWork()],
+  'resource.k8s.io/ResourceClaim': resourceClaimWork,
+  'resource.k8s.io/ResourceSlice': watching('spec'),
+  'resource.k8s.io/DeviceClass': watching('spec'),
+  'resource.k8s.io/DeviceTaintRule': watching('spec'),
   '/Namespace': (change) => [edited(change, 'metadata', 'labels') && schedulerWork()],
 };

@@ -15,6 +15,7 @@ import { writeAll } from '../../runtime/write.ts';
 import { pods } from '../pods.ts';
 import { observeAfresh } from './observe.ts';
 import type { Decision } from './plan.ts';
+import { PodClaims } from './pod-claims.ts';
 import { neededVictims } from './preemption.ts';
 import type { Progress } from './progress.ts';
 import { type Pod, PREEMPTION_REASON } from './summaries.ts';
@@ -45,7 +46,11 @@ function confirmation(
     next = undefined;
     const { snapshot, pending } = await observeAfresh(cluster, progress.holds(cluster.now));
     const preemptor = pending.find(({ uid }) => uid === pod.uid);
-    return preemptor === undefined ? [] : cluster.meter.run(neededVictims(snapshot, preemptor, node));
+    if (preemptor === undefined) return [];
+    const claims = PodClaims.of(snapshot.devices, preemptor);
+    if (claims !== undefined && (await cluster.meter.run(claims.obstacle())) !== undefined) return [];
+    preemptor.claims = claims;
+    return cluster.meter.run(neededVictims(snapshot, preemptor, node));
   };
   return async (victim) => {
     next ??= progress.inTurn(readNeeded);

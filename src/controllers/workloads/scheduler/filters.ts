@@ -7,9 +7,9 @@ import type { Sliced } from '../../runtime/step-meter.ts';
 import { selectsNode, tolerationFinder, untoleratedTaints } from '../placement.ts';
 import { TRAITS } from './placed-pods.ts';
 import { podAffinityFilter } from './pod-affinity.ts';
-import { type Check, type Filter, type Rejection, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
+import { type Check, type Filter, resolvable, type Snapshot, unresolvable } from './snapshot.ts';
 import { spreadFilter } from './spreading.ts';
-import { type Node, type PendingPod, REQUIRED, type Shape } from './summaries.ts';
+import { type Node, type PendingPod, REQUIRED, type Rejection, type Shape } from './summaries.ts';
 import { volumeFilter } from './volume-filters.ts';
 
 const CORDON = { key: 'node.kubernetes.io/unschedulable', effect: 'NoSchedule' };
@@ -69,13 +69,15 @@ function* portCheck({ placed }: Snapshot, { hostPorts }: Shape): Sliced<Check | 
   return (node) => (holders.has(node) ? PORT_TAKEN : undefined);
 }
 
-function checkResources({ requests }: Shape, node: Node): Rejection | undefined {
+/** The search for devices decides on an extended resource that a class provides and the node does not. */
+function checkResources({ shape: { requests }, claims }: PendingPod, node: Node): Rejection | undefined {
   spend(20 * requests.size);
   const rejection = resolvable();
   if (node.pods.size >= (node.allocatable.get('pods') ?? 0)) rejection.reasons.push('Too many pods');
   for (const [name, amount] of requests) {
     const allocatable = node.allocatable.get(name) ?? 0;
     if (amount === 0 || amount <= allocatable - (node.requested.get(name) ?? 0)) continue;
+    if (allocatable === 0 && claims?.resources.has(name)) continue;
     rejection.reasons.push(`Insufficient ${name}`);
     if (amount > allocatable) rejection.resolvable = false;
   }
@@ -95,16 +97,17 @@ class LaterFilters {
   /** Whether it has turned out that they pass every node. */
   isEmpty = false;
   readonly #snapshot: Snapshot;
-  readonly #shape: Shape;
+  readonly #pod: PendingPod;
   #volumes: Filter | undefined;
   #checks: Check[] | undefined;
+  #features: Check | undefined;
 
-  constructor(snapshot: Snapshot, shape: Shape) {
-    [this.#snapshot, this.#shape] = [snapshot, shape];
+  constructor(snapshot: Snapshot, pod: PendingPod) {
+    [this.#snapshot, this.#pod] = [snapshot, pod];
   }
 
   *apply(node: Node): ReturnType<Filter> {
-    const [snapshot, shape] = [this.#snapshot, this.#shape];
+    const [snapshot, { shape, claims }] = [this.#snapshot, this.#pod];
     yield 10;
     if (shape.claims.length + shape.disks.length > 0) {
       this.#volumes ??= yield* volumeFilter(snapshot, shape);
@@ -112,29 +115,27 @@ class LaterFilters {
       if (rejection !== undefined) return rejection;
     }
     if (this.#checks === undefined) {
-      const all = [
-        yield* spreadFilter(snapshot, shape),
-        yield* podAffinityFilter(snapshot, shape),
-        featureCheck(shape),
-      ];
+      const all = [yield* spreadFilter(snapshot, shape), yield* podAffinityFilter(snapshot, shape)];
       this.#checks = all.filter((check) => check !== undefined);
-      this.isEmpty = this.#checks.length === 0 && this.#volumes === undefined;
+      this.#features = featureCheck(shape);
+      this.isEmpty = this.#checks.length === 0 && (this.#volumes ?? claims ?? this.#features) === undefined;
     }
     for (const check of this.#checks) {
       const rejection = check(node);
       if (rejection !== undefined) return rejection;
     }
-    return undefined;
+    return (claims && (yield* claims.rejectionOn(node))) ?? this.#features?.(node);
   }
 }
 
-function* plainFilter(snapshot: Snapshot, { shape }: PendingPod, node: Node): ReturnType<Filter> {
+function* plainFilter(snapshot: Snapshot, pod: PendingPod, node: Node): ReturnType<Filter> {
+  const { shape } = pod;
   yield 100 + shape.bytes;
   return (
     nodeCheck(snapshot, shape)(node) ??
     (yield* portCheck(snapshot, shape))?.(node) ??
-    checkResources(shape, node) ??
-    (yield* new LaterFilters(snapshot, shape).apply(node))
+    checkResources(pod, node) ??
+    (yield* new LaterFilters(snapshot, pod).apply(node))
   );
 }
 
@@ -163,9 +164,10 @@ export function* fittingNodes(snapshot: Snapshot, pod: PendingPod): Sliced<Node[
   const { nodeSelector, tolerations, affinity } = shape.spec;
   const required = at(affinity, 'nodeAffinity', REQUIRED);
   const barred = yield* table.fixed(['barred', nodeSelector, required, tolerations], 60, nodeCheck(snapshot, shape));
-  const hasRoom = yield* table.current(['room', ...shape.requests], 10, (node) => !checkResources(shape, node));
+  const room = ['room', ...shape.requests, ...(pod.claims?.resources ?? [])] as const;
+  const hasRoom = yield* table.current(room, 10, (node) => !checkResources(pod, node));
   const ports = yield* portCheck(snapshot, shape);
-  const later = new LaterFilters(snapshot, shape);
+  const later = new LaterFilters(snapshot, pod);
   const [fitting, reasons]: [Node[], Rejection[]] = [[], []];
   yield 3 * table.nodes.length;
   for (let i = 0; i < table.nodes.length; i++) {
@@ -180,7 +182,7 @@ export function* fittingNodes(snapshot: Snapshot, pod: PendingPod): Sliced<Node[
   const rejections = new Rejections();
   for (const [i, node] of table.nodes.entries()) {
     yield 0;
-    rejections.add(node, reasons[i] === NO_ROOM ? checkResources(shape, node)! : reasons[i]!);
+    rejections.add(node, reasons[i] === NO_ROOM ? checkResources(pod, node)! : reasons[i]!);
   }
   return rejections;
 }

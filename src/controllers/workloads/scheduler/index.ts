@@ -68,9 +68,10 @@ async function schedule(cluster: ControllerClient): Promise<Outcome> {
   const startedAt = cluster.now;
   const payers = new Payers(cluster.connection, CALLER);
   const holds = progress.holds(cluster.now);
-  const { snapshot, pending } = await observe(cluster, holds);
+  const { snapshot, pending } = await observe(cluster, holds, progress.fence);
+  const { devices } = snapshot;
   progress.review(pending);
-  const costly = await CostlyPods.load(cluster, pending);
+  const costly = await CostlyPods.load(cluster, pending, devices);
   const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
   const decisions = plan(snapshot, active, cluster.meter, (pod) => payers.clientFor(pod)?.meter, costly.shapes);
   if (await carryOut(cluster, decisions, holds, progress, payers)) await cluster.enqueue([schedulerWork()]);
@@ -78,7 +79,8 @@ async function schedule(cluster: ControllerClient): Promise<Outcome> {
   await costly.save(cluster);
   await progress.save(cluster);
   if (progress.hasFailures) cluster.fail();
-  const retry = Math.max(0, Math.min(progress.nextRetry(startedAt), payers.heldUntil, costly.nextRetry) - cluster.now);
+  const times = [progress.nextRetry(startedAt), payers.heldUntil, costly.nextRetry, devices?.nextDeadline ?? Infinity];
+  const retry = Math.max(0, Math.min(...times) - cluster.now);
   return againIn(Math.min(retry, progress.isWriting ? BACKSTOP_MS : Infinity));
 }
 

@@ -7,8 +7,11 @@ import { type ControllerClient, core } from '../../runtime/client.ts';
 import { keptState } from '../../runtime/kept-state.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { readList, readView } from '../../runtime/views.ts';
+import type { AllocationFence } from './allocation-fence.ts';
+import { readDevices } from './device-state.ts';
 import { FollowedCluster } from './followed-cluster.ts';
 import { selectsNamespaces } from './placed-terms.ts';
+import { claimsOfPod } from './pod-claims.ts';
 import type { Hold } from './progress.ts';
 import { Snapshot } from './snapshot.ts';
 import { readStorage } from './storage.ts';
@@ -98,7 +101,7 @@ const shapesOf = (pods: readonly PendingPod[]): Shape[] => [...new Set(pods.map(
 
 export interface Observation {
   snapshot: Snapshot;
-  /** All pods that await scheduling, except those whose binding is in progress. */
+  /** All pods that await scheduling, except those whose binding is in progress or whose ResourceClaims are missing. */
   pending: PendingPod[];
 }
 
@@ -110,17 +113,25 @@ async function prepare(
   snapshot: Snapshot,
   unbound: PendingPod[],
   holds: Holds,
+  fence?: AllocationFence,
 ): Promise<Observation> {
   if (unbound.length === 0 || snapshot.nodes.size === 0) return { snapshot, pending: unbound };
+  const shapes = shapesOf(unbound);
+  const writing = new Set(holds.values().flatMap(({ allocations = [] }) => allocations));
+  const devices = await readDevices(cluster, shapes, writing, async () => (await fence?.read(cluster)) ?? 0);
+  if (devices !== undefined) await cluster.meter.spend(200 * unbound.length);
+  snapshot.devices = devices;
   const pending: PendingPod[] = [];
   for (const pod of unbound) {
     const { node = pod.nominated, isBinding = false } = holds.get(pod.uid) ?? {};
-    if (!isBinding) {
+    if (isBinding) {
+      if (snapshot.nodes.has(node)) snapshot.add(pod, snapshot.nodes.get(node)!);
+    } else if (devices === undefined || claimsOfPod(devices, pod) !== undefined) {
       snapshot.nominate(pod, node);
       pending.push(pod);
-    } else if (snapshot.nodes.has(node)) snapshot.add(pod, snapshot.nodes.get(node)!);
+    }
   }
-  await readSurroundings(cluster, snapshot, shapesOf(unbound));
+  await readSurroundings(cluster, snapshot, shapes);
   return { snapshot, pending };
 }
 
@@ -133,7 +144,7 @@ function kept(cluster: ControllerClient, update: (state: FollowedCluster) => Pro
 const nothingPending = (): Observation => ({ snapshot: new Snapshot(), pending: [] });
 
 /** Only for the scheduler's item. Every run gets the same snapshot, so it is valid until the next call. */
-export async function observe(cluster: ControllerClient, holds: Holds): Promise<Observation> {
+export async function observe(cluster: ControllerClient, holds: Holds, fence?: AllocationFence): Promise<Observation> {
   const queue = await readView(cluster, pendingPods(cluster));
   // Using the state without its views would keep it cached after them, and their summaries alive with it.
   if (queue.size === 0) return nothingPending();
@@ -141,7 +152,7 @@ export async function observe(cluster: ControllerClient, holds: Holds): Promise<
   const { snapshot } = await kept(cluster, async (followed) => {
     unbound = await catchUp(cluster, followed, queue);
   });
-  return prepare(cluster, snapshot, unbound, holds);
+  return prepare(cluster, snapshot, unbound, holds, fence);
 }
 
 /** Frees what the run has added to the snapshot of {@link observe}, and has the cache measure the rest. */

@@ -6,8 +6,8 @@ import { increase } from '../../../util/counts.ts';
 import { WorkExceeded } from '../../../util/work-meter.ts';
 import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { fittingNodes, Rejections, rejectionOn } from './filters.ts';
-import { type Rejection, type Snapshot, unresolvable } from './snapshot.ts';
-import type { Node, PendingPod, Pod } from './summaries.ts';
+import { type Snapshot, unresolvable } from './snapshot.ts';
+import type { Node, PendingPod, Pod, Rejection } from './summaries.ts';
 
 /** The search ends with this many candidates, if one of them violates no budget. */
 const ENOUGH_CANDIDATES = 100;

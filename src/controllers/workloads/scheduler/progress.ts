@@ -3,6 +3,8 @@
 import { increase } from '../../../util/counts.ts';
 import { backoff } from '../../../util/delay.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
+import { AllocationFence } from './allocation-fence.ts';
+import type { PlannedAllocation } from './device-state.ts';
 import type { Decision } from './plan.ts';
 import type { PendingPod } from './summaries.ts';
 
@@ -16,8 +18,8 @@ const MAX_STORED = 500;
 const MAX_WRITES = 1_024;
 const MAX_WRITES_PER_GROUP = 128;
 
-/** `outdated`: the decision rested on objects that have changed. */
-export type WriteResult = 'written' | 'outdated' | 'failed' | { refusal: string };
+/** `outdated`: the decision rested on objects that have changed. `released`: the pod has given up a claim's devices. */
+export type WriteResult = 'written' | 'released' | 'outdated' | 'failed' | { refusal: string };
 
 /** Restricts the planning of a pod whose write is in progress or has failed. */
 export interface Hold {
@@ -26,6 +28,8 @@ export interface Hold {
   isBinding?: boolean;
   /** Only its status may not be written. It is still placed if it fits. */
   isPlanned?: boolean;
+  /** The allocations that are being written for it. */
+  allocations?: PlannedAllocation[];
 }
 
 interface Backoff {
@@ -38,11 +42,16 @@ interface Backoff {
 const groupOf = ({ shape }: PendingPod): string => JSON.stringify([shape.namespace, shape.owner ?? shape.labels]);
 
 function holdWhileWriting(decision: Decision): Hold {
-  if (decision.type === 'bind') return { node: decision.node, isBinding: true };
-  return decision.type === 'wait' ? { isPlanned: true } : { node: decision.pod.nominated };
+  if (decision.type === 'wait') return { isPlanned: decision.release === undefined };
+  if (decision.type === 'preempt') return { node: decision.pod.nominated };
+  const allocations = decision.claims?.reservations.flatMap(({ planned }) => planned ?? []) ?? [];
+  return decision.type === 'bind'
+    ? { node: decision.node, isBinding: true, allocations }
+    : { node: decision.pod.nominated, allocations };
 }
 
 function holdAfter(decision: Decision, result: WriteResult): Hold {
+  if (result === 'released') return { node: '' };
   if (decision.type === 'wait' || decision.type === 'preempt') return { isPlanned: true };
   return result === 'outdated' ? {} : { node: '' };
 }
@@ -52,6 +61,7 @@ export class Progress {
 
   /** Whether a run has been requested that has not started. */
   isWoken = false;
+  readonly fence: AllocationFence = new AllocationFence();
   readonly #writes = new Set<Decision>();
   readonly #groups = new Map<string, number>();
   readonly #backoffs: Map<string, Backoff>;

@@ -5,7 +5,7 @@ import { matchesNodeTerm, untoleratedTaints } from '../placement.ts';
 import { podAffinityScores } from './pod-affinity.ts';
 import type { Snapshot } from './snapshot.ts';
 import { spreadScores } from './spreading.ts';
-import { type Amounts, type Node, PREFERRED, type Shape } from './summaries.ts';
+import { type Amounts, type Node, type PendingPod, PREFERRED, type Shape } from './summaries.ts';
 
 const SCORED = ['cpu', 'memory'];
 
@@ -43,9 +43,10 @@ const mostOf = (column: readonly number[], nodes: readonly Node[]): number =>
   nodes.reduce((most, { index }) => Math.max(most, column[index]!), 1);
 
 /** Of nodes with equal scores, the first with the fewest pods. */
-export function* bestNode(snapshot: Snapshot, shape: Shape, nodes: readonly Node[]): Sliced<Node> {
+export function* bestNode(snapshot: Snapshot, pod: PendingPod, nodes: readonly Node[]): Sliced<Node> {
   if (nodes.length === 1) return nodes[0]!;
-  const [{ table, features }, { spec }] = [snapshot, shape];
+  const [{ table, features }, { shape, claims }] = [snapshot, pod];
+  const { spec } = shape;
   const preferences = objects(at(spec, 'affinity', 'nodeAffinity', PREFERRED));
   const weights = yield* table.fixed(['preference', preferences], 5, ({ object }) =>
     preferences.reduce((sum, one) => sum + (matchesNodeTerm(mapOf(one.preference), object) ? int(one.weight) : 0), 0),
@@ -63,12 +64,16 @@ export function* bestNode(snapshot: Snapshot, shape: Shape, nodes: readonly Node
   );
   const spread = yield* spreadScores(snapshot, shape, nodes);
   const affinity = yield* podAffinityScores(snapshot, shape, nodes);
+  const devices: number[] = [];
+  if (claims !== undefined) for (const node of nodes) devices.push(yield* claims.scoreOn(node));
+  const mostDevices = devices.reduce((most, score) => Math.max(most, score), 1);
   yield 5 * nodes.length;
   const [mostWeight, mostTaints] = [mostOf(weights, nodes), mostOf(taints, nodes)];
   return firstBest(nodes, ({ index }, i) => {
     const preferred = Math.floor((100 * weights[index]!) / mostWeight);
     const tainted = Math.floor((100 * taints[index]!) / mostTaints);
-    return resources[index]! + 2 * (preferred + spread[i]! + affinity[i]!) - 3 * tainted;
+    const prioritized = claims === undefined ? 0 : Math.floor((100 * devices[i]!) / mostDevices);
+    return resources[index]! + 2 * (preferred + prioritized + spread[i]! + affinity[i]!) - 3 * tainted;
   });
 }
 

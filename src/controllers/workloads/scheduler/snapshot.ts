@@ -6,16 +6,11 @@ import { increase } from '../../../util/counts.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { HEAP } from './counts.ts';
+import type { DeviceState } from './device-state.ts';
 import { NodeTable } from './node-table.ts';
 import { PlacedPods } from './placed-pods.ts';
 import { PlacedTerms } from './placed-terms.ts';
-import type { Labels, Node, PendingPod, Pod, Shape } from './summaries.ts';
-
-export interface Rejection {
-  reasons: string[];
-  /** Whether removing pods from the node could help. */
-  resolvable: boolean;
-}
+import type { Labels, Node, PendingPod, Pod, Rejection, Shape } from './summaries.ts';
 
 /** Valid until the snapshot changes. */
 export type Filter = (node: Node) => Sliced<Rejection | undefined>;
@@ -80,7 +75,8 @@ export class Snapshot {
   readonly namespaceLabels = new Map<string, Labels>();
   readonly placed: PlacedPods = new PlacedPods();
   readonly placedTerms: PlacedTerms = new PlacedTerms();
-  /** These three are read for each run. */
+  /** These four are read for each run. */
+  devices: DeviceState | undefined;
   budgets: KubeObject[] = [];
   storage: Storage = noStorage();
   /** For pods without spread constraints: the selector of their Services and controller. */
@@ -178,7 +174,7 @@ export class Snapshot {
     }
     for (const node of this.#nominated) node.nominees.clear();
     for (const one of [this.#planned, this.#nominated, this.#ordered, this.siblings]) one.clear();
-    [this.budgets, this.storage] = [[], noStorage()];
+    [this.budgets, this.storage, this.devices] = [[], noStorage(), undefined];
     this.placed.trimCounts();
   }
 

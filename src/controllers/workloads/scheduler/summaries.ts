@@ -8,7 +8,8 @@ import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
 import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
 import { spend } from '../../../util/work-meter.ts';
-import { stepsOfBytes } from '../../runtime/step-meter.ts';
+import { type Sliced, stepsOfBytes } from '../../runtime/step-meter.ts';
+import { type ExtendedRequests, extendedRequestsOf } from '../devices/extended-resources.ts';
 
 export type Labels = Readonly<Record<string, string>>;
 /** CPU in millicores, the rest in whole units. */
@@ -46,6 +47,8 @@ export interface Shape {
   disks: JsonObject[];
   /** The constraints of the pod's spec; empty once it is bound. */
   spec: JsonObject;
+  /** What a DeviceClass may provide. Not kept for a bound pod. */
+  extended: ExtendedRequests | undefined;
   /** Features that the node must declare. */
   features: string[];
   owner: { apiVersion: string; kind: string; name: string } | undefined;
@@ -63,6 +66,20 @@ export interface Pod {
   preempted: boolean;
 }
 
+export interface Rejection {
+  reasons: string[];
+  /** Whether removing pods from the node could help. */
+  resolvable: boolean;
+}
+
+/** What filters and scores ask about a pod's devices. */
+export interface DeviceFilter {
+  /** Its extended resources that a class provides. */
+  readonly resources: ReadonlySet<string>;
+  rejectionOn(node: Node): Sliced<Rejection | undefined>;
+  scoreOn(node: Node): Sliced<number>;
+}
+
 export interface PendingPod extends Pod {
   /** Its identity and conditions, enough for writes and events. */
   object: KubeObject;
@@ -70,6 +87,8 @@ export interface PendingPod extends Pod {
   nominated: string;
   /** When its last write failed, or 0. */
   failedAt: number;
+  /** Set while the pod is evaluated, if it needs devices. */
+  claims?: DeviceFilter | undefined;
 }
 
 /** A pod whose shape is JSON, which is equal for replicas. */
@@ -237,6 +256,7 @@ function decodeShape(json: string): Shape {
   return {
     ...plain,
     bytes: json.length,
+    extended: extendedRequestsOf(spec),
     requests: requestsOf(spec),
     scoredRequests: requestsOf(withAssumedRequests(spec)),
   };
@@ -263,9 +283,11 @@ export function summarizePod(pod: KubeObject, release?: Release): Stored<Pod> {
   };
 }
 
+const PENDING_STATUS = ['conditions', 'nominatedNodeName', 'resourceClaimStatuses', 'extendedResourceClaimStatus'];
+
 export function summarizePending(pod: KubeObject, release?: Release): Stored<PendingPod> {
   const metadata = pick(pod.metadata, 'name', 'namespace', 'uid', 'resourceVersion', 'generation', 'creationTimestamp');
-  const status = pick(mapOf(pod.status), 'conditions', 'nominatedNodeName');
+  const status = pick(mapOf(pod.status), ...PENDING_STATUS);
   const object = { apiVersion: 'v1', kind: 'Pod', metadata, status } as KubeObject;
   return { ...summarizePod(pod, release), object, nominated: text(status.nominatedNodeName), failedAt: 0 };
 }

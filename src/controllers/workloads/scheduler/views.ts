@@ -46,6 +46,6 @@ export function boundPods(cluster: ControllerClient): View<Bound> {
     if (shapes.size > MAX_SHAPES) shapes.clear();
     const { shape, ...rest } = withShape(summarizePod(pod, release), shapes);
     // `bytes` changes with the status, which would give each replica a shape of its own.
-    return { ...rest, shape: { ...shape, owner: undefined, bytes: 0 }, node: nodeNameOf(pod) };
+    return { ...rest, shape: { ...shape, owner: undefined, extended: undefined, bytes: 0 }, node: nodeNameOf(pod) };
   });
 }

@@ -14,8 +14,8 @@ import { filterSliced, findSliced, type Sliced } from '../../runtime/step-meter.
 import { matchesNodeSelector } from '../placement.ts';
 import { BOUND_BY_CONTROLLER, claimReference, wasBound } from '../volumes/binding.ts';
 import { canHave, capacityOf, delaysBinding, isReservedFor, requestOf } from '../volumes/matching.ts';
-import { type Rejection, type Storage, unresolvable } from './snapshot.ts';
-import type { Node, Pod, Shape } from './summaries.ts';
+import { type Storage, unresolvable } from './snapshot.ts';
+import type { Node, Pod, Rejection, Shape } from './summaries.ts';
 
 const NO_VOLUME = "node(s) didn't find available persistent volumes to bind";
 

@@ -39,7 +39,7 @@ export class WriteBatch {
   add(decision: Decision, client: ControllerClient): void {
     if (!this.#progress.begin(decision)) return;
     if (this.size === 0) this.#startedAt = this.#cluster.now;
-    if (decision.type === 'bind' || decision.type === 'await-volumes') this.#placements++;
+    if (decision.type === 'bind' || decision.type === 'prepare') this.#placements++;
     this.#writes.push(this.#write(decision, client));
   }
 

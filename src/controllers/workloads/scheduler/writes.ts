@@ -15,11 +15,11 @@ import { type ControllerClient, core, pathTo } from '../../runtime/client.ts';
 import { unlessMissing } from '../../runtime/connection.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { pods } from '../pods.ts';
+import { ClaimRefusal, releaseClaim, reserveClaims } from './claim-writes.ts';
 import { conditionsWith, evictVictims } from './evictions.ts';
 import type { Decision } from './plan.ts';
 import type { Progress, WriteResult } from './progress.ts';
 import type { PendingPod } from './summaries.ts';
-import type { Reservation } from './volume-binding.ts';
 
 const MAX_EVENT_MESSAGE = 1024;
 
@@ -41,7 +41,11 @@ const isNominationStored = ({ object, nominated }: PendingPod): boolean =>
 export function needsWrite(decision: Decision): boolean {
   const { pod } = decision;
   if (decision.type === 'bind' || !isNominationStored(pod)) return true;
-  if (decision.type === 'await-volumes') return decision.reservations.length > 0;
+  if (decision.type === 'prepare') {
+    const { reservations, claims } = decision;
+    return reservations.length + (claims?.reservations.length ?? 0) > 0 || claims?.extended !== undefined;
+  }
+  if (decision.type === 'wait' && decision.release !== undefined) return true;
   return !isReported(pod, decision.message) || (decision.type === 'preempt' && decision.victims.length > 0);
 }
 
@@ -66,24 +70,33 @@ async function bind(cluster: ControllerClient, { object }: PendingPod, node: str
   await inform(cluster, object, { component, action: 'Binding', reason: 'Scheduled', message });
 }
 
-/** The write that binds the claims wakes the scheduler again. */
-async function awaitVolumes(
+/** The write that binds a volume's claim, or that meets a binding condition, wakes the scheduler again. */
+async function prepare(
   cluster: ControllerClient,
-  pod: PendingPod,
-  reservations: readonly Reservation[],
+  { pod, reservations, claims }: Extract<Decision, { type: 'prepare' }>,
+  { fence }: Progress,
 ): Promise<void> {
   if (!isNominationStored(pod))
     await cluster.patch(pods, pod.object, { status: { nominatedNodeName: pod.nominated } }, 'status');
   for (const { resource, object, patch } of reservations) await cluster.patch(core(resource), object, patch);
+  if (claims !== undefined) await reserveClaims(cluster, pod, claims, fence);
+  if (!claims?.awaitsConditions) return;
+  const message = `waiting for binding conditions for device on node ${pod.nominated}`;
+  await inform(cluster, pod.object, { component, action: 'Scheduling', reason: 'BindingConditionsPending', message });
 }
 
 async function write(cluster: ControllerClient, decision: Decision, progress: Progress): Promise<void> {
   const { pod } = decision;
-  if (decision.type === 'bind') return bind(cluster, pod, decision.node);
-  if (decision.type === 'await-volumes') return awaitVolumes(cluster, pod, decision.reservations);
+  if (decision.type === 'bind') {
+    if (decision.claims !== undefined) await reserveClaims(cluster, pod, decision.claims, progress.fence);
+    return bind(cluster, pod, decision.node);
+  }
+  if (decision.type === 'prepare') return prepare(cluster, decision, progress);
+  if (decision.type === 'wait' && decision.release !== undefined) await releaseClaim(cluster, pod, decision.release);
   if (!isReported(pod, decision.message)) await warn(cluster, pod.object, failedScheduling(decision.message));
   // The nomination comes first, so that a restart does not find other victims elsewhere.
-  const nomination = setUnscheduled(cluster, pod, 'Unschedulable', decision.message);
+  const reason = decision.type === 'wait' && decision.isError ? 'SchedulerError' : 'Unschedulable';
+  const nomination = setUnscheduled(cluster, pod, reason, decision.message);
   if (decision.type === 'preempt' && (await nomination.then(() => true, isRejection)))
     await evictVictims(cluster, decision, progress);
   await nomination;
@@ -97,15 +110,16 @@ export async function carryOut(
 ): Promise<WriteResult> {
   try {
     await write(cluster, decision, progress);
-    return 'written';
+    return decision.type === 'wait' && decision.release !== undefined ? 'released' : 'written';
   } catch (error) {
     if (isLostRace(error)) return 'outdated';
     const { pod, type } = decision;
     if (!(error instanceof ApiError) || error.kind === 'throttled') logLimited('control loop', `scheduler: ${error}`);
     else {
-      const message = type === 'bind' ? `running Bind plugin "DefaultBinder": ${error.message}` : error.message;
+      const isOfBinding = type === 'bind' && !(error instanceof ClaimRefusal);
+      const message = isOfBinding ? `running Bind plugin "DefaultBinder": ${error.message}` : error.message;
       await warn(cluster, pod.object, failedScheduling(message));
-      if (type === 'bind' || type === 'await-volumes') return { refusal: message };
+      if (type === 'bind' || type === 'prepare') return { refusal: message };
     }
     return 'failed';
   }

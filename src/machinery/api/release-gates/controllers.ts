@@ -2,6 +2,10 @@ import type { Release } from '../releases.ts';
 
 /** Changes to controllers and the scheduler, each with the release that made it. */
 export const CONTROLLERS_CHANGES = {
+  /** An allocation lists each config once, and without `requests` if it applies to all. */
+  CompactDeviceConfigs: '1.37',
+  /** The error of a device selector names the device, and says how to guard against a missing key. */
+  DeviceSelectorErrorDetails: '1.37',
   /** An autoscaler whose pods have several autoscalers names two of them. */
   HPAAmbiguityNamesTwo: '1.37',
   /** The error of an object metric names the metric, the object and the cause in this order. */

@@ -64,6 +64,8 @@ function parse(text: string): Amount {
   }
 }
 
+export const quantityValue = (text: string): Opaque => parse(text);
+
 function isQuantity(text: string): boolean {
   parsing(text);
   try {

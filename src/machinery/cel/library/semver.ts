@@ -107,6 +107,8 @@ const semver = (text: string, normalize = false) => parse(normalize ? normalized
 /** The order of two versions: negative, zero or positive. Both must be valid. */
 export const compareSemvers = (a: string, b: string): number => Number(compare(parse(a), parse(b)));
 
+export const semverValue = (text: string): Opaque => parse(text);
+
 export const isSemver = (text: string, normalize = false): boolean => succeeds(() => semver(text, normalize));
 
 export const semvers: readonly Definition[] = [

@@ -87,6 +87,19 @@ const volumes: Scenario = {
   ],
 };
 
+const DRA = '/apis/resource.k8s.io/v1';
+const GPUS = [{ name: 'a' }, { name: 'b' }];
+const DEVICES: Action[] = [
+  create(`${DRA}/deviceclasses`, 'gpu', { spec: { extendedResourceName: 'example.com/gpu' } }),
+  create(`${DRA}/resourceslices`, 'gpus', {
+    spec: { driver: 'example.com', allNodes: true, pool: { name: 'gpus', resourceSliceCount: 1 }, devices: GPUS },
+  }),
+  create(`${DRA}/namespaces/default/resourceclaims`, 'gpu', {
+    spec: { devices: { requests: [{ name: 'gpu', exactly: { deviceClassName: 'gpu' } }] } },
+  }),
+  pod('claimant', { resourceClaims: [{ name: 'gpu', resourceClaimName: 'gpu' }] }),
+];
+
 const READY = { status: { conditions: [{ type: 'Ready', status: 'True' }] } };
 const silentNode: Scenario = {
   settings: ONE_NODE,
@@ -117,6 +130,17 @@ export const workloadScenarios: Record<WorkloadQueue, Scenario> = {
   },
   adoption: replicaSets,
   'workload-health': { settings: NO_NODES, steps: [[pod('unschedulable')]] },
+  'device-taint-eviction': {
+    settings: { ...ONE_NODE, kubernetesVersion: '1.37' },
+    steps: [
+      DEVICES,
+      [
+        create(`${DRA}/devicetaintrules`, 'drain', {
+          spec: { deviceSelector: {}, taint: { key: 'k', effect: 'NoExecute', timeAdded: '2026-01-01T00:00:00Z' } },
+        }),
+      ],
+    ],
+  },
   replicaset: replicaSets,
   replicationcontroller: replicas(`${NS}/replicationcontrollers`, labels),
   deployment: {
@@ -249,6 +273,7 @@ export const workloadScenarios: Record<WorkloadQueue, Scenario> = {
     steps: [
       [create(CLAIMS, 'c', CLAIM), pod('low', { ...MOUNT, ...FIXED_PORT })],
       [pod('high', { ...FIXED_PORT, priorityClassName: 'system-node-critical' })],
+      DEVICES,
     ],
   },
   'node-lifecycle': silentNode,

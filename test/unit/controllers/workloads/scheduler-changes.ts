@@ -17,7 +17,7 @@ export function outcomeOf(decision: Decision): string {
   const { pod, ...rest } = decision;
   const victims = decision.type === 'preempt' ? decision.victims.map(({ uid }) => uid) : undefined;
   const reservations =
-    decision.type === 'await-volumes' ? decision.reservations.map(({ object }) => object.metadata.name) : undefined;
+    decision.type === 'prepare' ? decision.reservations.map(({ object }) => object.metadata.name) : undefined;
   return JSON.stringify({ uid: pod.uid, nominated: pod.nominated, ...rest, victims, reservations });
 }
 

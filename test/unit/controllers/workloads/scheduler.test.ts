@@ -87,12 +87,10 @@ test('a pod waits for a node, and then for room, without polling or rewriting', 
   ]);
 });
 
-test('gated pods, other schedulers and resource claims stay pending', async () => {
+test('gated pods and those of other schedulers stay pending', async () => {
   await addNode(cluster, 'a');
   expect(await schedule(cluster, 'other', { schedulerName: 'other' })).toBeUndefined();
   expect(await schedule(cluster, 'gated', { schedulingGates: [{ name: 'g' }] })).toMatch(/scheduling gates/);
-  const resourceClaims = [{ name: 'gpu', resourceClaimName: 'gpu' }];
-  expect(await schedule(cluster, 'device', { resourceClaims })).toMatch(/cannot evaluate spec.resourceClaims/);
   await cluster.api.mergePatch(`${PODS}/gated`, { spec: { schedulingGates: null } });
   expect(await fateOf(cluster, 'gated')).toBe('a');
 });

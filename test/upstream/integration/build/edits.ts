@@ -35,6 +35,16 @@ export const EDITS: readonly Edit[] = [
     /\bgo ((?:sched|testCtx\.Scheduler)\.Run\(([\w.]+)\))$/gm,
     'shim.Controller($2, "kube-scheduler", func() { $1 })',
   ),
+  ...edit(
+    ['dra'],
+    /^(\t+)(controller\.Run\((claimControllerCtx), .*\))$/gm,
+    '$1shim.Controller($3, "kube-controller-manager", func() { $2 })',
+  ),
+  ...edit(
+    ['dra'],
+    /if err := (controller\.Run\(tCtx, .*\)); err != nil \{$/gm,
+    'if shim.HasBuiltIn() { shim.Controller(tCtx, "kube-controller-manager", nil) } else $&',
+  ),
 
   // A refused gate would skip the whole test, so each server that needs it is started in a case of its own.
   ...edit(

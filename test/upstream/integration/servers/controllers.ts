@@ -19,9 +19,11 @@ const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases';
 /** kube-controller-manager's names, where they are not the loop's name with `-controller`. */
 const UPSTREAM_NAMES: Partial<Record<BuiltIn[number], string>> = {
   podgc: 'podgc',
+  'resource-claim': 'resourceclaim-controller',
   workloads:
     'deployment,replicaset,replicationcontroller,statefulset,daemonset,job,cronjob,ttl-after-finished,disruption,' +
-    'endpoint,endpointslice,endpointslicemirroring,nodelifecycle,taint-eviction-controller,persistentvolume-binder',
+    'endpoint,endpointslice,endpointslicemirroring,nodelifecycle,taint-eviction-controller,persistentvolume-binder,' +
+    'device-taint-eviction-controller',
 };
 
 const hasWorkloads = (builtIn: BuiltIn): boolean => builtIn.includes('workloads') || builtIn.includes('scheduler');

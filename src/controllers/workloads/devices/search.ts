@@ -1,0 +1,208 @@
+/**
+ * Finds devices for a pod's requests on one node. The result is the first solution in kube-scheduler's order. The search
+ * also skips branches that have too few devices left, which kube-scheduler would try.
+ */
+import { increase } from '../../../util/counts.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
+import { attributeOf, Candidates, type Catalog } from './candidates.ts';
+import type { Counters, PoolPart } from './pools.ts';
+import { AllocationError, type Alternative, type Constraint, type Request } from './requests.ts';
+import { addAmount } from './usage.ts';
+
+/** The results that one claim can hold. */
+const MAX_RESULTS = 32;
+const STEPS_PER_CHOICE = 40;
+const SOLVED = Symbol('solved');
+
+export type Selection = Candidates['found'][number] & { alternative: Alternative };
+
+/** `invalid`: there is none, and an invalid pool may be the cause. `exceeded`: the search was stopped. */
+export type Solution = readonly Selection[] | 'none' | 'invalid' | 'exceeded';
+
+/** Yields steps, or the choices that follow from one of its own. It is resumed if those fail. */
+type Choices = Generator<number | typeof SOLVED | Choices, void, void>;
+
+const shortName = ({ name }: Alternative): string => name.slice(name.indexOf('/') + 1);
+
+export class Search {
+  /** The steps of its choices so far. Evaluating selectors is not included, because it cannot explode. */
+  steps = 0;
+  readonly #requests: readonly Request[];
+  readonly #parts: readonly PoolPart[];
+  readonly #candidates: Map<Alternative, Candidates>;
+  readonly #catalog: Catalog;
+  readonly #picks: Selection[] = [];
+  readonly #picksByDevice = new Map<string, Selection[]>();
+  readonly #resultCounts = new Map<number, number>();
+  readonly #values = new Map<Constraint, string[]>();
+  /** What the picks take of each pool's free counters. */
+  readonly #spent = new Map<Counters, Counters>();
+  /** A request has failed that no other choice can help. */
+  #isHopeless = false;
+
+  constructor(catalog: Catalog, requests: readonly Request[], parts: readonly PoolPart[]) {
+    [this.#catalog, this.#requests, this.#parts, this.#candidates] = [catalog, requests, parts, new Map()];
+  }
+
+  /** Throws an {@link AllocationError}. */
+  *run(limit: number): Sliced<Solution> {
+    yield* this.#checkSizes();
+    const stack: Choices[] = [this.#choose(0)];
+    while (stack.length > 0) {
+      const { value } = stack.at(-1)!.next();
+      if (value === SOLVED) return this.#picks;
+      if (value === undefined) stack.pop();
+      else if (typeof value !== 'number') stack.push(value);
+      else if (this.steps > limit) return 'exceeded';
+      else yield value;
+    }
+    return this.#parts.some(({ state }) => state === 'invalid') ? 'invalid' : 'none';
+  }
+
+  #candidatesOf(alternative: Alternative): Candidates {
+    if (!this.#candidates.has(alternative))
+      this.#candidates.set(alternative, new Candidates(this.#catalog, alternative, this.#parts));
+    return this.#candidates.get(alternative)!;
+  }
+
+  *#checkSizes(): Sliced<void> {
+    const least = new Map<number, number>();
+    for (const request of this.#requests) {
+      yield 20 * request.length;
+      let fewest = Infinity;
+      for (const one of request) fewest = Math.min(fewest, one.count ?? (yield* this.#countAll(one)));
+      increase(least, request[0]!.claim, fewest);
+    }
+    for (const [claim, count] of least)
+      if (count > MAX_RESULTS)
+        throw new AllocationError(
+          `: number of requested devices ${count} exceeds the claim limit of ${MAX_RESULTS}`,
+          claim,
+        );
+  }
+
+  *#countAll(alternative: Alternative): Sliced<number> {
+    const part = this.#parts.find(({ state }) => state !== 'usable');
+    if (part !== undefined) {
+      const state = part.state === 'invalid' ? 'invalid' : 'being updated';
+      const cause = `asks for all devices, but resource pool ${part.pool.id} is currently ${state}`;
+      throw new AllocationError(`, request ${shortName(alternative)}: ${cause}`, alternative.claim);
+    }
+    const candidates = this.#candidatesOf(alternative);
+    yield* this.#throwErrors(candidates, 0);
+    return candidates.found.length;
+  }
+
+  /** For the devices that a shortcut has skipped. */
+  *#throwErrors(candidates: Candidates, from: number): Sliced<void> {
+    yield* candidates.reach(Infinity);
+    for (let i = from; i <= candidates.lastError; i++) {
+      yield 0;
+      const { error, device } = candidates.found[i]!;
+      if (error !== undefined && !this.#picksByDevice.get(device.id)?.length) throw error;
+    }
+  }
+
+  /** Tries each alternative of a request. */
+  *#choose(index: number): Choices {
+    const request = this.#requests[index];
+    if (request === undefined) return yield SOLVED;
+    let isPossible = false;
+    for (const alternative of request) {
+      yield this.#count(STEPS_PER_CHOICE);
+      const candidates = this.#candidatesOf(alternative);
+      const count = alternative.count ?? candidates.found.length;
+      if (count === 0 || count > MAX_RESULTS) continue;
+      // Whether an error is reached depends on the earlier choices.
+      isPossible ||= (yield* candidates.reach(count)) || candidates.lastError >= 0;
+      if ((this.#resultCounts.get(alternative.claim) ?? 0) + count <= MAX_RESULTS)
+        yield this.#pick(index, alternative, 0, count);
+    }
+    this.#isHopeless ||= !isPossible;
+  }
+
+  /** Tries each way to take the `needed` devices from the candidates at `from` and later. */
+  *#pick(index: number, alternative: Alternative, from: number, needed: number): Choices {
+    const candidates = this.#candidatesOf(alternative);
+    for (let i = from; !this.#isHopeless && (yield* candidates.reach(i + needed)); i++) {
+      const pick = { ...candidates.found[i]!, alternative };
+      const others = this.#picksByDevice.get(pick.device.id) ?? [];
+      const checks = alternative.constraints.length + (pick.counters?.amounts.length ?? 0);
+      yield this.#count(STEPS_PER_CHOICE + 30 * (checks + others.length * (1 + (pick.shares?.length ?? 0))));
+      if (!this.#canTake(pick, others)) continue;
+      this.#take(pick, others);
+      yield needed > 1 ? this.#pick(index, alternative, i + 1, needed - 1) : this.#choose(index + 1);
+      this.#giveBack(pick, others);
+    }
+    yield* this.#throwErrors(candidates, from);
+  }
+
+  #count(steps: number): number {
+    this.steps += steps;
+    return steps;
+  }
+
+  /** `others` are the picks of the same device. */
+  #canTake(pick: Selection, others: readonly Selection[]): boolean {
+    const { alternative, shares, counters, error, isBlocked } = pick;
+    const excludes = (other: Selection): boolean =>
+      !alternative.isAdmin || other.alternative.claim === alternative.claim;
+    if (isBlocked || (shares === undefined && others.some(excludes))) return false;
+    if (error !== undefined) throw error;
+    if (others.length > 0 && !this.#hasCapacity(pick, others)) return false;
+    const spent = counters && this.#spent.get(counters.free);
+    const fits = ([key, amount]: [string, bigint]): boolean =>
+      amount + (spent?.get(key) ?? 0n) <= (counters!.free.get(key) ?? -1n);
+    return (!consumesCounters(pick, others) || counters!.amounts.every(fits)) && this.#meetsConstraints(pick);
+  }
+
+  #hasCapacity({ device, shares = [] }: Selection, others: readonly Selection[]): boolean {
+    const consumed = this.#catalog.usage.devices.get(device.id)?.consumed;
+    return shares.every(
+      ({ capacity, amount, limit }, i) =>
+        others.reduce((sum, other) => sum + other.shares![i]!.amount, amount + (consumed?.get(capacity) ?? 0n)) <=
+        limit,
+    );
+  }
+
+  #meetsConstraints({ alternative, device }: Selection): boolean {
+    const isMet = alternative.constraints.every((constraint) => {
+      const [value, values] = [attributeOf(device, constraint.attribute), this.#values.get(constraint) ?? []];
+      return value !== undefined && (constraint.isDistinct ? !values.includes(value) : value === (values[0] ?? value));
+    });
+    if (isMet || alternative.count !== undefined) return isMet;
+    const cause = `cannot add device ${device.id} because a claim constraint would not be satisfied`;
+    throw new AllocationError(`, request ${shortName(alternative)}: ${cause}`, alternative.claim);
+  }
+
+  #take(pick: Selection, others: Selection[]): void {
+    this.#spendCounters(pick, others, 1n);
+    for (const constraint of pick.alternative.constraints) {
+      if (!this.#values.has(constraint)) this.#values.set(constraint, []);
+      this.#values.get(constraint)!.push(attributeOf(pick.device, constraint.attribute)!);
+    }
+    increase(this.#resultCounts, pick.alternative.claim, 1);
+    this.#picksByDevice.set(pick.device.id, others);
+    others.push(pick);
+    this.#picks.push(pick);
+  }
+
+  #giveBack(pick: Selection, others: Selection[]): void {
+    this.#picks.pop();
+    others.pop();
+    increase(this.#resultCounts, pick.alternative.claim, -1);
+    for (const constraint of pick.alternative.constraints) this.#values.get(constraint)!.pop();
+    this.#spendCounters(pick, others, -1n);
+  }
+
+  #spendCounters(pick: Selection, others: readonly Selection[], sign: bigint): void {
+    if (!consumesCounters(pick, others)) return;
+    const { amounts, free } = pick.counters!;
+    if (!this.#spent.has(free)) this.#spent.set(free, new Map());
+    for (const [key, amount] of amounts) addAmount(this.#spent.get(free)!, key, sign * amount);
+  }
+}
+
+/** Only the first share of a device does. */
+const consumesCounters = ({ counters, shares }: Selection, others: readonly Selection[]): boolean =>
+  counters !== undefined && (shares === undefined || others.length === 0);

@@ -1,0 +1,182 @@
+import type { Features } from '../../../machinery/api/features.ts';
+import { size } from '../../../machinery/api/fields.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
+import { parseTree } from '../../../machinery/codec/json.ts';
+import type { Revision } from '../../../protocol/keyspace.ts';
+import type { ControllerClient } from '../../runtime/client.ts';
+import type { Sliced } from '../../runtime/step-meter.ts';
+import { Catalog } from '../devices/candidates.ts';
+import { classesByResource } from '../devices/extended-resources.ts';
+import {
+  type Claim,
+  claimKey,
+  readClaims,
+  readClasses,
+  readSlices,
+  readTaintRules,
+  summarizeAllocation,
+} from '../devices/objects.ts';
+import { type PoolPart, Pools } from '../devices/pools.ts';
+import { type Request, requestsOf } from '../devices/requests.ts';
+import type { Solution } from '../devices/search.ts';
+import { ruleFinder } from '../devices/taints.ts';
+import { Usage } from '../devices/usage.ts';
+import { fingerprint } from '../uptime.ts';
+import type { Shape } from './summaries.ts';
+
+/** Each holds a result for every node. */
+const MAX_DEMANDS = 16;
+
+/** An allocation that is not stored yet. The first of its pods to be written stores it, and the others wait for that. */
+export interface PlannedAllocation {
+  /** As it was before. A new claim for extended resources has no name. */
+  claim: Claim;
+  allocation: JsonObject;
+  fence: Revision;
+  stored?: Promise<KubeObject>;
+}
+
+/** The unallocated claims of a pod. Pods whose claims have the same specs share one. */
+export interface Demand {
+  /** The `spec.devices` of each claim. */
+  specs: JsonObject[];
+  requests: Request[];
+  /** By the devices that a node reaches. Valid while `Usage.versionOf` those stays the same. */
+  solutions: Map<readonly PoolPart[], { version: number; solution: Solution }>;
+}
+
+interface Stored {
+  classes: ReadonlyMap<string, KubeObject>;
+  claims: ReadonlyMap<string, Claim>;
+  slices: readonly KubeObject[];
+  rules: readonly KubeObject[];
+  fence: Revision;
+}
+
+const storageKey = ({ object: { metadata } }: Claim): string => claimKey(metadata.namespace!, metadata.name);
+
+export class DeviceState {
+  readonly catalog: Catalog;
+  readonly pools: Pools;
+  /** The class that provides each extended resource. */
+  readonly extendedClasses: ReadonlyMap<string, string>;
+  readonly now: number;
+  /** When the first pod that waits for binding conditions gives up. */
+  nextDeadline: number = Infinity;
+  readonly #stored: Stored;
+  /** By storage key. They replace the stored ones. */
+  readonly #changed = new Map<string, Claim>();
+  readonly #planned = new Map<string, PlannedAllocation>();
+  /** By the uid of their pod. */
+  readonly #extended = new Map<string, Claim>();
+  readonly #demands = new Map<string, Demand>();
+  #fingerprint: string | undefined;
+
+  private constructor(stored: Stored, pools: Pools, features: Features, now: number) {
+    [this.#stored, this.pools, this.now] = [stored, pools, now];
+    this.catalog = new Catalog(features, stored.classes, ruleFinder(stored.rules), new Usage());
+    this.extendedClasses = classesByResource(stored.classes.values());
+  }
+
+  /** `writing` are the allocations that earlier runs have begun. */
+  static *of(
+    stored: Stored,
+    writing: Iterable<PlannedAllocation>,
+    features: Features,
+    now: number,
+  ): Sliced<DeviceState> {
+    const state = new DeviceState(stored, yield* Pools.of(stored.slices, features), features, now);
+    for (const claim of stored.claims.values()) {
+      yield 40 * (claim.allocation?.results.length ?? 0);
+      state.catalog.usage.add(claim.allocation?.results ?? []);
+      if (claim.isExtended && !claim.isDeleting) state.#extended.set(claim.owner!, claim);
+    }
+    for (const planned of writing) {
+      yield 100;
+      const { claim } = planned;
+      const current = claim.isExtended ? state.#extended.get(claim.owner!) : stored.claims.get(storageKey(claim));
+      if (current?.allocation === undefined) state.assume(planned);
+    }
+    return state;
+  }
+
+  get fence(): Revision {
+    return this.#stored.fence;
+  }
+
+  /** Changes with whatever a search for devices depends on. */
+  get fingerprint(): string {
+    const { classes, claims, slices, rules } = this.#stored;
+    const objects = (): KubeObject[] => [
+      ...classes.values(),
+      ...slices,
+      ...rules,
+      ...claims.values().map((one) => one.object),
+    ];
+    this.#fingerprint ??= fingerprint(objects().map(({ metadata }) => metadata.resourceVersion));
+    return this.#fingerprint;
+  }
+
+  claim(namespace: string, name: string): Claim | undefined {
+    const key = claimKey(namespace, name);
+    return this.#changed.get(key) ?? this.#stored.claims.get(key);
+  }
+
+  extendedClaimOf(podUid: string): Claim | undefined {
+    return this.#extended.get(podUid);
+  }
+
+  plannedFor(claim: Claim): PlannedAllocation | undefined {
+    return this.#planned.get(storageKey(claim));
+  }
+
+  /** Returns the claim with the allocation. */
+  assume(planned: PlannedAllocation): Claim {
+    const claim = { ...planned.claim, allocation: summarizeAllocation(planned.allocation) };
+    this.catalog.usage.add(claim.allocation.results);
+    if (claim.isExtended) return claim;
+    this.#planned.set(storageKey(claim), planned);
+    this.#changed.set(storageKey(claim), claim);
+    return claim;
+  }
+
+  reserve(claim: Claim, podUid: string): void {
+    if (!claim.isExtended) this.#changed.set(storageKey(claim), { ...claim, consumers: [...claim.consumers, podUid] });
+  }
+
+  /** `specs` are those of {@link Claim}. */
+  *demandOf(specs: readonly string[]): Sliced<Demand> {
+    const key = specs.join('\n');
+    yield key.length >> 2;
+    const known = this.#demands.get(key);
+    if (known !== undefined) return known;
+    const demand: Demand = { specs: [], requests: [], solutions: new Map() };
+    for (const [index, json] of specs.entries()) {
+      yield 20 * json.length;
+      demand.specs.push(parseTree(json) as JsonObject);
+      demand.requests.push(...requestsOf(demand.specs[index]!, index));
+    }
+    if (this.#demands.size >= MAX_DEMANDS) this.#demands.clear();
+    this.#demands.set(key, demand);
+    return demand;
+  }
+}
+
+/** Undefined if no pod needs a device. `readFence` is called before the claims are read. */
+export async function readDevices(
+  cluster: ControllerClient,
+  shapes: readonly Shape[],
+  writing: Iterable<PlannedAllocation>,
+  readFence: () => Promise<Revision>,
+): Promise<DeviceState | undefined> {
+  const hasClaims = shapes.some(({ spec }) => size(spec.resourceClaims) > 0);
+  const resources = shapes.flatMap(({ extended }) => [...(extended?.keys() ?? [])]);
+  if (!hasClaims && resources.length === 0) return undefined;
+  const classes = await readClasses(cluster);
+  const provided = classesByResource(classes.values());
+  if (!hasClaims && !resources.some((name) => provided.has(name))) return undefined;
+  const fence = await readFence();
+  const [claims, slices, rules] = [await readClaims(cluster), await readSlices(cluster), await readTaintRules(cluster)];
+  const stored = { classes, claims, slices, rules, fence };
+  return cluster.meter.run(DeviceState.of(stored, writing, cluster.connection.config, cluster.now));
+}

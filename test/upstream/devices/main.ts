@@ -1,0 +1,71 @@
+/** Compares Gunwale's allocation of devices with kube-scheduler's. Run it inside test/runner/network.sh. */
+import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Command } from 'commander';
+import { Processes } from '../../bench/processes.ts';
+import { startReference } from '../../bench/reference.ts';
+import { Api } from '../../e2e/api.ts';
+import { integer } from '../../edge/flags.ts';
+import { BINARIES, RELEASE } from '../../reference/release.ts';
+import { startLocalCluster } from '../../support/local-cluster.ts';
+import { compare, type Tally } from './compare.ts';
+import { handOver } from './handover.ts';
+import { scenarioOf } from './scenario.ts';
+import { DRA } from './site.ts';
+
+const CONCURRENCY = 8;
+const SCHEDULER = ['--leader-elect=false', '--secure-port=0', '--kube-api-qps=500'];
+
+const { first, seeds } = new Command('test/upstream/devices/main.ts')
+  .option('--first <seed>', 'the first seed', integer(1, 1e9), 1)
+  .option('--seeds <n>', 'how many seeds to run', integer(1, 10_000), 40)
+  .parse()
+  .opts<{ first: number; seeds: number }>();
+
+/** Returns whether all seeds agree. */
+async function compareSeeds(sides: readonly [Api, Api]): Promise<boolean> {
+  const hasRules = (await sides[1].get(`${DRA}/devicetaintrules`)).code === 200;
+  const queue = Array.from({ length: seeds }, (_, i) => first + i).values();
+  const tally: Tally = { placed: 0, unplaced: 0 };
+  let failures = 0;
+  const work = async (): Promise<void> => {
+    for (const seed of queue)
+      await compare(sides, scenarioOf(seed, hasRules), tally).catch(({ message }: Error) => {
+        failures++;
+        console.error(`seed ${seed}: ${message}`);
+      });
+  };
+  await Promise.all(Array.from({ length: CONCURRENCY }, work));
+  console.log(`${seeds - failures} of ${seeds} seeds agree: ${tally.placed} pods placed, ${tally.unplaced} not`);
+  return failures === 0 && tally.placed > 0;
+}
+
+const folder = mkdtempSync(join(tmpdir(), 'gunwale-devices-'));
+const running: { stop(): Promise<unknown> }[] = [];
+try {
+  mkdirSync(join(folder, 'gunwale'));
+  // The nodes send no heartbeats.
+  const flags = [
+    '--workload-controllers',
+    '--replicas=1',
+    '--node-monitor-grace-period=1h',
+    '--allocate-node-cidrs=false',
+  ];
+  const gunwale = await startLocalCluster([...flags, `--kubernetes-version=${RELEASE}`], join(folder, 'gunwale'));
+  running.push(gunwale);
+  const reference = await startReference(join(folder, 'reference'), 'certificate', 1);
+  const scheduler = new Processes(folder);
+  running.push(reference, scheduler);
+  scheduler.start(join(BINARIES, 'kube-scheduler'), [`--kubeconfig=${reference.kubeconfig}`, ...SCHEDULER]);
+  const { kubeconfig } = gunwale.run();
+  process.exitCode = (await compareSeeds([new Api(kubeconfig), new Api(reference.kubeconfig)])) ? 0 : 1;
+  console.log(await handOver(kubeconfig, folder));
+} catch (error) {
+  console.error(error);
+  process.exitCode = 1;
+} finally {
+  await Promise.all(running.map((one) => one.stop()));
+  rmSync(folder, { recursive: true, force: true });
+}
+process.exit();
