@@ -1,4 +1,4 @@
-// From nothing to a rolled-out chart, 1,000 pods, a rolling update and a Job: `gunwale run` beside the reference. Linux only.
+// From nothing to a rolled-out chart, 1,000 pods, a rolling update, a Job and devices: `gunwale run` beside the reference. Linux only.
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,7 +29,7 @@ interface Scenario {
   commands: CommandLine[];
 }
 
-const SCENARIOS = ['chart', 'pods', 'rollout', 'job'] as const;
+const SCENARIOS = ['chart', 'pods', 'rollout', 'job', 'devices'] as const;
 type ScenarioName = (typeof SCENARIOS)[number];
 /** The rolling update's `maxSurge`, and the Job's `parallelism`. */
 const STEP = 10;
@@ -39,11 +39,15 @@ const ROLLED_OUT: CommandLine = ['kubectl', 'rollout', 'status', 'deployment/web
 const { scenario, rounds, pods, nodes, alone } = new Command('npm run bench:preview --')
   .addOption(new Option('--scenario <names...>', 'what to run').choices(SCENARIOS).default(SCENARIOS))
   .option('--rounds <n>', 'runs of each scenario; the medians are printed', integer(1, 100), 3)
-  .option('--pods <n>', 'pods of each scenario (default: 1000 for pods, 2000 for rollout and job)', integer(1, 10_000))
-  .option('--nodes <n>', 'their nodes', integer(1, 1_000), 100)
+  .option(
+    '--pods <n>',
+    'pods of each scenario (default: 1000 for pods and devices, 2000 for rollout and job)',
+    integer(1, 10_000),
+  )
+  .option('--nodes <n>', 'their nodes (default: 100, or 125 for devices)', integer(1, 1_000))
   .option('--alone', 'leave out the reference')
   .parse()
-  .opts<{ scenario: ScenarioName[]; rounds: number; pods?: number; nodes: number; alone?: true }>();
+  .opts<{ scenario: ScenarioName[]; rounds: number; pods?: number; nodes?: number; alone?: true }>();
 const execute = promisify(execFile);
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-bench-'));
 const servers: [string, StartWithNodes][] = [['gunwale', runWithNodes]];
@@ -69,8 +73,9 @@ async function prepare(name: ScenarioName): Promise<Scenario> {
     await execute(helm, ['create', chart]);
     return { name, nodes: 3, fromNothing: true, commands: [[helm, 'install', 'web', chart, '--wait']] };
   }
-  const count = pods ?? (name === 'pods' ? 1_000 : 2_000);
-  const base = { name: `${name} ${count}`, nodes, fromNothing: false };
+  const count = pods ?? (name === 'pods' || name === 'devices' ? 1_000 : 2_000);
+  const base = { name: `${name} ${count}`, nodes: nodes ?? (name === 'devices' ? 125 : 100), fromNothing: false };
+  if (name === 'devices') return { ...base, ...deviceCommands(count, base.nodes) };
   const create: CommandLine = ['kubectl', 'create', 'deployment', 'web', '--image=nginx', `--replicas=${count}`];
   if (name === 'pods') return { ...base, commands: [create, ROLLED_OUT] };
   if (name === 'job') return { ...base, commands: jobCommands(count) };
@@ -84,6 +89,48 @@ async function prepare(name: ScenarioName): Promise<Scenario> {
       ROLLED_OUT,
     ],
     commands: [['kubectl', 'set', 'image', 'deployment/web', 'nginx=nginx:next'], ROLLED_OUT],
+  };
+}
+
+/** The nodes have as many devices as there are pods. The script reads the nodes' names, which differ between the sides. */
+function deviceCommands(replicas: number, nodes: number): Pick<Scenario, 'setup' | 'commands'> {
+  const write = (name: string, items: object[]): string => {
+    writeFileSync(join(folder, name), items.map((item) => JSON.stringify(item)).join('\n'));
+    return join(folder, name);
+  };
+  const object = (kind: string, name: string, spec: object, apiVersion = 'resource.k8s.io/v1'): object => ({
+    apiVersion,
+    kind,
+    metadata: { name },
+    spec,
+  });
+  const [driver, labels] = ['gpu.example.com', { app: 'web' }];
+  const devices = Array.from({ length: Math.ceil(replicas / nodes) }, (_, i) => ({
+    name: `gpu-${i}`,
+    attributes: { model: { string: 'a100' } },
+  }));
+  const pool = { name: 'NODE', resourceSliceCount: 1 };
+  const slice = write('slice.json', [object('ResourceSlice', 'NODE', { driver, nodeName: 'NODE', pool, devices })]);
+  const selectors = [{ cel: { expression: `device.attributes['${driver}'].model == 'a100'` } }];
+  const requests = [{ name: 'gpu', exactly: { deviceClassName: 'gpu' } }];
+  const shared = write('class.json', [
+    object('DeviceClass', 'gpu', { selectors }),
+    object('ResourceClaimTemplate', 'gpu', { spec: { devices: { requests } } }),
+  ]);
+  const resourceClaims = [{ name: 'gpu', resourceClaimTemplateName: 'gpu' }];
+  const template = { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'nginx' }], resourceClaims } };
+  const spec = { replicas, selector: { matchLabels: labels }, template };
+  const publish =
+    'for node in $(kubectl get nodes -o jsonpath={..metadata.name}); do sed "s/NODE/$node/g" "$1"; done | kubectl create --filename -';
+  return {
+    setup: [
+      ['sh', '-c', publish, 'sh', slice],
+      ['kubectl', 'create', '--filename', shared],
+    ],
+    commands: [
+      ['kubectl', 'create', '--filename', write('web.json', [object('Deployment', 'web', spec, 'apps/v1')])],
+      ROLLED_OUT,
+    ],
   };
 }
 

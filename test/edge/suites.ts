@@ -33,6 +33,7 @@ const SLOW = [
   'lists',
   'outbound',
   'region-loss',
+  'devices',
   'replica-memory',
   'replication',
   'rolling-agent',

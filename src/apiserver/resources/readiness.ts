@@ -101,6 +101,9 @@ export function podCauses(pod: KubeObject): string[] {
 
 /** For a pod without a cause or an event. Undefined if it may only be starting. */
 export function podState(pod: KubeObject): string | undefined {
+  const claims = nodeNameOf(pod) === '' ? objects(at(pod, 'spec', 'resourceClaims')) : [];
+  const names = claims.map((one) => text(one.resourceClaimName ?? one.name)).join(', ');
+  if (claims.length > 0) return `the pod waits for a ResourceClaim to exist, or for its devices to be ready: ${names}`;
   if (phaseOf(pod) !== 'Running') return undefined;
   return describeProblem(conditionWith(pod, 'Ready', 'False')) || `the pod on node ${nodeNameOf(pod)} is not ready`;
 }

@@ -310,6 +310,27 @@ test('copies the chosen namespaces and Secret values, and shrinks pages of large
   expect(await secretsOf('all')).not.toContain(btoa('source-account-token'));
 });
 
+test('a copy keeps its allocations, and lacks the devices of the namespaces that are left out', async () => {
+  const DRA = 'resource.k8s.io/v1';
+  const [driver, devices] = ['example.com', ['shop', 'other', 'free'].map((name) => ({ name }))];
+  const claim = (namespace: string): Item =>
+    item(`${namespace}/gpu`, {
+      spec: { devices: { requests: [{ name: 'gpu', exactly: { deviceClassName: 'gpu' } }] } },
+      status: { allocation: { devices: { results: [{ request: 'gpu', driver, pool: 'p', device: namespace }] } } },
+    });
+  const slice = { driver, nodeName: 'gpu-1', pool: { name: 'p', resourceSliceCount: 1 }, devices };
+  const source = await startSource({
+    ...production(1),
+    [`${DRA} resourceslices`]: [item('gpus', { spec: slice })],
+    [`${DRA} resourceclaims`]: ['shop', 'other'].map(claim),
+  });
+  await succeeded(copy(source, 'devices --namespaces shop'));
+  const client = await clientOf('devices');
+  const read = async (path: string) => JSON.parse(await client.text('GET', `/apis/${DRA}/${path}`));
+  expect((await read('resourceslices/gpus')).spec.devices).toEqual([{ name: 'shop' }, { name: 'free' }]);
+  expect((await read('namespaces/shop/resourceclaims/gpu')).status).toEqual(claim('shop').status);
+});
+
 test('names the cause of a failure, and leaves no cluster', async () => {
   const source = await startSource({ 'v1 namespaces': [namespace('shop')], 'v1 configmaps': configMaps(12, 500_000) });
   await system.json('POST', CLUSTERS_PATH, {

@@ -35,6 +35,15 @@ test('the autoscaler settles at eight pods', async () => {
   expect(output).toMatch(/^NAME +CPU +MEMORY +WINDOW$/m);
 });
 
+test('three pods take turns with two GPUs', async () => {
+  const script = `kubectl apply -f gpus.yaml
+    kubectl wait job train --for=condition=Complete --timeout=3m
+    kubectl get events --field-selector reason=FailedScheduling
+    kubectl get pods -l job-name=train -o 'jsonpath={..spec.nodeName}'`;
+  const output = await shell(script, { 'gpus.yaml': exampleOf('Test GPU scheduling') });
+  expect(output).toMatch(/2 cannot allocate all claims.*\nsimulated-0 simulated-0 simulated-0$/s);
+});
+
 test('Helm rolls an upgrade back whose image cannot be pulled', async () => {
   const script = `helm create shop
     helm install shop ./shop --wait --timeout 1m

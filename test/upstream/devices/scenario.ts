@@ -73,7 +73,7 @@ class Generator {
   some = <T>(least: number, most: number, make: (i: number) => T): T[] =>
     Array.from({ length: least + this.below(most - least + 1) }, (_, i) => make(i));
 
-  #device(index: number): Tree {
+  #device(index: number, hasAllAttributes = false): Tree {
     const isShared = !this.#hasCounters && this.chance(0.2);
     const requestPolicy = this.oneOf([
       undefined,
@@ -88,7 +88,7 @@ class Generator {
         numa: { int: this.below(2) },
         index: { int: index },
         firmware: { version: this.oneOf(['1.2.0', '1.10.0']) },
-        ...(this.chance(0.7) && { fast: { bool: this.chance(0.7) } }),
+        ...((this.chance(0.7) || hasAllAttributes) && { fast: { bool: this.chance(0.7) } }),
       },
       capacity: { memory: { value: this.oneOf(['16Gi', '32Gi', '80Gi']), ...(isShared && { requestPolicy }) } },
       ...(isShared && { allowMultipleAllocations: true }),
@@ -129,11 +129,12 @@ class Generator {
 
   slices(): Tree[] {
     const locations = [{ nodeName: this.oneOf(this.nodes) }, { nodeSelector: this.#nodesWith(RACK_LABEL, '0') }];
+    // Upstream also fails on a selector's error for a device that the node cannot reach.
     const shared = this.oneOf([
       { nodeSelector: this.#nodesWith(SITE_LABEL, this.name), devices: this.some(1, 2, (i) => this.#device(i)) },
       {
         perDeviceNodeSelection: true,
-        devices: this.some(1, 3, (i) => ({ ...this.#device(i), ...this.oneOf(locations) })),
+        devices: this.some(1, 3, (i) => ({ ...this.#device(i, true), ...this.oneOf(locations) })),
       },
     ]);
     const network = this.#pool(`${this.name}-${this.oneOf(['0', 'z'])}-network`, [shared]);
@@ -176,7 +177,7 @@ class Generator {
       ...(this.chance(0.35) && { selectors: [this.#selector(this.oneOf([...SELECTORS.keys()]))] }),
       ...(this.chance(0.25) && { tolerations: [toleration] }),
       ...(this.chance(0.25) && { capacity: { requests: { memory: this.oneOf(['1Gi', '5Gi', '12Gi', '20Gi']) } } }),
-      ...(!isSubrequest && this.chance(0.08) && { adminAccess: true }),
+      ...(!isSubrequest && this.chance(0.15) && { adminAccess: true }),
     };
   }
 

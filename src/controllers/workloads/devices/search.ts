@@ -2,6 +2,7 @@
  * Finds devices for a pod's requests on one node. The result is the first solution in kube-scheduler's order. The search
  * also skips branches that have too few devices left, which kube-scheduler would try.
  */
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { increase } from '../../../util/counts.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { attributeOf, Candidates, type Catalog } from './candidates.ts';
@@ -145,8 +146,9 @@ export class Search {
   /** `others` are the picks of the same device. */
   #canTake(pick: Selection, others: readonly Selection[]): boolean {
     const { alternative, shares, counters, error, isBlocked } = pick;
-    const excludes = (other: Selection): boolean =>
-      !alternative.isAdmin || other.alternative.claim === alternative.claim;
+    const excludes = ({ alternative: other }: Selection): boolean =>
+      other.claim === alternative.claim ||
+      (!alternative.isAdmin && (!other.isAdmin || isEnabled(this.#catalog.features, 'AdminAccessExcludesLaterClaims')));
     if (isBlocked || (shares === undefined && others.some(excludes))) return false;
     if (error !== undefined) throw error;
     if (others.length > 0 && !this.#hasCapacity(pick, others)) return false;

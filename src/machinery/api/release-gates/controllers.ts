@@ -2,6 +2,8 @@ import type { Release } from '../releases.ts';
 
 /** Changes to controllers and the scheduler, each with the release that made it. */
 export const CONTROLLERS_CHANGES = {
+  /** A device that one claim of a pod gets for admin access is not given to its later claims. */
+  AdminAccessExcludesLaterClaims: '1.37',
   /** An allocation lists each config once, and without `requests` if it applies to all. */
   CompactDeviceConfigs: '1.37',
   /** The error of a device selector names the device, and says how to guard against a missing key. */

@@ -1,5 +1,6 @@
 /** What the scheduler allocates. The suite `devices` compares the search itself with kube-scheduler's. */
 import { expect, test } from 'vitest';
+import { readReport } from '../../../../src/management/check/report.ts';
 import type { Tree } from '../../../e2e/api.ts';
 import { createPod, NODES, NOW, NS, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
@@ -63,6 +64,9 @@ test('a waiting pod is tried again when its claim, its class and a slice arrive 
   const cluster = await deviceCluster();
   await createPod(cluster, 'p', using('c'));
   expect(await fateOf(cluster, 'p')).toBeUndefined();
+  expect((await readReport((path) => cluster.find(path))).notReady[0]!.causes).toEqual([
+    'the pod waits for a ResourceClaim to exist, or for its devices to be ready: c',
+  ]);
   await addClaim(cluster, 'c', [request({ deviceClassName: 'later' })]);
   expect(await fateOf(cluster, 'p')).toContain('request gpu: device class later does not exist');
   await cluster.api.create(CLASSES, {

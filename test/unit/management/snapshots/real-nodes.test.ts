@@ -2,6 +2,16 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { TestCluster } from '../../../support/snapshots.ts';
 import { Host, type HostedLoops } from '../../controllers/hosted.ts';
 import { NODES, NS, PODS } from '../../controllers/objects.ts';
+import {
+  CLAIMS,
+  CLASSES,
+  DRIVER,
+  devicesIn,
+  gpus,
+  request,
+  SLICES,
+  using,
+} from '../../controllers/workloads/device-support.ts';
 import { APPS, template } from '../../controllers/workloads/support.ts';
 
 const STORAGE = '/apis/storage.k8s.io/v1';
@@ -118,4 +128,26 @@ test('a clone and a restored one keep labelled nodes with their pods, and local 
     '/registry/minions/gpu',
     '/registry/minions/simulated-0',
   ]);
+});
+
+test('a clone keeps the allocations on simulated nodes, and frees those on real ones', async () => {
+  const source = await host.create('with-devices', { settings });
+  const create = (path: string, name: string, rest: object) => source.api.create(path, { metadata: { name }, ...rest });
+  await create(NODES, 'real', {
+    status: { allocatable: { pods: '9' }, conditions: [{ type: 'Ready', status: 'True' }] },
+  });
+  await create(CLASSES, 'gpu', { spec: {} });
+  for (const nodeName of ['real', 'simulated-0']) {
+    const pool = { name: nodeName, resourceSliceCount: 1 };
+    await create(SLICES, nodeName, { spec: { driver: DRIVER, nodeName, pool, devices: gpus(1) } });
+    await create(CLAIMS, nodeName, { spec: { devices: { requests: [request()] } } });
+    await create(PODS, nodeName, { spec: template({}, using(nodeName)).spec });
+    await source.run(2_000);
+  }
+  const devices = async (loops: HostedLoops) => (await items(loops, CLAIMS)).flatMap(devicesIn).sort();
+  expect(await devices(source)).toEqual(['real/gpu-0', 'simulated-0/gpu-0']);
+  const clone = await host.create('devices-clone', { from: 'with-devices', settings });
+  await clone.run(20_000);
+  expect(await devices(clone)).toEqual(['simulated-0/gpu-0']);
+  expect((await items(clone, PODS)).map(({ status }) => status.phase).sort()).toEqual(['Pending', 'Running']);
 });

@@ -1,0 +1,65 @@
+/** Device allocation in the deployed bundle: across the loss of the controllers' region, and in a clone. */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { Tree } from '../e2e/api.ts';
+import { allocatedTwice } from '../upstream/devices/checker.ts';
+import { claimsOf, DRA } from '../upstream/devices/site.ts';
+import { CORE, named } from './api-support.ts';
+import { type Rig, startRig } from './rig.ts';
+import { type ClusterClient, createCluster, type RigCluster } from './tenant-support.ts';
+
+const [NODES, DEVICES, PODS] = [4, 120, 130];
+const WAIT = { timeout: 150_000, interval: 200 };
+const settings = { simulatedNodes: NODES };
+
+const itemsOf = async (cluster: ClusterClient, path: string): Promise<Tree[]> => (await cluster.json<Tree>(path)).items;
+const running = (cluster: ClusterClient) => itemsOf(cluster, `${CORE}/pods?fieldSelector=status.phase=Running`);
+const allocated = async (cluster: ClusterClient) =>
+  (await itemsOf(cluster, claimsOf('default'))).filter(({ status }) => status.allocation);
+
+describe.each([false, true])('with isolateClusters %s', (isolateClusters) => {
+  let rig: Rig;
+  let team: RigCluster;
+  beforeAll(async () => {
+    const placement = { replicas: 3 as const, locations: ['wnam' as const, 'enam' as const, 'weur' as const] };
+    rig = await startRig({ rtt: 100, regions: ['enam', 'weur', 'wnam'], placement, isolateClusters });
+    rig.pin('enam');
+    team = await createCluster(rig, 'team', {
+      settings,
+      ...(isolateClusters && { shards: ['leases'] }),
+    });
+    const devices = Array.from({ length: DEVICES / NODES }, (_, i) => ({ name: `gpu-${i}` }));
+    for (let i = 0; i < NODES; i++) {
+      const nodeName = `simulated-${i}`;
+      const spec = { driver: 'example.com', nodeName, pool: { name: nodeName, resourceSliceCount: 1 }, devices };
+      await team.json(`${DRA}/resourceslices`, { body: named(nodeName, { spec }) });
+    }
+    const selectors = [{ cel: { expression: "device.driver == 'example.com'" } }];
+    const spec = { selectors, extendedResourceName: 'example.com/gpu' };
+    await team.json(`${DRA}/deviceclasses`, { body: named('gpu', { spec }) });
+  });
+  afterAll(() => rig?.stop());
+
+  test('every device goes to one pod, although the region of the controllers is lost halfway', async () => {
+    const containers = [{ name: 'c', image: 'i', resources: { limits: { 'example.com/gpu': '1' } } }];
+    const template = { metadata: { labels: { app: 'train' } }, spec: { containers } };
+    const spec = { replicas: PODS, selector: { matchLabels: { app: 'train' } }, template };
+    await team.json('/apis/apps/v1/namespaces/default/deployments', { body: named('train', { spec }) });
+    await expect.poll(async () => (await allocated(team)).length, WAIT).toBeGreaterThan(0);
+    await rig.configure({ faults: [{ kind: 'silent', region: 'wnam' }] });
+    await expect.poll(() => running(team), WAIT).toHaveLength(DEVICES);
+    expect(rig.objects().filter(({ name }) => name === `${team.uid}@1`)).toHaveLength(1);
+    await rig.configure({ faults: [] });
+    const claims = await allocated(team);
+    expect([claims.length, allocatedTwice(claims)]).toEqual([DEVICES, []]);
+  });
+
+  test('a clone keeps the allocations, and gives a freed device to another pod', async () => {
+    const clone = await createCluster(rig, 'clone', { from: 'team', settings });
+    const statuses = async (cluster: ClusterClient) => (await allocated(cluster)).map(({ status }) => status);
+    expect(await statuses(clone)).toEqual(await statuses(team));
+    const { name } = (await running(clone))[0].metadata;
+    await clone.json(`${CORE}/pods/${name}?gracePeriodSeconds=0`, { method: 'DELETE' });
+    await expect.poll(() => running(clone), WAIT).toHaveLength(DEVICES);
+    expect(allocatedTwice(await allocated(clone))).toEqual([]);
+  });
+});
