@@ -21,6 +21,8 @@ import { catchUpWorkloads } from './workloads/standby.ts';
 /** The first release did not record its loops. These are assumed to have run, which spares reading every object. */
 const RELEASED_LOOPS: readonly LoopName[] = ['garbage-collector', 'clusterrole-aggregation', 'resourcequota', 'csr'];
 const PUBLISH_CA: readonly LoopName[] = ['root-ca-cert-publisher', 'serviceaccount-token'];
+/** A restore replaces the nodes and pods without a change of settings, and an upgrade may place or evict more of them. */
+const WHOLE_CLUSTER = ['simulated-nodes', 'workload-health', 'scheduler', 'device-taint-eviction'] as const;
 /** Other Secrets make no work, and can be large. */
 const SECRETS = {
   labels: [],
@@ -61,9 +63,7 @@ export async function resync(cluster: ControllerClient): Promise<Outcome> {
   const before = parseMarker((await keyspace.get([MARKER], { type: 'linearizable' })).records[0])?.synced;
   const now = syncedFor(config);
   const outcome = await repairServerObjects(cluster, before?.server === now.server ? 'start' : 'settings');
-  // A restore replaces the nodes and pods without a change of settings.
-  if (now.workloads !== undefined)
-    await cluster.enqueue([controllerWork('simulated-nodes'), controllerWork('workload-health')]);
+  if (now.workloads !== undefined) await cluster.enqueue(WHOLE_CLUSTER.map((queue) => controllerWork(queue)));
   if (outcome !== 'done') return outcome;
   await cluster.enqueue(startupWork(config));
   if (isSynced(before, config)) return 'done';

@@ -64,6 +64,7 @@ export function syncedFor(config: Config): Synced {
         Object.keys(workloadFields)
           .filter((name) => (name !== 'strictSimulation' && name !== 'simulatedMetrics') || config[name])
           .map((name) => config[name as keyof Config]),
+        // The later ones run at every resync, so earlier releases keep the same digest.
         WORKLOAD_QUEUES.slice(0, WORKLOAD_QUEUES.indexOf('workload-health')),
       ),
     }),

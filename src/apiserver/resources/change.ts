@@ -14,6 +14,8 @@ export interface Change {
   now?: Date | undefined;
   /** The cluster's gates. Undefined for a deletion, and for the server's own objects. */
   features?: Features | undefined;
+  /** The user who wrote. Undefined for an object that is copied or looked at again. */
+  writer?: string | undefined;
 }
 
 /** Entries that are false or undefined are dropped. */

@@ -234,8 +234,9 @@ export function workOfPut(
   old: KubeObject | undefined,
   now?: Date,
   features?: Features,
+  writer?: string,
 ): WorkItem[] {
-  const work = triggeredWork({ object, old, now, features });
+  const work = triggeredWork({ object, old, now, features, writer });
   const { metadata } = object;
   const known = new Set(old === undefined ? [] : uidsOfOwners(old));
   if (uidsOfOwners(object).some((uid) => !known.has(uid))) {

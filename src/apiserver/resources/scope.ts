@@ -128,7 +128,7 @@ export function putOf(scope: Scope, key: string, object: KubeObject, old: KubeOb
   const now = scope.ctx.now();
   const ttl = ttlOf(scope.resource, config.eventTTLSeconds);
   const ttlSeconds = ttl && alignedLifetime(ttl, now.getTime());
-  const own = workOfPut(key, object, old, now, config);
+  const own = workOfPut(key, object, old, now, config, user.name);
   const shared = runsWorkloads(config) ? withSharedOwnerCheck(own, object, user.name) : own;
   const change = { object, old, now, writer: user.name, scale: scope.resource.custom?.scale };
   const work = [...shared, ...workloadWork(change, config)];

@@ -6,6 +6,7 @@ import { at, condition, list, mapOf, objects, text, texts } from '../../machiner
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
+import { SCHEDULER_USER } from '../authn/loopback.ts';
 import { allResourceClaimNames, claimNames } from '../authz/node-relations.ts';
 import {
   became,
@@ -23,6 +24,7 @@ import { awaitingTerm, awaitsObjects } from './pod-warnings.ts';
 import { hasStopped } from './workload-triggers/attachments.ts';
 import { autoscalerTerms } from './workload-triggers/autoscaling.ts';
 import { FAILING, failsFrom } from './workload-triggers/health.ts';
+import { isFromTemplate } from './workload-triggers/scheduler.ts';
 import { simulatedNodeTerms } from './workload-triggers/simulation.ts';
 import { AWAITING_CLAIM, awaitsSource } from './workload-triggers/volumes.ts';
 
@@ -73,13 +75,16 @@ const pod: Trigger = (change) => {
   const { object, gone } = change;
   const changesUse = tracksUnused(change) && (isNew(change) || became(change, hasStopped));
   const volumes = gone || changesUse || became(change, is.isShutDown) ? nonEmpty(claimNames(object)) : [];
-  const devices = gone || became(change, is.isPodDone) ? nonEmpty(allResourceClaimNames(object)) : [];
+  const endsUse =
+    gone || became(change, is.isPodDone) || (is.isPodDone(object) && edited(change, 'status', 'resourceClaimStatuses'));
+  const devices = endsUse ? nonEmpty(allResourceClaimNames(object)) : [];
   const claimsDevices = list(at(object, 'spec', 'resourceClaims')).length > 0;
   return [
     became(change, is.isDeleting) && terminatingPod(object),
     isNew(change) && is.ephemeralVolumesOf(object).length > 0 && work('ephemeral-volume', inNamespace(object)),
     claimsDevices &&
-      (isNew(change) || edited(change, 'spec', 'nodeName')) &&
+      // The scheduler has reserved the claims of the pods that it binds.
+      (isNew(change) || (change.writer !== SCHEDULER_USER && edited(change, 'spec', 'nodeName'))) &&
       work('resource-claim', `pod/${inNamespace(object)}`),
     ...volumes.map((name) => work('pvc-protection', inNamespace(object, name))),
     ...devices.map((name) => work('resource-claim', `claim/${inNamespace(object, name)}`)),
@@ -125,7 +130,9 @@ const resourceClaim: Trigger = (change) => {
   const isReserved = objects(at(object, 'status', 'reservedFor')).length > 0;
   const isDue =
     (is.isDeleting(object) && is.hasFinalizer(object, is.RESOURCE_CLAIM_PROTECTION)) ||
-    (old === undefined ? isReserved || owner !== undefined : edited(change, 'status', 'reservedFor'));
+    (old === undefined
+      ? isReserved || (owner !== undefined && !isFromTemplate(change))
+      : edited(change, 'status', 'reservedFor'));
   const awaitsPod = !isReserved && became(change, (claim) => at(claim, 'status', 'allocation') !== undefined);
   return [
     isDue && work('resource-claim', `claim/${inNamespace(object)}`),

@@ -23,9 +23,16 @@ import { type Change, Journal } from './journal.ts';
 import type { Snapshot } from './view-snapshot.ts';
 
 /** The resources that change with each pod. Of all others, only the changed keys are followed. */
-const FOLLOWED = ['pods', 'replicasets', 'deployments', 'endpointslices', 'statefulsets', 'daemonsets', 'jobs'].map(
-  (name) => `${REGISTRY_PREFIX}${name}/`,
-);
+const FOLLOWED = [
+  'pods',
+  'replicasets',
+  'deployments',
+  'endpointslices',
+  'statefulsets',
+  'daemonsets',
+  'jobs',
+  'resourceclaims',
+].map((name) => `${REGISTRY_PREFIX}${name}/`);
 /** After more changes than this, reading each view again is no dearer. */
 const MAX_UPDATE = { records: 1_024, bytes: 2 << 20 } as const;
 const MAX_RECORD_BYTES = 2 << 20;

@@ -1,4 +1,5 @@
 /** Wakes the eviction of pods from tainted devices. One item handles all of them. */
+import { claimNameOf } from '../../../machinery/api/extended-resource-claims.ts';
 import { at, objects, size } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
@@ -17,7 +18,7 @@ const hasEvictingTaints = (slice: KubeObject | undefined): boolean =>
   );
 
 export const runsWithClaims = (pod: KubeObject): boolean =>
-  nodeNameOf(pod) !== '' && size(at(pod, 'spec', 'resourceClaims')) > 0;
+  nodeNameOf(pod) !== '' && (size(at(pod, 'spec', 'resourceClaims')) > 0 || claimNameOf(pod) !== '');
 
 const isReserved = (claim: KubeObject | undefined): boolean => size(at(claim, 'status', 'reservedFor')) > 0;
 

@@ -6,7 +6,7 @@ import { SELECTED_NODE } from '../../../machinery/meta/volumes.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
-import { became, edited, type Triggered } from '../change.ts';
+import { became, type Change, edited, type Triggered } from '../change.ts';
 import { isDeleting, isTerminal, nodeNameOf, owningPod, phaseOf } from '../controlled.ts';
 import { reportsResize } from '../resize-reports.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
@@ -77,13 +77,16 @@ function claimWork(change: WorkloadChange): Triggered {
 const volumeWork = (change: WorkloadChange): Triggered =>
   watching('spec', 'metadata.labels', ...(claimKeyOf(change.object) === undefined ? ['status.phase'] : []))(change);
 
+/** Such a new claim needs no work, because the write that names it in the pod's status follows. */
+export const isFromTemplate = ({ object, old, writer }: Change): boolean =>
+  old === undefined && writer === 'system:apiserver' && owningPod(object) !== undefined;
+
 function resourceClaimWork(change: WorkloadChange): Triggered {
-  const { object, old, gone, writer } = change;
+  const { object, old, gone } = change;
   const isAllocated = (claim: KubeObject): boolean => at(claim, 'status', 'allocation') !== undefined;
   if (gone) return [isAllocated(object) && schedulerWork()];
   if (old !== undefined && isAllocated(old) && !isAllocated(object)) return [schedulerWork()];
-  // A claim that is made from a template counts once the pod's status names it.
-  if (old === undefined && writer === 'system:apiserver' && owningPod(object) !== undefined) return [];
+  if (isFromTemplate(change)) return [];
   const hasConditions = objects(at(object, 'status', 'allocation', 'devices', 'results')).some(
     ({ bindingConditions }) => size(bindingConditions) > 0,
   );

@@ -6,8 +6,6 @@ import type { Change, Triggered } from '../change.ts';
 
 export interface WorkloadChange extends Change {
   config: Config;
-  /** The user who wrote. Undefined for an object that is copied or looked at again. */
-  writer?: string | undefined;
   /** Of a custom resource that has the scale subresource. */
   scale?: NonNullable<Resource['custom']>['scale'] | undefined;
 }

@@ -16,6 +16,8 @@ import type { ControllerClient } from '../../runtime/client.ts';
 import { readList, readView } from '../../runtime/views.ts';
 
 const GROUP = 'resource.k8s.io';
+/** An event holds no more. */
+const MAX_MESSAGE = 1_024;
 
 export const resourceClaims: Resource = builtinRow(`${GROUP}/v1`, 'resourceclaims');
 export const resourceSlices: Resource = builtinRow(`${GROUP}/v1`, 'resourceslices');
@@ -36,8 +38,8 @@ export interface Allocation {
   nodeSelector: JsonValue | undefined;
   /** In milliseconds, if it is known. */
   allocatedAt: number | undefined;
-  /** Whether the binding conditions of its devices are met. */
-  binding: 'ready' | 'pending' | 'failed';
+  /** Whether the binding conditions of its devices are met, or else the failure that a driver reports. */
+  binding: 'ready' | 'pending' | { reason: string; message: string };
 }
 
 export interface Claim {
@@ -58,13 +60,14 @@ export interface Claim {
 function bindingOf(results: readonly JsonObject[], statuses: readonly JsonObject[]): Allocation['binding'] {
   const shareOf = (one: JsonObject): string => `${deviceId(one)} ${text(one.shareID)}`;
   const reported = firstByKey(statuses, shareOf);
-  const states = results.map((result) => {
-    const isTrue = (type: string): boolean =>
-      condition(reported.get(shareOf(result))?.conditions, type)?.status === 'True';
-    if (texts(result.bindingFailureConditions).some(isTrue)) return 'failed';
-    return texts(result.bindingConditions).every(isTrue) ? 'ready' : 'pending';
-  });
-  return (['failed', 'pending'] as const).find((state) => states.includes(state)) ?? 'ready';
+  const conditionsOf = (field: string): (JsonObject | undefined)[] =>
+    results.flatMap((result) =>
+      texts(result[field]).map((type) => condition(reported.get(shareOf(result))?.conditions, type)),
+    );
+  const failure = conditionsOf('bindingFailureConditions').find((one) => one?.status === 'True');
+  if (failure !== undefined)
+    return { reason: text(failure.reason), message: text(failure.message).slice(0, MAX_MESSAGE) };
+  return conditionsOf('bindingConditions').every((one) => one?.status === 'True') ? 'ready' : 'pending';
 }
 
 /** `statuses` are those of the claim's devices. */

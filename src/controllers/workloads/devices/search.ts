@@ -67,19 +67,19 @@ export class Search {
   }
 
   *#checkSizes(): Sliced<void> {
-    const least = new Map<number, number>();
+    const counted = new Map<number, number>();
     for (const request of this.#requests) {
       yield 20 * request.length;
       let fewest = Infinity;
       for (const one of request) fewest = Math.min(fewest, one.count ?? (yield* this.#countAll(one)));
-      increase(least, request[0]!.claim, fewest);
+      const { claim, request: name } = request[0]!;
+      const before = counted.get(claim) ?? 0;
+      if (before + fewest > MAX_RESULTS) {
+        const cause = `adding ${fewest} devices exceeds the claim limit of ${MAX_RESULTS}, with ${before} already accounted for`;
+        throw new AllocationError(`, request ${name}: ${cause}`, claim);
+      }
+      increase(counted, claim, fewest);
     }
-    for (const [claim, count] of least)
-      if (count > MAX_RESULTS)
-        throw new AllocationError(
-          `: number of requested devices ${count} exceeds the claim limit of ${MAX_RESULTS}`,
-          claim,
-        );
   }
 
   *#countAll(alternative: Alternative): Sliced<number> {

@@ -1,5 +1,5 @@
 /** Deletes the pods whose devices have a NoExecute taint, and reports the progress in the DeviceTaintRules. */
-import { resourceClaimNames } from '../../../apiserver/authz/node-relations.ts';
+import { allResourceClaimNames, resourceClaimNames } from '../../../apiserver/authz/node-relations.ts';
 import { isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { runsWithClaims } from '../../../apiserver/resources/workload-triggers/device-taints.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
@@ -60,11 +60,24 @@ interface Observed {
   consumers: Consumer[];
 }
 
-function consumerOf(pod: KubeObject): Consumer | undefined {
+function consumerOf(pod: KubeObject, namesOf: (pod: KubeObject) => Iterable<string>): Consumer | undefined {
   if (!runsWithClaims(pod) || isDeleting(pod)) return undefined;
   const { namespace = '', name = '', uid = '' } = pod.metadata;
-  const claims = [...resourceClaimNames(pod)].map((claim) => claimKey(namespace, claim));
+  const claims = [...namesOf(pod)].map((claim) => claimKey(namespace, claim));
   return { metadata: { namespace, name, uid }, claims };
+}
+
+function readConsumers(cluster: ControllerClient): Promise<Consumer[]> {
+  const withExtended = isEnabled(cluster.connection.config, 'DeviceTaintsEvictExtendedResources');
+  const summarize = (pod: KubeObject): Consumer | undefined =>
+    consumerOf(pod, withExtended ? allResourceClaimNames : resourceClaimNames);
+  return readList(cluster, {
+    name: 'device consumers',
+    version: String(withExtended),
+    resource: pods,
+    filter: {},
+    summarize,
+  });
 }
 
 const effectOf = (rule: KubeObject): string => text(taintOf(rule).effect);
@@ -83,8 +96,7 @@ async function evict(cluster: ControllerClient, consumer: Consumer, cause: Cause
   if (pod?.metadata.uid !== uid || isDeleting(pod)) return true;
   const api = cluster.api.conditionalOn([revisionOf(cause)]);
   return tryWrite(cluster, pod, component, async () => {
-    const target = { ...DISRUPTION, observedGeneration: pod.metadata.generation };
-    const status = { conditions: withCondition(conditionsOf(pod), target, cluster.now) };
+    const status = { conditions: withCondition(conditionsOf(pod), DISRUPTION, cluster.now) };
     const metadata = { uid, resourceVersion: pod.metadata.resourceVersion };
     if (condition(conditionsOf(pod), DISRUPTION.type)?.reason !== DISRUPTION.reason)
       await unlessMissing(api.mergePatch(pathTo(pods, pod, 'status'), { metadata, status }));
@@ -191,12 +203,7 @@ export async function evictFromTaintedDevices(cluster: ControllerClient): Promis
   );
   const evicting = rules.filter((rule) => effectOf(rule) === 'NoExecute');
   if (tainted.size + evicting.length === 0 && note === undefined && rules.every(isReported)) return 'done';
-  const consumers = await readList(cluster, {
-    name: 'device consumers',
-    resource: pods,
-    filter: {},
-    summarize: consumerOf,
-  });
+  const consumers = await readConsumers(cluster);
   const observed = { devices, consumers, claims: await readClaims(cluster) };
   const evictions = await meter.run(planEvictions(consumers, observed.claims, tainted, ruleFinder(evicting)));
   const spared = new Set(note?.waiting).difference(new Set(evictions.map(({ pod }) => pod.metadata.uid)));

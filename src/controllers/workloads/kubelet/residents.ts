@@ -45,8 +45,12 @@ export const addressesOf = (pod: KubeObject): string[] =>
 
 export function demandOf(pod: KubeObject): Demand {
   const spec = mapOf(pod.spec);
+  const requests = amountsOf(podResources(spec, { whole: true }).requests);
+  // A ResourceClaim provides these, and not the node.
+  for (const { resourceName } of objects(at(pod, 'status', 'extendedResourceClaimStatus', 'requestMappings')))
+    requests.delete(String(resourceName));
   return {
-    requests: [['pods', 1], ...amountsOf(podResources(spec, { whole: true }).requests)],
+    requests: [['pods', 1], ...requests],
     hostPorts: hostPortsOf(spec),
   };
 }

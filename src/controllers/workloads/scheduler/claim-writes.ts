@@ -15,6 +15,9 @@ import type { PlannedAllocation } from './device-state.ts';
 import type { ClaimPlan } from './pod-claims.ts';
 import type { PendingPod } from './summaries.ts';
 
+/** Starts the message of a pod whose devices could not be prepared. */
+export const PRE_BIND = 'running PreBind plugin "DynamicResources": ';
+
 /** The API has refused a write of a claim. Its message says so. */
 export class ClaimRefusal extends ApiError {}
 
@@ -102,7 +105,8 @@ export async function reserveClaims(
   } catch (error) {
     if (failedAs(error, 'gone')) throw conflictError('the pod or its claim has been deleted');
     if (!(error instanceof ApiError)) throw error;
-    throw new ClaimRefusal(error.code, `running PreBind plugin "DynamicResources": ${error.message}`, error.kind);
+    if (error.invalidFields.includes('status.reservedFor')) throw conflictError('the claim has been freed or filled');
+    throw new ClaimRefusal(error.code, PRE_BIND + error.message, error.kind);
   }
 }
 

@@ -40,11 +40,10 @@ export type Decision = { pod: PendingPod } & (
 );
 
 const createdAt = ({ object }: PendingPod): number => Date.parse(object.metadata.creationTimestamp ?? '');
-/** A pod that waits for its volumes or devices is placed already, so the others must see it first. */
-const isPreparing = ({ nominated, shape }: PendingPod): number =>
-  Number(nominated !== '' && shape.claims.length + size(shape.spec.resourceClaims) > 0);
+/** A pod that waits for its volumes is placed already, so the others must see it first. */
+const awaitsVolumes = ({ nominated, shape }: PendingPod): number => Number(nominated !== '' && shape.claims.length > 0);
 const inQueueOrder = (a: PendingPod, b: PendingPod): number =>
-  isPreparing(b) - isPreparing(a) ||
+  awaitsVolumes(b) - awaitsVolumes(a) ||
   b.shape.priority - a.shape.priority ||
   a.failedAt - b.failedAt ||
   createdAt(a) - createdAt(b);

@@ -6,6 +6,7 @@ import { at, objects } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
+import { quote } from '../../../machinery/status/status.ts';
 import { firstByKey } from '../../../util/lists.ts';
 import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { allocationOf } from '../devices/allocation.ts';
@@ -71,10 +72,20 @@ export function claimsOfPod(state: DeviceState, { object, shape, uid }: PendingP
 const deadlineOf = ({ allocation }: Claim): number =>
   allocation?.binding === 'pending' ? (allocation.allocatedAt ?? Infinity) + BINDING_TIMEOUT_MS : Infinity;
 
+/** Why the claim's devices will not become ready. */
+export function bindingFailure(claim: Claim, now: number): string | undefined {
+  const [binding, { name }] = [claim.allocation?.binding, claim.object.metadata];
+  if (typeof binding === 'object')
+    return `device binding failed: claim=${name}, reason=${binding.reason}, message=${quote(binding.message)}`;
+  return deadlineOf(claim) <= now ? `device binding timeout: claim=${name}` : undefined;
+}
+
 /** Valid until the next pod is placed. */
 export class PodClaims implements DeviceFilter {
   /** Whether the search was stopped on a node. */
   hasExceeded = false;
+  /** Set by {@link obstacle}. */
+  hasPreferences = false;
   readonly resources: ReadonlySet<string>;
   readonly #state: DeviceState;
   readonly #pod: PendingPod;
@@ -119,6 +130,7 @@ export class PodClaims implements DeviceFilter {
         'capacity requests, but the DRAConsumableCapacity');
     for (const one of requests.flat()) {
       yield 20;
+      this.hasPreferences ||= one.rank !== undefined;
       const claim = this.#nameOf(unallocated[one.claim]!);
       if (disabled(one))
         return `resource claim ${claim}, request ${one.request}: has ${disabled(one)} feature is disabled`;
@@ -133,6 +145,7 @@ export class PodClaims implements DeviceFilter {
     if (variant === undefined) return REJECTIONS.outdated;
     const solution = yield* this.#solve(variant, node);
     if (typeof solution === 'string') return REJECTIONS[solution];
+    if (variant.unallocated.length === variant.claims.length) return undefined;
     const unavailable = yield* filterSliced(variant.claims, (claim) => !this.#isAvailable(claim, node));
     for (const claim of unavailable) this.#unavailable.add(claim);
     return unavailable.length > 0 ? REJECTIONS.unavailable : undefined;
@@ -199,7 +212,7 @@ export class PodClaims implements DeviceFilter {
   #isAvailable(claim: Claim, node: Node): boolean {
     const { allocation } = claim;
     if (allocation === undefined) return true;
-    const hasFailed = allocation.binding === 'failed' || deadlineOf(claim) <= this.#state.now;
+    const hasFailed = bindingFailure(claim, this.#state.now) !== undefined;
     return matchesNodeSelector(allocation.nodeSelector, node.object) && !(hasFailed && this.#checksConditions);
   }
 

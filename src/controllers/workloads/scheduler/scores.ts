@@ -65,14 +65,14 @@ export function* bestNode(snapshot: Snapshot, pod: PendingPod, nodes: readonly N
   const spread = yield* spreadScores(snapshot, shape, nodes);
   const affinity = yield* podAffinityScores(snapshot, shape, nodes);
   const devices: number[] = [];
-  if (claims !== undefined) for (const node of nodes) devices.push(yield* claims.scoreOn(node));
+  if (claims?.hasPreferences) for (const node of nodes) devices.push(yield* claims.scoreOn(node));
   const mostDevices = devices.reduce((most, score) => Math.max(most, score), 1);
   yield 5 * nodes.length;
   const [mostWeight, mostTaints] = [mostOf(weights, nodes), mostOf(taints, nodes)];
   return firstBest(nodes, ({ index }, i) => {
     const preferred = Math.floor((100 * weights[index]!) / mostWeight);
     const tainted = Math.floor((100 * taints[index]!) / mostTaints);
-    const prioritized = claims === undefined ? 0 : Math.floor((100 * devices[i]!) / mostDevices);
+    const prioritized = devices.length === 0 ? 0 : Math.floor((100 * devices[i]!) / mostDevices);
     return resources[index]! + 2 * (preferred + prioritized + spread[i]! + affinity[i]!) - 3 * tainted;
   });
 }

@@ -77,6 +77,8 @@ export interface DeviceFilter {
   /** Its extended resources that a class provides. */
   readonly resources: ReadonlySet<string>;
   rejectionOn(node: Node): Sliced<Rejection | undefined>;
+  /** Whether a claim has a prioritized list. Otherwise all nodes score the same. */
+  readonly hasPreferences: boolean;
   scoreOn(node: Node): Sliced<number>;
 }
 

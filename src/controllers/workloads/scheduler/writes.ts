@@ -15,9 +15,10 @@ import { type ControllerClient, core, pathTo } from '../../runtime/client.ts';
 import { unlessMissing } from '../../runtime/connection.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';
 import { pods } from '../pods.ts';
-import { ClaimRefusal, releaseClaim, reserveClaims } from './claim-writes.ts';
+import { ClaimRefusal, PRE_BIND, releaseClaim, reserveClaims } from './claim-writes.ts';
 import { conditionsWith, evictVictims } from './evictions.ts';
 import type { Decision } from './plan.ts';
+import { bindingFailure } from './pod-claims.ts';
 import type { Progress, WriteResult } from './progress.ts';
 import type { PendingPod } from './summaries.ts';
 
@@ -92,7 +93,11 @@ async function write(cluster: ControllerClient, decision: Decision, progress: Pr
     return bind(cluster, pod, decision.node);
   }
   if (decision.type === 'prepare') return prepare(cluster, decision, progress);
-  if (decision.type === 'wait' && decision.release !== undefined) await releaseClaim(cluster, pod, decision.release);
+  if (decision.type === 'wait' && decision.release !== undefined) {
+    await releaseClaim(cluster, pod, decision.release);
+    const failure = bindingFailure(decision.release, cluster.now);
+    if (failure !== undefined) await warn(cluster, pod.object, failedScheduling(PRE_BIND + failure));
+  }
   if (!isReported(pod, decision.message)) await warn(cluster, pod.object, failedScheduling(decision.message));
   // The nomination comes first, so that a restart does not find other victims elsewhere.
   const reason = decision.type === 'wait' && decision.isError ? 'SchedulerError' : 'Unschedulable';

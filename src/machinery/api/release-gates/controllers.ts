@@ -8,6 +8,8 @@ export const CONTROLLERS_CHANGES = {
   CompactDeviceConfigs: '1.37',
   /** The error of a device selector names the device, and says how to guard against a missing key. */
   DeviceSelectorErrorDetails: '1.37',
+  /** A device's NoExecute taint also evicts a pod that has it as an extended resource. */
+  DeviceTaintsEvictExtendedResources: '1.37',
   /** An autoscaler whose pods have several autoscalers names two of them. */
   HPAAmbiguityNamesTwo: '1.37',
   /** The error of an object metric names the metric, the object and the cause in this order. */

@@ -14,7 +14,7 @@ import {
   rest,
   SLICES,
 } from './device-support.ts';
-import { fateOf } from './scheduler-support.ts';
+import { fateOf, schedule } from './scheduler-support.ts';
 import { items } from './support.ts';
 
 const RULES = `${DRA}/devicetaintrules`;
@@ -36,7 +36,7 @@ async function evicted(): Promise<string[]> {
   return (await items(cluster, PODS)).flatMap(({ metadata }) => (metadata.deletionTimestamp ? metadata.name : []));
 }
 
-const addRule = (effect: string, deviceSelector: object | undefined = { driver: DRIVER }) =>
+const addRule = (effect: string, deviceSelector: object = { driver: DRIVER }) =>
   cluster.api.create(RULES, {
     metadata: { name: 'r' },
     spec: { deviceSelector: { ...deviceSelector }, taint: { ...TAINT, effect } },
@@ -115,4 +115,16 @@ test('an eviction that admission holds up fails if its taint is removed meanwhil
   await rest(cluster, 120_000);
   expect(await cluster.names(RULES)).toEqual([]);
   expect(await evicted()).toEqual([]);
+});
+
+test.each([
+  ['1.36', []],
+  ['1.37', ['extended']],
+])('in %s, a taint on the device of an extended resource evicts %j', async (kubernetesVersion, expected) => {
+  cluster = await deviceCluster(['a'], { kubernetesVersion });
+  await addSlice(cluster, 'a', gpus(1));
+  const containers = [{ name: 'c', image: 'i', resources: { limits: { 'example.com/gpu': '1' } } }];
+  expect(await schedule(cluster, 'extended', { containers })).toBe('a');
+  await cluster.api.mergePatch(`${SLICES}/a`, { spec: { devices: gpus(1, () => ({ taints: [TAINT] })) } });
+  expect(await evicted()).toEqual(expected);
 });

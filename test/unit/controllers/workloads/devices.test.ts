@@ -105,6 +105,14 @@ test('a failing selector is reported for its own pod, and holds up no other', as
   await rest(cluster);
 });
 
+test('a claim for more than 32 devices is an error', async () => {
+  expect(
+    await claimAndSchedule(await deviceCluster(), 'p', [request({ count: 30 }), request({ count: 3 }, 'more')]),
+  ).toBe(
+    'running "DynamicResources" filter plugin: claim default/p, request more: adding 3 devices exceeds the claim limit of 32, with 30 already accounted for',
+  );
+});
+
 test('the pods of a shared claim follow it to one node without a conflict, up to 256', async () => {
   const cluster = await deviceCluster([]);
   await addClaim(cluster, 'shared');
@@ -310,6 +318,7 @@ test('a failed binding frees the device, and the next attempt waits a second', a
   await report('Failed');
   expect(await fateOf(cluster, 'p')).toContain('deallocation of ResourceClaim completed');
   expect((await cluster.find(`${CLAIMS}/p`)).status).toEqual({});
+  expect(await cluster.events()).toContainEqual(expect.stringContaining('device binding failed: claim=p, reason=Test'));
   await cluster.pass(1_000);
   expect(await devicesOf(cluster, 'p')).toEqual(['a/gpu-0']);
 });
@@ -328,6 +337,8 @@ test('simulated nodes run a Job whose pods queue for devices, within a quota', a
   const cluster = await deviceCluster([], { simulatedNodes: 2 });
   await cluster.settle();
   for (const node of await cluster.names(NODES)) await addSlice(cluster, node, gpus(2));
+  // As after the removal of a device plugin.
+  await cluster.api.mergePatch(`${NODES}/simulated-0/status`, { status: { allocatable: { 'example.com/gpu': '0' } } });
   await addTemplate(cluster);
   const spec = { completions: 9, parallelism: 9, template: template({}, { restartPolicy: 'Never', ...FROM_TEMPLATE }) };
   const jobs = '/apis/batch/v1/namespaces/default/jobs';
