@@ -3,8 +3,10 @@ import { builtinRow } from '../apiserver/admission/lookup.ts';
 import { resourceClaimNames } from '../apiserver/authz/node-relations.ts';
 import {
   hasFinalizer,
+  isAllocated,
   isDeleting,
   isPodDone,
+  MAX_CLAIM_CONSUMERS,
   nodeNameOf,
   owningPod,
   RESOURCE_CLAIM_PROTECTION,
@@ -23,7 +25,6 @@ const pods = core('pods');
 const claims = builtinRow('resource.k8s.io/v1', 'resourceclaims');
 const templates = builtinRow('resource.k8s.io/v1', 'resourceclaimtemplates');
 const POD_CLAIM_NAME = 'resource.kubernetes.io/pod-claim-name';
-const MAX_CONSUMERS = 256;
 /** Leaves room for the random suffix in a name of 63 characters. */
 const MAX_NAME_PREFIX = 57;
 
@@ -142,9 +143,9 @@ async function reserveClaims(cluster: ControllerClient, pod: KubeObject): Promis
   const { namespace = '', name, uid } = pod.metadata;
   await writeAll([...new Set(resourceClaimNames(pod))], async (claimName) => {
     const claim = await cluster.get(claims, namespace, claimName);
-    if (claim === undefined || isDeleting(claim) || at(claim, 'status', 'allocation') === undefined) return;
+    if (claim === undefined || isDeleting(claim) || !isAllocated(claim)) return;
     const consumers = consumersOf(claim);
-    if (consumers.length >= MAX_CONSUMERS || consumers.some((consumer) => consumer.uid === uid)) return;
+    if (consumers.length >= MAX_CLAIM_CONSUMERS || consumers.some((consumer) => consumer.uid === uid)) return;
     await cluster.patch(
       claims,
       claim,
@@ -173,7 +174,7 @@ async function releaseClaim(cluster: ControllerClient, claim: KubeObject): Promi
     await cluster.patch(claims, claim, { status }, 'status');
   }
   const latest = deallocates ? await cluster.get(claims, namespace, name) : undefined;
-  if (latest !== undefined && at(latest, 'status', 'allocation') === undefined)
+  if (latest !== undefined && !isAllocated(latest))
     await cluster.setFinalizer(claims, latest, RESOURCE_CLAIM_PROTECTION, false);
   const owner = owningPod(claim);
   if (remaining.length > 0 || owner === undefined || isDeleting(claim)) return;

@@ -112,3 +112,8 @@ export function targetOf(pod: KubeObject): string | undefined {
     .find(({ key, operator }) => key === 'metadata.name' && operator === 'In');
   return nodeNameOf(pod) || texts(field?.values)[0];
 }
+
+/** The entries that a ResourceClaim's `reservedFor` can have. */
+export const MAX_CLAIM_CONSUMERS = 256;
+
+export const isAllocated = (claim: KubeObject | undefined): boolean => at(claim, 'status', 'allocation') !== undefined;

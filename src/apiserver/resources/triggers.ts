@@ -133,7 +133,7 @@ const resourceClaim: Trigger = (change) => {
     (old === undefined
       ? isReserved || (owner !== undefined && !isFromTemplate(change))
       : edited(change, 'status', 'reservedFor'));
-  const awaitsPod = !isReserved && became(change, (claim) => at(claim, 'status', 'allocation') !== undefined);
+  const awaitsPod = !isReserved && became(change, is.isAllocated);
   return [
     isDue && work('resource-claim', `claim/${inNamespace(object)}`),
     awaitsPod && work('resource-claim', `namespace/${object.metadata.namespace}`),

@@ -13,6 +13,9 @@ import { quantityValue } from './library/quantity.ts';
 import { semverValue } from './library/semver.ts';
 import { CelMap, EntryMap, typeName, type Value } from './values.ts';
 
+/** An error can quote a string of megabytes that the selector has built. */
+const MAX_MESSAGE = 512;
+
 /** Converts each entry when it is read. */
 class LazyMap<T> extends CelMap {
   readonly #entries: ReadonlyMap<string, T>;
@@ -95,7 +98,7 @@ const compilerOf = perRelease((kubernetesVersion) =>
 function evaluate(program: Program | SelectorFailure, device: Value): boolean | SelectorFailure {
   if ('stage' in program) return program;
   const outcome = program.evaluate({ device }, MAX_SELECTOR_COST);
-  if (!outcome.ok) return { stage: 'runtime', message: outcome.fault.message };
+  if (!outcome.ok) return { stage: 'runtime', message: outcome.fault.message.slice(0, MAX_MESSAGE) };
   if (typeof outcome.value === 'boolean') return outcome.value;
   return { stage: 'runtime', message: `CEL result of type ${typeName(outcome.value)} could not be converted to bool` };
 }

@@ -36,7 +36,8 @@ async function listen(session: Session): Promise<{ url: string; close(): Promise
 }
 
 export async function attempt(test: Selected, options: AttemptOptions): Promise<Verdict> {
-  const { stem, timeoutSeconds, reference, builtIn = [] } = options;
+  const { stem, reference, builtIn = [] } = options;
+  const timeoutSeconds = Math.max(options.timeoutSeconds, options.minTimeoutSeconds ?? 0);
   const cwd = folderOf(test.packageName);
   mkdirSync(dirname(stem), { recursive: true });
   for (const file of [`${stem}.log`, `${stem}.servers.log`]) writeFileSync(file, '');

@@ -190,6 +190,7 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
     skip: /for --emulated-version/,
     tests: [
       'auth TestGetsSelfAttributesError',
+      'dra/api TestDRA',
       'dualstack TestCreateServiceDualStackIPv4IPv6',
       'dualstack TestCreateServiceDualStackIPv6IPv4',
       'dualstack TestCreateServiceSingleStackIPv4',
@@ -267,6 +268,11 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
     'apiserver TestShardedListComplete',
     'apiserver TestShardedWatch',
   ]),
+  refusedGate('DRAExtendedResource', ['dra/ga TestDRA/^GA$/ExtendedResource 1.36']),
+  refusedGate('DRAResourceClaimDeviceStatus', ['dra/ga TestDRA/^GA$/ResourceClaimDeviceStatus 1.36']),
+  refusedGate('DRAResourcePoolStatus', ['dra TestResourcePoolStatusRequest']),
+  refusedGate('DRANodeAllocatableResources', ['dra/all TestDRA/all/NodeAllocatable']),
+  refusedGate('DRAWorkloadResourceClaims', ['dra/all TestDRA/all/PodGroup|WorkloadResourceClaims']),
   refusedGate('StrictIPCIDRValidation', ['apiserver TestCanaryCVE_2021_29923']),
   {
     manual: { page: 'docs/compatibility.md', says: '**An external signer** of service account tokens' },

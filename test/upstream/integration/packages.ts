@@ -11,6 +11,8 @@ export interface Settings {
   dropsGates?: boolean;
   /** It fails on a busy machine, since it measures speed or waits only briefly, so no other test runs beside it. */
   alone?: boolean;
+  /** Replaces a lower `--timeout`, for a test function that holds a whole suite. */
+  minTimeoutSeconds?: number;
 }
 
 const OWN_PROCESS: Settings = { ownProcess: true };
@@ -55,7 +57,7 @@ export const PACKAGES: ReadonlyMap<string, Settings> = new Map([
   ['volumescheduling', SCHEDULER],
   // Most of their configurations switch many gates at once.
   ...each(
-    { builtIn: ['workloads', 'scheduler', 'resource-claim'], dropsGates: true },
+    { builtIn: ['workloads', 'scheduler', 'resource-claim'], dropsGates: true, minTimeoutSeconds: 1_500 },
     'dra dra/all dra/api dra/default dra/ga',
   ),
   ['garbagecollector', { builtIn: ['garbage-collector'] }],

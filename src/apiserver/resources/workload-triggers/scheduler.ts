@@ -7,7 +7,7 @@ import { controllerWork } from '../../../protocol/controller-work.ts';
 import type { WorkItem } from '../../../protocol/keyspace.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
 import { became, type Change, edited, type Triggered } from '../change.ts';
-import { isDeleting, isTerminal, nodeNameOf, owningPod, phaseOf } from '../controlled.ts';
+import { isAllocated, isDeleting, isTerminal, nodeNameOf, owningPod, phaseOf } from '../controlled.ts';
 import { reportsResize } from '../resize-reports.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 import { claimKeyOf } from './volumes.ts';
@@ -83,9 +83,8 @@ export const isFromTemplate = ({ object, old, writer }: Change): boolean =>
 
 function resourceClaimWork(change: WorkloadChange): Triggered {
   const { object, old, gone } = change;
-  const isAllocated = (claim: KubeObject): boolean => at(claim, 'status', 'allocation') !== undefined;
   if (gone) return [isAllocated(object) && schedulerWork()];
-  if (old !== undefined && isAllocated(old) && !isAllocated(object)) return [schedulerWork()];
+  if (isAllocated(old) && !isAllocated(object)) return [schedulerWork()];
   if (isFromTemplate(change)) return [];
   const hasConditions = objects(at(object, 'status', 'allocation', 'devices', 'results')).some(
     ({ bindingConditions }) => size(bindingConditions) > 0,

@@ -6,6 +6,9 @@ import type { Catalog } from './candidates.ts';
 import { type Alternative, isNamedBy } from './requests.ts';
 import type { Selection } from './search.ts';
 
+/** Of one allocation. */
+const MAX_CONFIGS = 64;
+
 const withoutEmpty = (fields: Record<string, JsonValue | undefined>): JsonObject =>
   Object.fromEntries(
     Object.entries(fields).filter(([, value]) => value !== undefined && (typeof value !== 'object' || size(value) > 0)),
@@ -40,6 +43,7 @@ function nodeSelectorOf(selections: readonly Selection[], node: string): JsonObj
   return size(term) > 0 ? { nodeSelectorTerms: [term] } : undefined;
 }
 
+/** Unless `isCompact`, a config is repeated for each request that it names. */
 function claimConfigs(spec: JsonObject, chosen: readonly Alternative[], isCompact: boolean): JsonObject[] {
   return objects(spec.config).flatMap((config) => {
     const names = texts(config.requests);
@@ -56,7 +60,9 @@ function configsOf({ classes, features }: Catalog, spec: JsonObject, chosen: rea
       (config): JsonObject => ({ source: 'FromClass', requests: users.map(({ name }) => name), ...config }),
     ),
   );
-  return [...ofClasses, ...claimConfigs(spec, chosen, isCompact)].map((config) => {
+  const repeated = claimConfigs(spec, chosen, isCompact);
+  const ofClaim = ofClasses.length + repeated.length > MAX_CONFIGS ? claimConfigs(spec, chosen, true) : repeated;
+  return [...ofClasses, ...ofClaim].map((config) => {
     const { requests, ...rest } = config;
     return isCompact && chosen.every((one) => isNamedBy(texts(requests), one)) ? rest : config;
   });

@@ -25,7 +25,7 @@ export interface Candidate {
   /** It is in use or has an untolerated taint. Only a request for all devices has such candidates. */
   isBlocked?: boolean;
   /** A selector failed. As upstream, that counts only if the search gets this far. */
-  error?: AllocationError;
+  hasError?: boolean;
 }
 
 /** The cluster's devices as the search sees them. */
@@ -35,7 +35,7 @@ export class Catalog {
   readonly classes: ReadonlyMap<string, KubeObject>;
   readonly #rulesOf: RuleFinder;
   readonly #hasSharing: boolean;
-  readonly #results = new Map<string, Map<Device, boolean | SelectorFailure>>();
+  readonly #results = new Map<string, Map<Device, boolean | 'error'>>();
   #resultCount = 0;
 
   constructor(features: Features | undefined, classes: Catalog['classes'], rulesOf: RuleFinder, usage: Usage) {
@@ -53,7 +53,7 @@ export class Catalog {
     if (size(device.spec.bindingConditions) > 0 && !isEnabled(this.features, 'DRADeviceBindingConditions'))
       return undefined;
     const match = yield* this.#match(alternative, device);
-    if (match instanceof AllocationError) return { device, shares: undefined, error: match };
+    if (match === 'error') return { device, shares: undefined, hasError: true };
     if (!match) return undefined;
     const isShareable = this.#isShareable(device);
     const shares = isShareable || alternative.capacity ? sharesOf(device.spec, alternative.capacity ?? {}) : [];
@@ -78,30 +78,36 @@ export class Catalog {
       .some((taint) => !tolerations.some((toleration) => tolerates(toleration, taint, undefined)));
   }
 
-  *#match({ className, selectors, claim }: Alternative, device: Device): Sliced<boolean | AllocationError> {
-    for (const list of [selectorsOf(this.classes.get(className)!.spec), selectors]) {
-      for (const [index, expression] of list.entries()) {
-        yield 10;
-        const result = this.#evaluate(expression, device);
-        if (result === false) return false;
-        if (result === true) continue;
-        const message = this.#describe(result, index, device);
-        spend(1_000);
-        return list === selectors
-          ? new AllocationError(message, claim)
-          : new AllocationError(`class ${className}${message}`);
+  /** For a candidate that {@link Candidate.hasError}. */
+  errorOf({ className, selectors, claim }: Alternative, device: Device): AllocationError {
+    const ofClass = selectorsOf(this.classes.get(className)!.spec);
+    const all = [...ofClass, ...selectors];
+    const position = all.findIndex(
+      (one) => (this.#results.get(one)?.get(device) ?? this.#evaluate(one, device)) !== true,
+    );
+    const failure = this.#evaluate(all[position]!, device) as SelectorFailure;
+    if (position < ofClass.length)
+      return new AllocationError(`class ${className}${this.#describe(failure, position, device)}`);
+    return new AllocationError(this.#describe(failure, position - ofClass.length, device), claim);
+  }
+
+  *#match({ className, selectors }: Alternative, device: Device): Sliced<boolean | 'error'> {
+    for (const expression of [...selectorsOf(this.classes.get(className)!.spec), ...selectors]) {
+      yield 10;
+      let result = this.#results.get(expression)?.get(device);
+      if (result === undefined) {
+        const evaluated = this.#evaluate(expression, device);
+        result = typeof evaluated === 'boolean' ? evaluated : 'error';
+        if (++this.#resultCount % MAX_CACHED_RESULTS === 0) this.#results.clear();
+        this.#results.set(expression, (this.#results.get(expression) ?? new Map()).set(device, result));
       }
+      if (result !== true) return result;
     }
     return true;
   }
 
-  #evaluate(expression: string, device: Device): boolean | SelectorFailure {
-    const known = this.#results.get(expression)?.get(device);
-    if (known !== undefined) return known;
-    if (++this.#resultCount % MAX_CACHED_RESULTS === 0) this.#results.clear();
-    const result = selectsDevice(releaseOf(this.features), expression, device.pool.driver, device.spec);
-    this.#results.set(expression, (this.#results.get(expression) ?? new Map()).set(device, result));
-    return result;
+  #evaluate(expression: string, { pool, spec }: Device): boolean | SelectorFailure {
+    return selectsDevice(releaseOf(this.features), expression, pool.driver, spec);
   }
 
   #describe({ stage, message }: SelectorFailure, index: number, { id }: Device): string {
@@ -120,15 +126,22 @@ export interface CounterNeed {
 
 /** The candidates of one alternative on one node. Devices are looked at only as far as the search asks. */
 export class Candidates {
-  readonly found: (Candidate & { counters?: CounterNeed })[] = [];
+  readonly found: (Candidate & { counters: CounterNeed | undefined })[] = [];
   /** The position of the last one with an error. */
   lastError = -1;
   readonly #catalog: Catalog;
   readonly #alternative: Alternative;
   readonly #devices: Iterator<Device, undefined>;
+  readonly #onFound: (objects: number) => void;
 
-  constructor(catalog: Catalog, alternative: Alternative, parts: readonly PoolPart[]) {
-    [this.#catalog, this.#alternative] = [catalog, alternative];
+  /** `onFound` learns how many objects a candidate holds in memory. */
+  constructor(
+    catalog: Catalog,
+    alternative: Alternative,
+    parts: readonly PoolPart[],
+    onFound: (objects: number) => void,
+  ) {
+    [this.#catalog, this.#alternative, this.#onFound] = [catalog, alternative, onFound];
     this.#devices = parts.values().flatMap(({ devices }) => devices);
   }
 
@@ -144,17 +157,19 @@ export class Candidates {
       yield 30;
       const candidate = yield* catalog.candidate(alternative, device);
       if (candidate === undefined || (candidate.isBlocked && !wantsAll)) continue;
-      if (candidate.error !== undefined) this.lastError = this.found.length;
-      this.found.push({ ...candidate, ...(yield* this.#countersOf(candidate)) });
+      if (candidate.hasError) this.lastError = this.found.length;
+      const counters = yield* this.#countersOf(candidate);
+      this.found.push({ ...candidate, counters });
+      this.#onFound(1 + (candidate.shares?.length ?? 0) + (counters?.amounts.length ?? 0));
     }
     return true;
   }
 
-  *#countersOf({ device, shares }: Candidate): Sliced<{ counters: CounterNeed } | undefined> {
+  *#countersOf({ device, shares }: Candidate): Sliced<CounterNeed | undefined> {
     const { usage } = this.#catalog;
     const amounts = countersOf(device.spec.consumesCounters, 'counterSet');
     if (amounts.length === 0 || (shares !== undefined && usage.devices.has(device.id))) return undefined;
-    return { counters: { amounts, free: yield* usage.freeCounters(device.pool) } };
+    return { amounts, free: yield* usage.freeCounters(device.pool) };
   }
 }
 

@@ -1,9 +1,10 @@
 /** When the NoExecute taints of devices evict which pods. */
+import { deviceId } from '../../../machinery/api/device-id.ts';
 import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { tolerates } from '../placement.ts';
-import { type Claim, deviceId } from './objects.ts';
+import type { Claim } from './objects.ts';
 import { type RuleFinder, taintOf } from './taints.ts';
 
 /** No alarm is set further ahead. */

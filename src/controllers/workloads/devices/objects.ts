@@ -1,10 +1,12 @@
 /** The views of claims, slices, classes and taint rules, which the scheduler and taint eviction share. */
+
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import type { Config } from '../../../apiserver/config/index.ts';
 import { servedApis } from '../../../apiserver/config/served-apis.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { controllerOf, isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { collectionPrefix } from '../../../apiserver/resources/keys.ts';
+import { deviceId } from '../../../machinery/api/device-id.ts';
 import { podClaimOf } from '../../../machinery/api/extended-resource-claims.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, condition, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
@@ -29,9 +31,6 @@ export function taintRules(config: Config): Resource | undefined {
   const rows = ['v1', 'v1beta2', 'v1alpha3'].map((version) => servedApis(config).get(`${GROUP}/${version}`));
   return rows.map((served) => served?.get('devicetaintrules')).find((row) => row !== undefined);
 }
-
-/** Of an allocation's result. A device's name has no slash, so the pool's may. */
-export const deviceId = ({ driver, pool, device }: JsonObject): string => `${driver}/${pool}/${device}`;
 
 export interface Allocation {
   results: JsonObject[];

@@ -12,12 +12,14 @@ import { addAmount } from './usage.ts';
 
 /** The results that one claim can hold. */
 const MAX_RESULTS = 32;
+/** The candidates of one search, with their shares and counters: about 10 MB. */
+const MAX_OBJECTS = 100_000;
 const STEPS_PER_CHOICE = 40;
 const SOLVED = Symbol('solved');
 
 export type Selection = Candidates['found'][number] & { alternative: Alternative };
 
-/** `invalid`: there is none, and an invalid pool may be the cause. `exceeded`: the search was stopped. */
+/** `invalid`: there is none, and an invalid pool may be the cause. `exceeded`: it took too many steps or candidates. */
 export type Solution = readonly Selection[] | 'none' | 'invalid' | 'exceeded';
 
 /** Yields steps, or the choices that follow from one of its own. It is resumed if those fail. */
@@ -40,6 +42,7 @@ export class Search {
   readonly #spent = new Map<Counters, Counters>();
   /** A request has failed that no other choice can help. */
   #isHopeless = false;
+  #objects = 0;
 
   constructor(catalog: Catalog, requests: readonly Request[], parts: readonly PoolPart[]) {
     [this.#catalog, this.#requests, this.#parts, this.#candidates] = [catalog, requests, parts, new Map()];
@@ -47,14 +50,13 @@ export class Search {
 
   /** Throws an {@link AllocationError}. */
   *run(limit: number): Sliced<Solution> {
-    yield* this.#checkSizes();
-    const stack: Choices[] = [this.#choose(0)];
+    const stack: Choices[] = [this.#choose(0), this.#checkSizes()];
     while (stack.length > 0) {
       const { value } = stack.at(-1)!.next();
       if (value === SOLVED) return this.#picks;
       if (value === undefined) stack.pop();
       else if (typeof value !== 'number') stack.push(value);
-      else if (this.steps > limit) return 'exceeded';
+      else if (this.steps > limit || this.#objects > MAX_OBJECTS) return 'exceeded';
       else yield value;
     }
     return this.#parts.some(({ state }) => state === 'invalid') ? 'invalid' : 'none';
@@ -62,7 +64,12 @@ export class Search {
 
   #candidatesOf(alternative: Alternative): Candidates {
     if (!this.#candidates.has(alternative))
-      this.#candidates.set(alternative, new Candidates(this.#catalog, alternative, this.#parts));
+      this.#candidates.set(
+        alternative,
+        new Candidates(this.#catalog, alternative, this.#parts, (objects) => {
+          this.#objects += objects;
+        }),
+      );
     return this.#candidates.get(alternative)!;
   }
 
@@ -89,18 +96,18 @@ export class Search {
       const cause = `asks for all devices, but resource pool ${part.pool.id} is currently ${state}`;
       throw new AllocationError(`, request ${shortName(alternative)}: ${cause}`, alternative.claim);
     }
-    const candidates = this.#candidatesOf(alternative);
-    yield* this.#throwErrors(candidates, 0);
-    return candidates.found.length;
+    yield* this.#throwErrors(alternative, 0);
+    return this.#candidatesOf(alternative).found.length;
   }
 
   /** For the devices that a shortcut has skipped. */
-  *#throwErrors(candidates: Candidates, from: number): Sliced<void> {
+  *#throwErrors(alternative: Alternative, from: number): Sliced<void> {
+    const candidates = this.#candidatesOf(alternative);
     yield* candidates.reach(Infinity);
     for (let i = from; i <= candidates.lastError; i++) {
       yield 0;
-      const { error, device } = candidates.found[i]!;
-      if (error !== undefined && !this.#picksByDevice.get(device.id)?.length) throw error;
+      const { hasError, device } = candidates.found[i]!;
+      if (hasError && !this.#picksByDevice.get(device.id)?.length) throw this.#catalog.errorOf(alternative, device);
     }
   }
 
@@ -135,7 +142,7 @@ export class Search {
       yield needed > 1 ? this.#pick(index, alternative, i + 1, needed - 1) : this.#choose(index + 1);
       this.#giveBack(pick, others);
     }
-    yield* this.#throwErrors(candidates, from);
+    yield* this.#throwErrors(alternative, from);
   }
 
   #count(steps: number): number {
@@ -145,12 +152,12 @@ export class Search {
 
   /** `others` are the picks of the same device. */
   #canTake(pick: Selection, others: readonly Selection[]): boolean {
-    const { alternative, shares, counters, error, isBlocked } = pick;
+    const { alternative, shares, counters, hasError, isBlocked } = pick;
     const excludes = ({ alternative: other }: Selection): boolean =>
       other.claim === alternative.claim ||
       (!alternative.isAdmin && (!other.isAdmin || isEnabled(this.#catalog.features, 'AdminAccessExcludesLaterClaims')));
     if (isBlocked || (shares === undefined && others.some(excludes))) return false;
-    if (error !== undefined) throw error;
+    if (hasError) throw this.#catalog.errorOf(alternative, pick.device);
     if (others.length > 0 && !this.#hasCapacity(pick, others)) return false;
     const spent = counters && this.#spent.get(counters.free);
     const fits = ([key, amount]: [string, bigint]): boolean =>

@@ -1,7 +1,9 @@
 /** Deletes the pods whose devices have a NoExecute taint, and reports the progress in the DeviceTaintRules. */
+
 import { allResourceClaimNames, resourceClaimNames } from '../../../apiserver/authz/node-relations.ts';
 import { isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { runsWithClaims } from '../../../apiserver/resources/workload-triggers/device-taints.ts';
+import { type DeviceReference, deviceId } from '../../../machinery/api/device-id.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, condition, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
@@ -23,16 +25,7 @@ import {
   planEvictions,
   publishedDevices,
 } from './eviction-plan.ts';
-import {
-  type Claim,
-  claimKey,
-  deviceId,
-  readClaims,
-  readSlices,
-  readTaintRules,
-  resourceSlices,
-  taintRules,
-} from './objects.ts';
+import { type Claim, claimKey, readClaims, readSlices, readTaintRules, resourceSlices, taintRules } from './objects.ts';
 import { evictionCondition, type RuleCounts } from './rule-status.ts';
 import { ruleFinder, taintOf } from './taints.ts';
 
@@ -136,7 +129,7 @@ async function dryRun(
   observed: Observed,
 ): Promise<Omit<RuleCounts, 'evicted'>> {
   const [{ meter }, { devices, claims, consumers }, rulesOf] = [cluster, observed, ruleFinder([rule])];
-  const isSelected = (device: Parameters<typeof rulesOf>[0]): boolean => rulesOf(device).length > 0;
+  const isSelected = (device: DeviceReference): boolean => rulesOf(device).length > 0;
   const results = claims.values().flatMap(({ allocation }) => allocation?.results ?? []);
   const published = (await meter.run(filterSliced(devices, isSelected))).length;
   const allocated = (await meter.run(filterSliced(results, isSelected))).length;
@@ -195,10 +188,7 @@ export async function evictFromTaintedDevices(cluster: ControllerClient): Promis
   const tainted = new Map(
     devices
       .filter(({ taints }) => taints.length > 0)
-      .map(
-        (one) =>
-          [deviceId({ ...one, taints: [] }), one.taints.filter(({ taint }) => taint.effect === 'NoExecute')] as const,
-      )
+      .map((one) => [deviceId(one), one.taints.filter(({ taint }) => taint.effect === 'NoExecute')] as const)
       .filter(([, taints]) => taints.length > 0),
   );
   const evicting = rules.filter((rule) => effectOf(rule) === 'NoExecute');

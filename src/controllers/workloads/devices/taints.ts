@@ -1,4 +1,5 @@
 /** Which DeviceTaintRules select a device, and which tolerations cover a device's taint. */
+import type { DeviceReference } from '../../../machinery/api/device-id.ts';
 import { at, mapOf } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { spend } from '../../../util/work-meter.ts';
@@ -6,7 +7,7 @@ import { spend } from '../../../util/work-meter.ts';
 /** No name can be this. */
 const ANY = '*';
 
-export type RuleFinder = (device: { driver?: unknown; pool?: unknown; device?: unknown }) => KubeObject[];
+export type RuleFinder = (device: DeviceReference) => KubeObject[];
 
 /** A rule without a selector selects nothing, and one with an empty selector everything. */
 export function ruleFinder(rules: readonly KubeObject[]): RuleFinder {

@@ -1,10 +1,10 @@
 /** What allocated claims take of devices, their capacities and their pools' counters. */
+import { deviceId } from '../../../machinery/api/device-id.ts';
 import { mapOf, quantity } from '../../../machinery/api/fields.ts';
 import type { JsonObject } from '../../../machinery/api/object.ts';
 import { increase } from '../../../util/counts.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { amountOf } from './capacity.ts';
-import { deviceId } from './objects.ts';
 import { type Counters, countersOf, type Pool, type PoolPart } from './pools.ts';
 
 export interface DeviceUse {

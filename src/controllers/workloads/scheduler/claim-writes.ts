@@ -1,5 +1,7 @@
 /** Stores the allocations and reservations of a pod's claims, and takes them back. */
+
 import { hasFinalizer, RESOURCE_CLAIM_PROTECTION } from '../../../apiserver/resources/controlled.ts';
+import { deviceId } from '../../../machinery/api/device-id.ts';
 import { FOR_POD } from '../../../machinery/api/extended-resource-claims.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { parseTree } from '../../../machinery/codec/json.ts';
@@ -8,7 +10,7 @@ import { ApiError, conflictError, failedAs } from '../../runtime/api-error.ts';
 import { type ControllerClient, pathTo, revisionOf } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { writeAll } from '../../runtime/write.ts';
-import { type Claim, deviceId, resourceClaims, summarizeClaim } from '../devices/objects.ts';
+import { type Claim, resourceClaims, summarizeClaim } from '../devices/objects.ts';
 import { pods } from '../pods.ts';
 import type { AllocationFence } from './allocation-fence.ts';
 import type { PlannedAllocation } from './device-state.ts';
@@ -100,7 +102,7 @@ export async function reserveClaims(
       if (!isFirst) await addConsumer(cluster, pod, claim);
     });
     if (extended === undefined) return;
-    const status = { extendedResourceClaimStatus: { ...extended, resourceClaimName } };
+    const status = { extendedResourceClaimStatus: extended && { ...extended, resourceClaimName } };
     await cluster.api.mergePatch(pathTo(pods, pod.object, 'status'), { metadata: { uid: pod.uid }, status });
   } catch (error) {
     if (failedAs(error, 'gone')) throw conflictError('the pod or its claim has been deleted');

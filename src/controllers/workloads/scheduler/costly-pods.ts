@@ -1,43 +1,22 @@
 import type { ControllerClient } from '../../runtime/client.ts';
 import type { DeviceState } from './device-state.ts';
-import type { Costly } from './plan.ts';
+import { PodClaims } from './pod-claims.ts';
 import type { PendingPod, Shape } from './summaries.ts';
 
 const NOTE = 'scheduler/costly';
 /** Upstream's `podMaxInUnschedulablePodsDuration`. */
 const RETRY_MS = 5 * 60_000;
-/** Upstream's `podMaxBackoffSeconds`. */
-const RETRY_AFTER_CHANGE_MS = 10_000;
 
-/** `devices` is set if the search for devices reached the limit, and is the fingerprint of what it saw. */
-type Entry = [pod: string, retryAt: number, devices?: string];
-
-const keyOf = ({ uid, object }: PendingPod): string => `${uid} ${object.metadata.generation}`;
-
-/** Remembers the pods that reached a work limit. Evaluating them in every run would delay each of the others. */
+/** Remembers the pods that reached the work limit. Evaluating them in every run would delay each of the others. */
 export class CostlyPods {
-  /** What this run does not evaluate. Planning adds to it. */
-  readonly shapes: Costly = new Map();
   /** When a skipped pod is evaluated again, since the cluster may have changed. */
   nextRetry: number = Infinity;
-  readonly #pending: readonly PendingPod[];
   readonly #devices: DeviceState | undefined;
-  readonly #known = new Map<Shape, Entry>();
+  /** One pod stands for all of its shape that have the same kind of claims. */
+  readonly #known = new Map<Shape, Map<string | undefined, { key: string; retryAt?: number }>>();
 
-  private constructor(pending: readonly PendingPod[], devices: DeviceState | undefined, stored: Entry[], now: number) {
-    [this.#pending, this.#devices] = [pending, devices];
-    const entries = new Map(stored.map((entry) => [entry[0], entry]));
-    for (const pod of entries.size > 0 ? pending : []) {
-      const entry = entries.get(keyOf(pod));
-      if (entry === undefined) continue;
-      const [, latest, seen] = entry;
-      const hasChanged = seen !== undefined && seen !== devices?.fingerprint;
-      const retryAt = hasChanged ? latest - RETRY_MS + RETRY_AFTER_CHANGE_MS : latest;
-      if (retryAt <= now) continue;
-      this.#known.set(pod.shape, entry);
-      this.shapes.set(pod.shape, seen === undefined ? 'constraints' : 'devices');
-      this.nextRetry = Math.min(this.nextRetry, retryAt);
-    }
+  constructor(devices?: DeviceState) {
+    this.#devices = devices;
   }
 
   static async load(
@@ -45,18 +24,34 @@ export class CostlyPods {
     pending: readonly PendingPod[],
     devices: DeviceState | undefined,
   ): Promise<CostlyPods> {
-    return new CostlyPods(pending, devices, (await cluster.notes.get<Entry[]>(NOTE)) ?? [], cluster.now);
+    const [costly, stored] = [new CostlyPods(devices), new Map(await cluster.notes.get<[string, number][]>(NOTE))];
+    for (const pod of stored.size > 0 ? pending : []) {
+      const claims = PodClaims.of(devices, pod);
+      const retryAt = stored.get(costly.#keyOf(pod, claims)) ?? 0;
+      if (retryAt <= cluster.now) continue;
+      costly.add(pod, claims, retryAt);
+      costly.nextRetry = Math.min(costly.nextRetry, retryAt);
+    }
+    return costly;
   }
 
-  /** One pod stands for all of its shape. */
+  has({ shape }: PendingPod, claims: PodClaims | undefined): boolean {
+    return this.#known.get(shape)?.has(claims?.kind) === true;
+  }
+
+  add(pod: PendingPod, claims: PodClaims | undefined, retryAt?: number): void {
+    const kinds = this.#known.get(pod.shape) ?? new Map();
+    this.#known.set(pod.shape, kinds.set(claims?.kind, { key: this.#keyOf(pod, claims), retryAt }));
+  }
+
   async save(cluster: ControllerClient): Promise<void> {
-    const pods = new Map(this.#pending.filter(({ shape }) => this.shapes.has(shape)).map((pod) => [pod.shape, pod]));
-    const entries = [...pods].map(([shape, pod]): Entry => {
-      const [, retryAt = cluster.now + RETRY_MS, seen] = this.#known.get(shape) ?? [];
-      return this.shapes.get(shape) === 'devices'
-        ? [keyOf(pod), retryAt, seen ?? this.#devices!.fingerprint]
-        : [keyOf(pod), retryAt];
-    });
+    const all = [...this.#known.values()].flatMap((kinds) => [...kinds.values()]);
+    const entries = all.map(({ key, retryAt = cluster.now + RETRY_MS }) => [key, retryAt]);
     await cluster.notes.set(NOTE, entries.length > 0 ? entries : undefined);
+  }
+
+  /** A pod with claims is tried again at once if a class or slice changes. */
+  #keyOf({ uid, object }: PendingPod, claims: PodClaims | undefined): string {
+    return `${uid} ${object.metadata.generation}${claims ? ` ${this.#devices!.inventoryVersion}` : ''}`;
   }
 }

@@ -1,3 +1,4 @@
+import { claimNameOf } from '../../../machinery/api/extended-resource-claims.ts';
 import type { Features } from '../../../machinery/api/features.ts';
 import { size } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
@@ -22,7 +23,8 @@ import type { Solution } from '../devices/search.ts';
 import { ruleFinder } from '../devices/taints.ts';
 import { Usage } from '../devices/usage.ts';
 import { fingerprint } from '../uptime.ts';
-import type { Shape } from './summaries.ts';
+import { StoppedSearches } from './stopped-searches.ts';
+import type { PendingPod } from './summaries.ts';
 
 /** Each holds a result for every node. */
 const MAX_DEMANDS = 16;
@@ -36,13 +38,17 @@ export interface PlannedAllocation {
   stored?: Promise<KubeObject>;
 }
 
+/** The score of a solution, or why there is none. */
+export type Outcome = number | Extract<Solution, string>;
+
 /** The unallocated claims of a pod. Pods whose claims have the same specs share one. */
 export interface Demand {
+  id: string;
   /** The `spec.devices` of each claim. */
   specs: JsonObject[];
   requests: Request[];
   /** By the devices that a node reaches. Valid while `Usage.versionOf` those stays the same. */
-  solutions: Map<readonly PoolPart[], { version: number; solution: Solution }>;
+  outcomes: Map<readonly PoolPart[], { version: number; outcome: Outcome }>;
 }
 
 interface Stored {
@@ -51,9 +57,16 @@ interface Stored {
   slices: readonly KubeObject[];
   rules: readonly KubeObject[];
   fence: Revision;
+  stopped: StoppedSearches;
 }
 
 const storageKey = ({ object: { metadata } }: Claim): string => claimKey(metadata.namespace!, metadata.name);
+
+const versionOf = (objects: readonly KubeObject[]): string =>
+  fingerprint(objects.map(({ metadata }) => metadata.resourceVersion));
+
+/** Of a claim for extended resources. */
+const ownerKey = ({ object, owner }: Claim): string => `${object.metadata.namespace}/${owner}`;
 
 export class DeviceState {
   readonly catalog: Catalog;
@@ -67,10 +80,10 @@ export class DeviceState {
   /** By storage key. They replace the stored ones. */
   readonly #changed = new Map<string, Claim>();
   readonly #planned = new Map<string, PlannedAllocation>();
-  /** By the uid of their pod. */
+  /** By the namespace and uid of their pod. */
   readonly #extended = new Map<string, Claim>();
   readonly #demands = new Map<string, Demand>();
-  #fingerprint: string | undefined;
+  #inventoryVersion: string | undefined;
 
   private constructor(stored: Stored, pools: Pools, features: Features, now: number) {
     [this.#stored, this.pools, this.now] = [stored, pools, now];
@@ -89,12 +102,12 @@ export class DeviceState {
     for (const claim of stored.claims.values()) {
       yield 40 * (claim.allocation?.results.length ?? 0);
       state.catalog.usage.add(claim.allocation?.results ?? []);
-      if (claim.isExtended && !claim.isDeleting) state.#extended.set(claim.owner!, claim);
+      if (claim.isExtended && !claim.isDeleting) state.#extended.set(ownerKey(claim), claim);
     }
     for (const planned of writing) {
       yield 100;
       const { claim } = planned;
-      const current = claim.isExtended ? state.#extended.get(claim.owner!) : stored.claims.get(storageKey(claim));
+      const current = claim.isExtended ? state.#extended.get(ownerKey(claim)) : stored.claims.get(storageKey(claim));
       if (current?.allocation === undefined) state.assume(planned);
     }
     return state;
@@ -104,17 +117,19 @@ export class DeviceState {
     return this.#stored.fence;
   }
 
-  /** Changes with whatever a search for devices depends on. */
-  get fingerprint(): string {
-    const { classes, claims, slices, rules } = this.#stored;
-    const objects = (): KubeObject[] => [
-      ...classes.values(),
-      ...slices,
-      ...rules,
-      ...claims.values().map((one) => one.object),
-    ];
-    this.#fingerprint ??= fingerprint(objects().map(({ metadata }) => metadata.resourceVersion));
-    return this.#fingerprint;
+  /** Changes with the classes and slices. */
+  get inventoryVersion(): string {
+    this.#inventoryVersion ??= versionOf([...this.#stored.classes.values(), ...this.#stored.slices]);
+    return this.#inventoryVersion;
+  }
+
+  get stopped(): StoppedSearches {
+    return this.#stored.stopped;
+  }
+
+  /** When time alone changes what becomes of a pod. */
+  get nextRetry(): number {
+    return Math.min(this.nextDeadline, this.stopped.nextRetry);
   }
 
   claim(namespace: string, name: string): Claim | undefined {
@@ -122,8 +137,8 @@ export class DeviceState {
     return this.#changed.get(key) ?? this.#stored.claims.get(key);
   }
 
-  extendedClaimOf(podUid: string): Claim | undefined {
-    return this.#extended.get(podUid);
+  extendedClaimOf({ shape, uid }: PendingPod): Claim | undefined {
+    return this.#extended.get(`${shape.namespace}/${uid}`);
   }
 
   plannedFor(claim: Claim): PlannedAllocation | undefined {
@@ -150,7 +165,7 @@ export class DeviceState {
     yield key.length >> 2;
     const known = this.#demands.get(key);
     if (known !== undefined) return known;
-    const demand: Demand = { specs: [], requests: [], solutions: new Map() };
+    const demand: Demand = { id: fingerprint(key), specs: [], requests: [], outcomes: new Map() };
     for (const [index, json] of specs.entries()) {
       yield 20 * json.length;
       demand.specs.push(parseTree(json) as JsonObject);
@@ -165,18 +180,22 @@ export class DeviceState {
 /** Undefined if no pod needs a device. `readFence` is called before the claims are read. */
 export async function readDevices(
   cluster: ControllerClient,
-  shapes: readonly Shape[],
+  pods: readonly PendingPod[],
   writing: Iterable<PlannedAllocation>,
   readFence: () => Promise<Revision>,
 ): Promise<DeviceState | undefined> {
-  const hasClaims = shapes.some(({ spec }) => size(spec.resourceClaims) > 0);
-  const resources = shapes.flatMap(({ extended }) => [...(extended?.keys() ?? [])]);
-  if (!hasClaims && resources.length === 0) return undefined;
+  const hasClaims = pods.some(({ shape, object }) => size(shape.spec.resourceClaims) > 0 || claimNameOf(object) !== '');
+  const extended = new Set(pods.values().flatMap(({ shape }) => (shape.extended ? [shape.extended] : [])));
+  if (!hasClaims && extended.size === 0) return undefined;
   const classes = await readClasses(cluster);
   const provided = classesByResource(classes.values());
-  if (!hasClaims && !resources.some((name) => provided.has(name))) return undefined;
+  if (!hasClaims && !extended.values().some((wanted) => wanted.keys().some((name) => provided.has(name))))
+    return undefined;
   const fence = await readFence();
   const [claims, slices, rules] = [await readClaims(cluster), await readSlices(cluster), await readTaintRules(cluster)];
-  const stored = { classes, claims, slices, rules, fence };
+  const stopped = await StoppedSearches.load(cluster, () =>
+    versionOf([...classes.values(), ...slices, ...rules, ...claims.values().map(({ object }) => object)]),
+  );
+  const stored = { classes, claims, slices, rules, fence, stopped };
   return cluster.meter.run(DeviceState.of(stored, writing, cluster.connection.config, cluster.now));
 }

@@ -11,6 +11,7 @@ import { observe, release } from './observe.ts';
 import { Payers } from './payers.ts';
 import { type Decision, plan } from './plan.ts';
 import { type Hold, Progress } from './progress.ts';
+import { StoppedSearches } from './stopped-searches.ts';
 import { WriteBatch } from './write-batch.ts';
 import { needsWrite } from './writes.ts';
 
@@ -73,13 +74,14 @@ async function schedule(cluster: ControllerClient): Promise<Outcome> {
   progress.review(pending);
   const costly = await CostlyPods.load(cluster, pending, devices);
   const active = pending.filter(({ uid }) => !holds.has(uid) || holds.get(uid)!.isPlanned);
-  const decisions = plan(snapshot, active, cluster.meter, (pod) => payers.clientFor(pod)?.meter, costly.shapes);
+  const decisions = plan(snapshot, active, cluster.meter, (pod) => payers.clientFor(pod)?.meter, costly);
   if (await carryOut(cluster, decisions, holds, progress, payers)) await cluster.enqueue([schedulerWork()]);
   await release(cluster, snapshot);
   await costly.save(cluster);
+  await StoppedSearches.save(cluster, devices?.stopped);
   await progress.save(cluster);
   if (progress.hasFailures) cluster.fail();
-  const times = [progress.nextRetry(startedAt), payers.heldUntil, costly.nextRetry, devices?.nextDeadline ?? Infinity];
+  const times = [progress.nextRetry(startedAt), payers.heldUntil, costly.nextRetry, devices?.nextRetry ?? Infinity];
   const retry = Math.max(0, Math.min(...times) - cluster.now);
   return againIn(Math.min(retry, progress.isWriting ? BACKSTOP_MS : Infinity));
 }

@@ -116,9 +116,8 @@ async function prepare(
   fence?: AllocationFence,
 ): Promise<Observation> {
   if (unbound.length === 0 || snapshot.nodes.size === 0) return { snapshot, pending: unbound };
-  const shapes = shapesOf(unbound);
   const writing = new Set(holds.values().flatMap(({ allocations = [] }) => allocations));
-  const devices = await readDevices(cluster, shapes, writing, async () => (await fence?.read(cluster)) ?? 0);
+  const devices = await readDevices(cluster, unbound, writing, async () => (await fence?.read(cluster)) ?? 0);
   if (devices !== undefined) await cluster.meter.spend(200 * unbound.length);
   snapshot.devices = devices;
   const pending: PendingPod[] = [];
@@ -131,7 +130,7 @@ async function prepare(
       pending.push(pod);
     }
   }
-  await readSurroundings(cluster, snapshot, shapes);
+  await readSurroundings(cluster, snapshot, shapesOf(unbound));
   return { snapshot, pending };
 }
 

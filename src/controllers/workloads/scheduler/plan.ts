@@ -5,8 +5,9 @@ import { WorkExceeded } from '../../../util/work-meter.ts';
 import type { Sliced, StepMeter } from '../../runtime/step-meter.ts';
 import type { Claim } from '../devices/objects.ts';
 import { AllocationError } from '../devices/requests.ts';
+import { CostlyPods } from './costly-pods.ts';
 import { fittingNodes, namedNodes, Rejections, rejectionOn } from './filters.ts';
-import { type ClaimPlan, MAX_SEARCH_STEPS, PodClaims } from './pod-claims.ts';
+import { type ClaimPlan, PodClaims } from './pod-claims.ts';
 import { type Candidate, type NoPreemption, preempt } from './preemption.ts';
 import { bestNode } from './scores.ts';
 import type { Snapshot } from './snapshot.ts';
@@ -15,13 +16,7 @@ import { type Assignment, claimObstacle, type Reservation, reserve, volumeAssign
 
 /** About 5 s, for which one pod can hold up the others. */
 const MAX_STEPS_PER_POD = 500_000_000;
-const TOO_COSTLY = {
-  constraints: `evaluating this pod's constraints takes more than ${MAX_STEPS_PER_POD} steps; simplify them, or run kube-scheduler to place it.`,
-  devices: `timed out trying to allocate devices: the search does not end within its limit of ${MAX_SEARCH_STEPS} steps; request fewer devices, or narrow the selectors.`,
-};
-
-/** The shapes that have reached a work limit, and which one. */
-export type Costly = Map<Shape, keyof typeof TOO_COSTLY>;
+const TOO_COSTLY = `evaluating this pod's constraints takes more than ${MAX_STEPS_PER_POD} steps; simplify them, or run kube-scheduler to place it.`;
 
 interface Wait {
   message: string;
@@ -124,34 +119,33 @@ function* choose(snapshot: Snapshot, pod: PendingPod, claims: PodClaims | undefi
     const outcome = `found a potential placement for pod on node ${found.node.name}, preempting ${found.victims.length} victims`;
     return { candidate: found, message: namesPlan ? `${message} preemption: ${outcome}` : message };
   }
-  if (claims?.hasExceeded && release === undefined) throw new WorkExceeded('the search for devices was stopped');
   const waitsForVictims = found.keepsNomination && pod.shape.spec.preemptionPolicy !== 'Never';
   if (waitsForVictims) return { ...found, message: withOutcomes(snapshot, message, undefined, found.message) };
   return { ...found, message: withOutcomes(snapshot, message, ofClaims, found.message), release };
 }
 
-/** A shape that reaches a work limit is added to `costly`, and not tried again. */
+/** A pod that reaches the work limit is added to `costly`, and not tried again. */
 async function chooseWithinLimits(
   snapshot: Snapshot,
   pod: PendingPod,
   claims: PodClaims | undefined,
   meter: StepMeter,
-  costly: Costly,
+  costly: CostlyPods,
 ): Promise<Choice> {
   try {
     pod.claims = claims;
-    if (!costly.has(pod.shape)) return await meter.run(choose(snapshot, pod, claims), MAX_STEPS_PER_POD);
+    if (!costly.has(pod, claims)) return await meter.run(choose(snapshot, pod, claims), MAX_STEPS_PER_POD);
   } catch (error) {
     if (error instanceof AllocationError) {
       const message = `running "DynamicResources" filter plugin: ${error.message}`;
       return { message, keepsNomination: false, isError: true };
     }
     if (!(error instanceof WorkExceeded)) throw error;
-    costly.set(pod.shape, claims?.hasExceeded ? 'devices' : 'constraints');
+    costly.add(pod, claims);
   } finally {
     pod.claims = undefined;
   }
-  const message = `0/${snapshot.nodes.size} nodes are available: ${TOO_COSTLY[costly.get(pod.shape)!]}`;
+  const message = `0/${snapshot.nodes.size} nodes are available: ${TOO_COSTLY}`;
   return { message, keepsNomination: false };
 }
 
@@ -160,7 +154,7 @@ async function decide(
   pod: PendingPod,
   claims: PodClaims | undefined,
   meter: StepMeter,
-  costly: Costly,
+  costly: CostlyPods,
 ): Promise<Decision> {
   const choice = await chooseWithinLimits(snapshot, pod, claims, meter, costly);
   if ('fitting' in choice) return meter.run(place(snapshot, pod, claims, choice.fitting));
@@ -179,7 +173,7 @@ export async function* plan(
   pending: readonly PendingPod[],
   meter: StepMeter,
   meterOf: (pod: PendingPod) => StepMeter | undefined = () => meter,
-  costly: Costly = new Map(),
+  costly: CostlyPods = new CostlyPods(snapshot.devices),
 ): AsyncGenerator<Decision> {
   let queue = pending.toSorted(inQueueOrder);
   while (queue.length > 0) {

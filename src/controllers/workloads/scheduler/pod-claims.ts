@@ -1,5 +1,6 @@
 /** Whether a pod's ResourceClaims and extended resources can be served on a node, and with which devices. */
 import { resourceClaimNames } from '../../../apiserver/authz/node-relations.ts';
+import { MAX_CLAIM_CONSUMERS } from '../../../apiserver/resources/controlled.ts';
 import { claimNameOf } from '../../../machinery/api/extended-resource-claims.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
@@ -7,6 +8,7 @@ import { deepEqual, type JsonObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
 import { quote } from '../../../machinery/status/status.ts';
+import { sum } from '../../../util/counts.ts';
 import { firstByKey } from '../../../util/lists.ts';
 import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { allocationOf } from '../devices/allocation.ts';
@@ -15,14 +17,13 @@ import type { Claim } from '../devices/objects.ts';
 import { AllocationError, type Alternative } from '../devices/requests.ts';
 import { Search, type Selection, type Solution } from '../devices/search.ts';
 import { matchesNodeSelector } from '../placement.ts';
-import type { Demand, DeviceState, PlannedAllocation } from './device-state.ts';
+import type { Demand, DeviceState, Outcome, PlannedAllocation } from './device-state.ts';
 import { unresolvable } from './snapshot.ts';
 import type { DeviceFilter, Node, PendingPod, Rejection } from './summaries.ts';
 
 /** About 1 s for all nodes. Each gets half of what is left, so that one hard node does not rule out the others. */
-export const MAX_SEARCH_STEPS = 100_000_000;
+const MAX_SEARCH_STEPS = 100_000_000;
 const MIN_STEPS_PER_NODE = 200_000;
-const MAX_CONSUMERS = 256;
 const MAX_ALTERNATIVES = 8;
 /** Upstream's `bindingTimeout`. */
 const BINDING_TIMEOUT_MS = 600_000;
@@ -30,7 +31,7 @@ const BINDING_TIMEOUT_MS = 600_000;
 const REJECTIONS = {
   none: unresolvable('cannot allocate all claims'),
   invalid: unresolvable('invalid resource pools were encountered'),
-  exceeded: unresolvable('timed out trying to allocate devices'),
+  exceeded: unresolvable('timed out trying to allocate devices (the search reached its limit of steps)'),
   unavailable: unresolvable('resourceclaim not available on the node'),
   outdated: unresolvable('cannot schedule extended resource claim'),
 };
@@ -39,8 +40,8 @@ const REJECTIONS = {
 export interface ClaimPlan {
   /** The claims that are not reserved for the pod yet, each with its allocation. */
   reservations: { claim: Claim; planned: PlannedAllocation | undefined }[];
-  /** For the pod's status. The name is unknown if the claim is still to be created. */
-  extended?: { requestMappings: JsonObject[]; resourceClaimName: string | undefined };
+  /** For the pod's status. The name is unknown if the claim is still to be created. Null clears an earlier attempt's. */
+  extended?: { requestMappings: JsonObject[]; resourceClaimName: string | undefined } | null;
   awaitsConditions: boolean;
 }
 
@@ -80,10 +81,14 @@ export function bindingFailure(claim: Claim, now: number): string | undefined {
   return deadlineOf(claim) <= now ? `device binding timeout: claim=${name}` : undefined;
 }
 
+/** Higher if the devices serve earlier entries of the prioritized lists. */
+function scoreOf(selections: readonly Selection[]): number {
+  const chosen = new Set(selections.map(({ alternative }) => alternative));
+  return sum(chosen.values().map(({ rank = MAX_ALTERNATIVES }) => MAX_ALTERNATIVES - rank));
+}
+
 /** Valid until the next pod is placed. */
 export class PodClaims implements DeviceFilter {
-  /** Whether the search was stopped on a node. */
-  hasExceeded = false;
   /** Set by {@link obstacle}. */
   hasPreferences = false;
   readonly resources: ReadonlySet<string>;
@@ -97,7 +102,7 @@ export class PodClaims implements DeviceFilter {
 
   private constructor(state: DeviceState, pod: PendingPod, claims: readonly Claim[], resources: readonly string[]) {
     [this.#state, this.#pod, this.#claims, this.resources] = [state, pod, claims, new Set(resources)];
-    this.#extended = state.extendedClaimOf(pod.uid);
+    this.#extended = state.extendedClaimOf(pod);
   }
 
   /** Undefined if the pod needs no device. It must have all its {@link claimsOfPod}. */
@@ -105,7 +110,8 @@ export class PodClaims implements DeviceFilter {
     if (state === undefined) return undefined;
     const claims = claimsOfPod(state, pod)!;
     const resources = [...(pod.shape.extended?.keys() ?? [])].filter((name) => state.extendedClasses.has(name));
-    return claims.length + resources.length > 0 ? new PodClaims(state, pod, claims, resources) : undefined;
+    const needsDevices = claims.length + resources.length > 0 || claimNameOf(pod.object) !== '';
+    return needsDevices ? new PodClaims(state, pod, claims, resources) : undefined;
   }
 
   /** Pods of one shape that have the same text fit the same nodes. */
@@ -119,7 +125,11 @@ export class PodClaims implements DeviceFilter {
   /** Why the claims rule out every node. */
   *obstacle(): Sliced<string | undefined> {
     const { classes, features } = this.#state.catalog;
-    if (this.#claims.some(({ consumers }) => consumers.length >= MAX_CONSUMERS && !consumers.includes(this.#pod.uid)))
+    if (
+      this.#claims.some(
+        ({ consumers }) => consumers.length >= MAX_CLAIM_CONSUMERS && !consumers.includes(this.#pod.uid),
+      )
+    )
       return 'resourceclaim in use';
     const unallocated = this.#claims.filter(({ allocation }) => allocation === undefined);
     const { requests } = yield* this.#state.demandOf(unallocated.map(({ spec }) => spec));
@@ -143,22 +153,17 @@ export class PodClaims implements DeviceFilter {
   *rejectionOn(node: Node): Sliced<Rejection | undefined> {
     const variant = yield* this.#variantFor(node);
     if (variant === undefined) return REJECTIONS.outdated;
-    const solution = yield* this.#solve(variant, node);
-    if (typeof solution === 'string') return REJECTIONS[solution];
+    const outcome = yield* this.#outcomeOn(variant, node);
+    if (typeof outcome === 'string') return REJECTIONS[outcome];
     if (variant.unallocated.length === variant.claims.length) return undefined;
     const unavailable = yield* filterSliced(variant.claims, (claim) => !this.#isAvailable(claim, node));
     for (const claim of unavailable) this.#unavailable.add(claim);
     return unavailable.length > 0 ? REJECTIONS.unavailable : undefined;
   }
 
-  /** For a node that fits: higher if it serves earlier entries of the prioritized lists. */
+  /** For a node that fits. */
   *scoreOn(node: Node): Sliced<number> {
-    const selections = (yield* this.#solve((yield* this.#variantFor(node))!, node)) as readonly Selection[];
-    let score = 0;
-    for (const [i, { alternative }] of selections.entries())
-      if (alternative.rank !== undefined && alternative !== selections[i - 1]?.alternative)
-        score += MAX_ALTERNATIVES - alternative.rank;
-    return score;
+    return (yield* this.#outcomeOn((yield* this.#variantFor(node))!, node)) as number;
   }
 
   /** Once no node has fitted: a claim whose release by this pod could change that. */
@@ -173,14 +178,13 @@ export class PodClaims implements DeviceFilter {
     const [state, { uid, object }] = [this.#state, this.#pod];
     const variant = (yield* this.#variantFor(node))!;
     const { claims, unallocated, demand, requestMappings } = variant;
-    const byClaim = Map.groupBy(
-      (yield* this.#solve(variant, node)) as readonly Selection[],
-      (one) => one.alternative.claim,
-    );
+    // Only outcomes are cached, since the devices of every node would take too much memory.
+    const selections = (yield* this.#search(variant, node, Infinity)) as readonly Selection[];
+    const byClaim = Map.groupBy(selections, ({ alternative }) => alternative.claim);
     const indexes = new Map(unallocated.map((claim, index) => [claim, index]));
     const plan: ClaimPlan = { reservations: [], awaitsConditions: false };
     for (let claim of claims) {
-      yield 2_000;
+      yield 2_000 + 8 * claim.spec.length;
       const index = indexes.get(claim);
       let planned = state.plannedFor(claim);
       if (index !== undefined) {
@@ -198,6 +202,8 @@ export class PodClaims implements DeviceFilter {
     const resourceClaimName = this.#extended?.object.metadata.name;
     if (requestMappings !== undefined && resourceClaimName !== claimNameOf(object))
       plan.extended = { requestMappings, resourceClaimName };
+    // In 1.37 the API keeps the field, as it does for kube-scheduler.
+    if (requestMappings === undefined && claimNameOf(object) !== '') plan.extended = null;
     return plan;
   }
 
@@ -246,25 +252,30 @@ export class PodClaims implements DeviceFilter {
     return { claims, unallocated, demand, ...(wanted && { requestMappings: wanted.requestMappings }) };
   }
 
-  *#solve({ demand, unallocated }: Variant, node: Node): Sliced<Solution> {
-    if (demand.requests.length === 0) return [];
-    const { pools, catalog } = this.#state;
+  *#outcomeOn(variant: Variant, node: Node): Sliced<Outcome> {
+    const [{ demand }, { pools, catalog, stopped }] = [variant, this.#state];
+    if (demand.requests.length === 0) return 0;
     const parts = yield* pools.reachedBy(node.object);
     yield 10 + 5 * parts.length;
-    const version = catalog.usage.versionOf(parts);
-    let known = demand.solutions.get(parts);
-    if (known?.version !== version) {
-      const search = new Search(catalog, demand.requests, parts);
-      try {
-        known = { version, solution: yield* search.run(Math.max(MIN_STEPS_PER_NODE, this.#stepsLeft / 2)) };
-      } catch (error) {
-        if (!(error instanceof AllocationError) || error.claim === undefined) throw error;
-        throw new AllocationError(`claim ${this.#nameOf(unallocated[error.claim]!)}${error.message}`);
-      }
+    const [known, version] = [demand.outcomes.get(parts), catalog.usage.versionOf(parts)];
+    if (known?.version === version) return known.outcome;
+    const limit = Math.max(MIN_STEPS_PER_NODE, this.#stepsLeft / 2);
+    const solution = stopped.has(demand.id, node.name) ? 'exceeded' : yield* this.#search(variant, node, limit);
+    if (solution === 'exceeded') stopped.add(demand.id, node.name);
+    const outcome = typeof solution === 'string' ? solution : scoreOf(solution);
+    demand.outcomes.set(parts, { version, outcome });
+    return outcome;
+  }
+
+  *#search({ demand, unallocated }: Variant, node: Node, limit: number): Sliced<Solution> {
+    const search = new Search(this.#state.catalog, demand.requests, yield* this.#state.pools.reachedBy(node.object));
+    try {
+      return yield* search.run(limit);
+    } catch (error) {
+      if (!(error instanceof AllocationError) || error.claim === undefined) throw error;
+      throw new AllocationError(`claim ${this.#nameOf(unallocated[error.claim]!)}${error.message}`);
+    } finally {
       this.#stepsLeft -= search.steps;
-      demand.solutions.set(parts, known);
     }
-    this.hasExceeded ||= known.solution === 'exceeded';
-    return known.solution;
   }
 }

@@ -2,6 +2,7 @@
 import { beforeEach, expect, test, vi } from 'vitest';
 import { StepMeter } from '../../../../src/controllers/runtime/step-meter.ts';
 import { ALLOCATION_FENCE_KEY } from '../../../../src/protocol/allocation-fence.ts';
+import { DRA } from '../../../upstream/devices/site.ts';
 import { createPod, NOW, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
 import {
@@ -22,7 +23,7 @@ import {
   SLICES,
   using,
 } from './device-support.ts';
-import { addNode, fateOf, schedule } from './scheduler-support.ts';
+import { addNode, cpu, fateOf, schedule } from './scheduler-support.ts';
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases';
 const WAIT = { timeout: 30_000 };
@@ -148,13 +149,16 @@ async function stepsOf(work: () => Promise<unknown>): Promise<number> {
 test('a search that explodes is stopped, says so, is not repeated for other pods, and resumes after a change', async () => {
   await addSlice(cluster, 'a', gpus(19));
   const steps = await stepsOf(() => claimAndSchedule(cluster, 'hard', pigeons(20)));
-  expect(await fateOf(cluster, 'hard')).toMatch(/timed out trying to allocate devices: .* 100000000 steps/);
+  expect(await fateOf(cluster, 'hard')).toContain(
+    '1 timed out trying to allocate devices (the search reached its limit of steps)',
+  );
   expect(steps).toBeLessThan(100_000_000);
   expect(await stepsOf(() => schedule(cluster, 'plain'))).toBeLessThan(steps / 20);
   await cluster.api.mergePatch(`${SLICES}/a`, { spec: { devices: gpus(20) } });
   await rest(cluster, 10_000);
   expect(await fateOf(cluster, 'hard')).toBe('a');
-  expect(cluster.notes).not.toContain('scheduler/costly');
+  await schedule(cluster, 'last');
+  expect(cluster.notes).not.toContain('scheduler/searches');
 });
 
 test('a node on which the search explodes does not rule out one where it is easy', async () => {
@@ -162,6 +166,52 @@ test('a node on which the search explodes does not rule out one where it is easy
   await addSlice(cluster, 'a', gpus(19));
   await addSlice(cluster, 'b', gpus(20));
   expect(await claimAndSchedule(cluster, 'p', pigeons(20))).toBe('b');
+});
+
+test('a pod whose search explodes on one node keeps its nomination on another', async () => {
+  await addNode(cluster, 'b');
+  await addSlice(cluster, 'a', gpus(19));
+  await addSlice(cluster, 'b', gpus(20));
+  await createPod(cluster, 'victim', { ...cpu('4'), nodeName: 'b' });
+  await addClaim(cluster, 'urgent', pigeons(20));
+  await createPod(cluster, 'urgent', { ...using('urgent'), ...cpu('1'), priorityClassName: 'system-cluster-critical' });
+  await cluster.settle();
+  await schedule(cluster, 'unrelated');
+  expect((await cluster.find(`${PODS}/urgent`)).status.nominatedNodeName).toBe('b');
+  await cluster.api.delete(`${PODS}/victim`, NOW);
+  expect(await fateOf(cluster, 'urgent')).toBe('b');
+});
+
+test('a hard pod does not hold up a replica whose claim is easy', async () => {
+  await addSlice(cluster, 'a', gpus(19));
+  await addTemplate(cluster, pigeons(20));
+  expect(await schedule(cluster, 'hard', FROM_TEMPLATE)).toContain('timed out');
+  await cluster.api.delete(`${DRA}/namespaces/default/resourceclaimtemplates/gpu`, {});
+  await addTemplate(cluster);
+  expect(await schedule(cluster, 'easy', FROM_TEMPLATE)).toBe('a');
+});
+
+test('the error of a selector is cut short', async () => {
+  await addSlice(cluster, 'a', gpus(8));
+  const expression = `cel.bind(s, '${'x'.repeat(8_000)}', device.attributes['d'][s + s + s + s] == 1)`;
+  const message = await claimAndSchedule(cluster, 'p', [
+    request({ allocationMode: 'All', selectors: [{ cel: { expression } }] }),
+  ]);
+  expect(message).toMatch(/CEL runtime error: no such key: x{400,512}$/);
+});
+
+test('a search stops before its candidates fill the memory', async () => {
+  for (let i = 0; i < 4; i++) {
+    const spec = { driver: DRIVER, allNodes: true, pool: { name: `p${i}`, resourceSliceCount: 1 }, devices: gpus(128) };
+    await cluster.api.create(SLICES, { metadata: { name: `p${i}` }, spec });
+  }
+  const firstAvailable = Array.from({ length: 8 }, (_, i) => ({
+    name: `s${i}`,
+    deviceClassName: 'gpu',
+    ...(i < 7 && { allocationMode: 'All' }),
+  }));
+  const requests = Array.from({ length: 32 }, (_, i) => ({ name: `r${i}`, firstAvailable }));
+  expect(await claimAndSchedule(cluster, 'p', requests)).toContain('timed out');
 });
 
 test.each([

@@ -278,6 +278,33 @@ test.each([
   expect(await allDevices(cluster)).toEqual(['b/gpu-0']);
 });
 
+test('a pod gives up the claim for an extended resource that its class no longer provides', async () => {
+  const cluster = await deviceCluster();
+  await addSlice(cluster, 'a', gpus(1));
+  cluster.intercept = ({ path }) => (path.endsWith('/binding') ? 'refused' : undefined);
+  await createPod(cluster, 'p', { containers: [limits(1)] });
+  await cluster.settle();
+  await cluster.api.delete(`${CLASSES}/gpu`, {});
+  cluster.intercept = undefined;
+  await rest(cluster, 60_000);
+  expect(await cluster.names(CLAIMS)).toEqual([]);
+  await cluster.api.mergePatch(`${NODES}/a/status`, { status: { allocatable: { 'example.com/gpu': '1' } } });
+  expect(await fateOf(cluster, 'p')).toBe('a');
+  expect((await cluster.find(`${PODS}/p`)).status.extendedResourceClaimStatus).toBeUndefined();
+});
+
+test('configs are not repeated beyond what an allocation can hold', async () => {
+  const cluster = await deviceCluster();
+  await addSlice(cluster, 'a', gpus(9));
+  const requests = Array.from({ length: 9 }, (_, i) => request({}, `r${i}`));
+  const config = requests.map(() => ({
+    requests: requests.map(({ name }) => name),
+    opaque: { driver: DRIVER, parameters: {} },
+  }));
+  expect(await claimAndSchedule(cluster, 'p', requests, { config })).toBe('a');
+  expect((await cluster.find(`${CLAIMS}/p`)).status.allocation.devices.config).toHaveLength(9);
+});
+
 async function awaitingAttachment(): Promise<{ cluster: Cluster; report(type: string): Promise<void> }> {
   const cluster = await deviceCluster();
   await addSlice(

@@ -46,6 +46,13 @@ export const EDITS: readonly Edit[] = [
     'if shim.HasBuiltIn() { shim.Controller(tCtx, "kube-controller-manager", nil) } else $&',
   ),
 
+  // The configuration "all" runs without the gates that Gunwale refuses. The scheduler in the test would wait for their APIs.
+  ...edit(
+    ['dra'],
+    /^(\t+features\.(?:DRA(?:DerivedAttributes|DeviceCompatibilityGroups|FractionalCapacityRange|ListTypeAttributes|NodeAllocatableResources|OptionalNodeOperations|PartitionableDevicesType|ResourcePoolStatus|WorkloadResourceClaims)|GangScheduling|GenericWorkload): +)true,(?=[\s\S]{0,1500}These tests must run in parallel)/gm,
+    '$1false,',
+  ),
+
   // A refused gate would skip the whole test, so each server that needs it is started in a case of its own.
   ...edit(
     RELEASE === '1.36' ? [] : ['scheduler/preemption'],
