@@ -3,7 +3,7 @@ import type { Tree } from '../../e2e/api.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 
 export const SITE_LABEL = 'example.com/site';
-export const RACK_LABEL = 'example.com/rack';
+const RACK_LABEL = 'example.com/rack';
 const MODELS = ['a100', 'h100', 't4'];
 const TAINT = { key: 'example.com/health', value: 'poor' };
 

@@ -273,6 +273,16 @@ const DOCUMENTED: readonly ExclusionGroup[] = [
   refusedGate('DRAResourcePoolStatus', ['dra TestResourcePoolStatusRequest']),
   refusedGate('DRANodeAllocatableResources', ['dra/all TestDRA/all/NodeAllocatable']),
   refusedGate('DRAWorkloadResourceClaims', ['dra/all TestDRA/all/PodGroup|WorkloadResourceClaims']),
+  refusedGate('DRADerivedAttributes', ['dra/all TestDRA/all/DerivedAttributes 1.37']),
+  refusedGate('DRADeviceCompatibilityGroups', [
+    'dra/all TestDRA/all/CompatibilityGroups 1.37',
+    'dra/api TestDRA/compatibility-groups 1.37',
+  ]),
+  refusedGate('DRAListTypeAttributes', [
+    'dra/all TestDRA/all/MaxResourceSlice/list-values 1.36',
+    'dra/all TestDRA/all/MaxResourceSlice/advanced 1.37',
+  ]),
+  refusedGate('DRAOptionalNodeOperations', ['dra/all TestDRA/all/OptionalNodeOperations 1.37']),
   refusedGate('StrictIPCIDRValidation', ['apiserver TestCanaryCVE_2021_29923']),
   {
     manual: { page: 'docs/compatibility.md', says: '**An external signer** of service account tokens' },

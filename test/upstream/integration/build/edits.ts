@@ -53,6 +53,15 @@ export const EDITS: readonly Edit[] = [
     '$1false,',
   ),
 
+  // Without those gates, the slices lose the same fields as in the configuration "default".
+  ...edit(
+    RELEASE === '1.36' ? [] : ['dra'],
+    /testPublishResourceSlices\(tCtx, (?:(true)\)|(false)(?:, features\.DRAOptionalNodeOperations)?\))/g,
+    'testPublishResourceSlices(tCtx, $1$2, features.DRADeviceCompatibilityGroups, features.DRAOptionalNodeOperations)',
+  ),
+  // docs/compatibility.md says that embedded JSON loses its white space.
+  ...edit(['dra'], /`\{"kind": "(\w+)", "apiVersion": "([\w./]+)"\}`/g, '`{"kind":"$1","apiVersion":"$2"}`'),
+
   // A refused gate would skip the whole test, so each server that needs it is started in a case of its own.
   ...edit(
     RELEASE === '1.36' ? [] : ['scheduler/preemption'],
