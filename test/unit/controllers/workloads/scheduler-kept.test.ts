@@ -119,7 +119,7 @@ test('after any changes, interruptions and evictions, the snapshot and the decis
       await rig.write(changes.carryOut(decisions));
     }
   }
-  expect([...types].sort()).toEqual(['await-volumes', 'bind', 'preempt', 'wait']);
+  expect([...types].sort()).toEqual(['bind', 'preempt', 'prepare', 'wait']);
 });
 
 /** The next read makes every summary anew. */

@@ -206,7 +206,7 @@ test('planning pods again that have reserved their volumes takes steps in propor
     };
     await run(new StepMeter(() => undefined));
     const meter = new StepMeter(() => undefined);
-    expect(await run(meter)).toMatchObject(pods.map(() => ({ type: 'await-volumes', reservations: [] })));
+    expect(await run(meter)).toMatchObject(pods.map(() => ({ type: 'prepare', reservations: [] })));
     return meter.steps;
   };
   expect((await stepsFor(100)) / (await stepsFor(10))).toBeLessThan(11);
