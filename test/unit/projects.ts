@@ -14,7 +14,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   controllers:
     'denials/ certificate-identities certificate-signer certificates computation direct-calls generations independence large-collections migrations obstacles server-objects set-aside storage tokens write-limit',
   'controllers/workloads':
-    'apps-trouble attachments autoscaler backlog chosen-failures cron-jobs deployments devices-seeded devices-trouble disruption endpoints failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-lifecycle node-trouble ordinary-cluster pacing pod-cost releases replica-state scheduler scheduler-kept scheduler-trouble simulated-claims simulated-metrics simulated-nodes simulated-peers slice-replanning stateful-sets volumes',
+    'apps-trouble attachments autoscaler backlog chosen-failures cron-jobs deployments device-taints devices devices-seeded devices-trouble disruption endpoints failover-under-limit growth jobs jobs-trouble kubelet labelled-nodes node-lifecycle node-trouble ordinary-cluster pacing pod-cost releases replica-state scheduler scheduler-kept scheduler-trouble simulated-claims simulated-metrics simulated-nodes simulated-peers slice-replanning stateful-sets volumes',
   deployment: 'eviction isolate-gate routing',
   'durable-objects/keyspace': 'damage label-index list-costs state storage watch-dispatch',
   'durable-objects/raft': 'simulation',
