@@ -53,9 +53,9 @@ export class Catalog {
     if (size(device.spec.bindingConditions) > 0 && !isEnabled(this.features, 'DRADeviceBindingConditions'))
       return undefined;
     const match = yield* this.#match(alternative, device);
-    if (match === 'error') return { device, shares: undefined, hasError: true };
     if (!match) return undefined;
     const isShareable = this.#isShareable(device);
+    if (match === 'error') return { device, shares: isShareable ? [] : undefined, hasError: true };
     const shares = isShareable || alternative.capacity ? sharesOf(device.spec, alternative.capacity ?? {}) : [];
     const consumed = this.usage.devices.get(device.id)?.consumed;
     if (!shares?.every(({ capacity, amount, limit }) => amount + (consumed?.get(capacity) ?? 0n) <= limit))

@@ -106,8 +106,9 @@ export class Search {
     yield* candidates.reach(Infinity);
     for (let i = from; i <= candidates.lastError; i++) {
       yield 0;
-      const { hasError, device } = candidates.found[i]!;
-      if (hasError && !this.#picksByDevice.get(device.id)?.length) throw this.#catalog.errorOf(alternative, device);
+      const pick = { ...candidates.found[i]!, alternative };
+      if (pick.hasError && !this.#isTaken(pick, this.#picksByDevice.get(pick.device.id) ?? []))
+        throw this.#catalog.errorOf(alternative, pick.device);
     }
   }
 
@@ -151,12 +152,16 @@ export class Search {
   }
 
   /** `others` are the picks of the same device. */
-  #canTake(pick: Selection, others: readonly Selection[]): boolean {
-    const { alternative, shares, counters, hasError, isBlocked } = pick;
+  #isTaken({ alternative, shares }: Selection, others: readonly Selection[]): boolean {
     const excludes = ({ alternative: other }: Selection): boolean =>
       other.claim === alternative.claim ||
       (!alternative.isAdmin && (!other.isAdmin || isEnabled(this.#catalog.features, 'AdminAccessExcludesLaterClaims')));
-    if (isBlocked || (shares === undefined && others.some(excludes))) return false;
+    return shares === undefined && others.some(excludes);
+  }
+
+  #canTake(pick: Selection, others: readonly Selection[]): boolean {
+    const { alternative, counters, hasError, isBlocked } = pick;
+    if (isBlocked || this.#isTaken(pick, others)) return false;
     if (hasError) throw this.#catalog.errorOf(alternative, pick.device);
     if (others.length > 0 && !this.#hasCapacity(pick, others)) return false;
     const spent = counters && this.#spent.get(counters.free);

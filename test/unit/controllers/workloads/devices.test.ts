@@ -105,6 +105,18 @@ test('a failing selector is reported for its own pod, and holds up no other', as
   await rest(cluster);
 });
 
+test.each([1, 2])('a selector also fails for a device that an earlier request shares, with count %i', async (count) => {
+  const cluster = await deviceCluster();
+  await addSlice(
+    cluster,
+    'a',
+    gpus(1, () => ({ allowMultipleAllocations: true })),
+  );
+  const selectors = [{ cel: { expression: `device.attributes['${DRIVER}'].fast` } }];
+  const requests = [request(), { ...request({ selectors, count }), name: 'second' }];
+  expect(await claimAndSchedule(cluster, 'p', requests)).toContain('no such key: fast');
+});
+
 test('a claim for more than 32 devices is an error', async () => {
   expect(
     await claimAndSchedule(await deviceCluster(), 'p', [request({ count: 30 }), request({ count: 3 }, 'more')]),
