@@ -1,4 +1,5 @@
 /** Creates the ResourceClaims of pods from templates, and releases claims whose pods are done. */
+
 import { builtinRow } from '../apiserver/admission/lookup.ts';
 import { resourceClaimNames } from '../apiserver/authz/node-relations.ts';
 import {
@@ -6,11 +7,11 @@ import {
   isAllocated,
   isDeleting,
   isPodDone,
-  MAX_CLAIM_CONSUMERS,
   nodeNameOf,
   owningPod,
   RESOURCE_CLAIM_PROTECTION,
 } from '../apiserver/resources/controlled.ts';
+import { MAX_CLAIM_CONSUMERS } from '../machinery/api/claim-limits.ts';
 import { at, mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { controllerWork } from '../protocol/controller-work.ts';

@@ -71,7 +71,7 @@ async function bindingFaults(ctx: RequestContext, status: JsonObject, old: JsonO
   return [causes.forbidden('status.allocation', `${what}: ${why}`)];
 }
 
-const deviceKey = ({ driver, pool, device, shareID }: JsonObject) =>
+export const deviceKey = ({ driver, pool, device, shareID }: JsonObject): string =>
   [driver, pool, device, shareID].map(text).join('/');
 
 /** Drivers of devices whose state was added, removed or changed. */

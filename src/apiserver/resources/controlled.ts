@@ -113,7 +113,7 @@ export function targetOf(pod: KubeObject): string | undefined {
   return nodeNameOf(pod) || texts(field?.values)[0];
 }
 
-/** The entries that a ResourceClaim's `reservedFor` can have. */
-export const MAX_CLAIM_CONSUMERS = 256;
+export const isReserved = (claim: KubeObject | undefined): boolean =>
+  objects(at(claim, 'status', 'reservedFor')).length > 0;
 
 export const isAllocated = (claim: KubeObject | undefined): boolean => at(claim, 'status', 'allocation') !== undefined;

@@ -2,7 +2,7 @@
 
 import { entriesOfClass } from '../../machinery/api/extended-resource-claims.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
-import { at, condition, list, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
+import { at, condition, list, mapOf, text, texts } from '../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import { controllerWork as work } from '../../protocol/controller-work.ts';
 import type { WorkItem } from '../../protocol/keyspace.ts';
@@ -127,7 +127,7 @@ const resourceClaim: Trigger = (change) => {
   const { object, old, gone } = change;
   const owner = is.owningPod(object);
   if (gone) return [owner && work('resource-claim', `pod/${inNamespace(object, owner.name)}`)];
-  const isReserved = objects(at(object, 'status', 'reservedFor')).length > 0;
+  const isReserved = is.isReserved(object);
   const isDue =
     (is.isDeleting(object) && is.hasFinalizer(object, is.RESOURCE_CLAIM_PROTECTION)) ||
     (old === undefined

@@ -5,7 +5,9 @@ import { addInto, growth, type ResourceList } from './resource-lists.ts';
 
 /** Follows the name of a DeviceClass in the quota entry for its devices. */
 export const CLASS_SUFFIX = '.deviceclass.resource.k8s.io/devices';
-const IMPLICIT_ENTRY = 'requests.deviceclass.resource.kubernetes.io/';
+/** Precedes the name of a DeviceClass in the extended resource that every class provides. */
+export const CLASS_PREFIX = 'deviceclass.resource.kubernetes.io/';
+const IMPLICIT_ENTRY = `requests.${CLASS_PREFIX}`;
 /** The annotation of a claim that was made for a pod's extended resources. */
 export const FOR_POD = 'resource.kubernetes.io/extended-resource-claim';
 

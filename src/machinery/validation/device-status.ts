@@ -1,4 +1,5 @@
 import { utf8Length } from '../../util/go-strings.ts';
+import { MAX_ALLOCATION_CONFIGS, MAX_ALLOCATION_RESULTS, MAX_CLAIM_CONSUMERS } from '../api/claim-limits.ts';
 import { isOn } from '../api/features.ts';
 import { deepEqual, flatKey, type JsonObject, type KubeObject } from '../api/object.ts';
 import { has, missing, part, parts, requiredOneOf, text, texts } from '../meta/checks.ts';
@@ -28,9 +29,6 @@ import type { Validator } from './validator.ts';
 
 /** Status of ResourceClaims: what was allocated, and for whom (pkg/apis/resource/validation). */
 
-const MAX_CONSUMERS = 256;
-const MAX_RESULTS = 32;
-const MAX_CONFIG = 64;
 const MAX_CONDITIONS = 8;
 const MAX_DATA = 10 * 1024;
 const MAX_ADDRESSES = 16;
@@ -123,11 +121,11 @@ function allocationFaults(allocation: JsonObject, requests: Requests): StatusCau
       `${at}.devices.results`,
       (one, here) => resultFaults(one, here, requests),
       {
-        max: MAX_RESULTS,
+        max: MAX_ALLOCATION_RESULTS,
       },
     ),
     ...listFaults(parts(devices, 'config'), `${at}.devices.config`, (one, here) => configFaults(one, here, requests), {
-      max: MAX_CONFIG,
+      max: MAX_ALLOCATION_CONFIGS,
     }),
     ...(has(allocation, 'nodeSelector')
       ? nodeSelectorFaults(part(allocation, 'nodeSelector'), `${at}.nodeSelector`)
@@ -152,7 +150,7 @@ function statusFaults(claim: KubeObject, old: KubeObject): StatusCause[] {
   const allocated = new Set(parts(part(allocation, 'devices'), 'results').map(idText));
   const out = [
     ...listFaults(parts(status, 'reservedFor'), 'status.reservedFor', consumerFaults, {
-      max: MAX_CONSUMERS,
+      max: MAX_CLAIM_CONSUMERS,
       key: ({ uid }) => text(uid),
     }),
     ...listFaults(parts(status, 'devices'), 'status.devices', (one, at) => deviceFaults(one, at, allocated), {

@@ -1,3 +1,4 @@
+import { CLASS_PREFIX } from '../../../machinery/api/extended-resource-claims.ts';
 import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { hasPodLevelResources, podResources } from '../../../machinery/api/pod-resources.ts';
@@ -17,14 +18,13 @@ const NAMES: readonly string[] = [
   'requests.ephemeral-storage',
   'limits.ephemeral-storage',
 ];
-const DEVICE_CLASS = 'deviceclass.resource.kubernetes.io/';
 
 const isNative = (name: string): boolean => !name.includes('/') || name.includes('kubernetes.io/');
 const isExtended = (name: string): boolean =>
-  (!isNative(name) && !name.startsWith('requests.')) || name.startsWith(DEVICE_CLASS);
+  (!isNative(name) && !name.startsWith('requests.')) || name.startsWith(CLASS_PREFIX);
 /** Requests of extended resources, as quotas name them. */
 export const isExtendedRequest = (name: string): boolean =>
-  name.startsWith('requests.') && (!isNative(name) || name.startsWith(`requests.${DEVICE_CLASS}`));
+  name.startsWith('requests.') && (!isNative(name) || name.startsWith(`requests.${CLASS_PREFIX}`));
 
 /** What requests and limits count for, by the names that quotas have for them. */
 function quotaNames(requests: ResourceList, limits: ResourceList): ResourceList {

@@ -5,7 +5,7 @@ import type { KubeObject } from '../../../machinery/api/object.ts';
 import { controllerWork } from '../../../protocol/controller-work.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
 import { became, edited, type Triggered } from '../change.ts';
-import { nodeNameOf } from '../controlled.ts';
+import { isReserved, nodeNameOf } from '../controlled.ts';
 import type { Triggers, WorkloadChange } from './types.ts';
 
 const evictionIf = (isDue: boolean): Triggered => [isDue && controllerWork('device-taint-eviction')];
@@ -19,8 +19,6 @@ const hasEvictingTaints = (slice: KubeObject | undefined): boolean =>
 
 export const runsWithClaims = (pod: KubeObject): boolean =>
   nodeNameOf(pod) !== '' && (size(at(pod, 'spec', 'resourceClaims')) > 0 || claimNameOf(pod) !== '');
-
-const isReserved = (claim: KubeObject | undefined): boolean => size(at(claim, 'status', 'reservedFor')) > 0;
 
 export const deviceTaintTriggers: Triggers = {
   '/Pod': (change) =>

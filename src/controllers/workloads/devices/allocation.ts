@@ -1,13 +1,11 @@
 /** Turns the devices that were found for a claim into its `status.allocation`. */
-import { type Features, isEnabled } from '../../../machinery/api/features.ts';
+import { MAX_ALLOCATION_CONFIGS } from '../../../machinery/api/claim-limits.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, objects, size, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue } from '../../../machinery/api/object.ts';
 import type { Catalog } from './candidates.ts';
 import { type Alternative, isNamedBy } from './requests.ts';
 import type { Selection } from './search.ts';
-
-/** Of one allocation. */
-const MAX_CONFIGS = 64;
 
 const withoutEmpty = (fields: Record<string, JsonValue | undefined>): JsonObject =>
   Object.fromEntries(
@@ -61,14 +59,13 @@ function configsOf({ classes, features }: Catalog, spec: JsonObject, chosen: rea
     ),
   );
   const repeated = claimConfigs(spec, chosen, isCompact);
-  const ofClaim = ofClasses.length + repeated.length > MAX_CONFIGS ? claimConfigs(spec, chosen, true) : repeated;
+  const ofClaim =
+    ofClasses.length + repeated.length > MAX_ALLOCATION_CONFIGS ? claimConfigs(spec, chosen, true) : repeated;
   return [...ofClasses, ...ofClaim].map((config) => {
     const { requests, ...rest } = config;
     return isCompact && chosen.every((one) => isNamedBy(texts(requests), one)) ? rest : config;
   });
 }
-
-const hasTimestamps = (features: Features | undefined): boolean => isEnabled(features, 'DRADeviceBindingConditions');
 
 /** `spec` is the claim's `spec.devices`. */
 export function allocationOf(
@@ -83,7 +80,7 @@ export function allocationOf(
     devices: withoutEmpty({ results: selections.map(resultOf), config: configsOf(catalog, spec, chosen) }),
     ...withoutEmpty({
       nodeSelector: nodeSelectorOf(selections, node),
-      allocationTimestamp: hasTimestamps(catalog.features) ? timestamp : undefined,
+      allocationTimestamp: isEnabled(catalog.features, 'DRADeviceBindingConditions') ? timestamp : undefined,
     }),
   };
 }

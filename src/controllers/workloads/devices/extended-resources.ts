@@ -1,12 +1,12 @@
 /** Turns a pod's extended resources into the requests of a claim, where a DeviceClass provides them. */
+
 import { nameOf } from '../../../apiserver/resources/change.ts';
+import { CLASS_PREFIX } from '../../../machinery/api/extended-resource-claims.ts';
 import { at, mapOf, objects, quantity, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
 import { compareText } from '../../../util/go-strings.ts';
 import { spend } from '../../../util/work-meter.ts';
-
-const CLASS_PREFIX = 'deviceclass.resource.kubernetes.io/';
 
 /** What one container asks of one resource. */
 export interface ContainerRequest {

@@ -1,12 +1,12 @@
 /** The views of claims, slices, classes and taint rules, which the scheduler and taint eviction share. */
 
+import { deviceKey } from '../../../apiserver/admission/device-access.ts';
 import { builtinRow } from '../../../apiserver/admission/lookup.ts';
 import type { Config } from '../../../apiserver/config/index.ts';
 import { servedApis } from '../../../apiserver/config/served-apis.ts';
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { controllerOf, isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { collectionPrefix } from '../../../apiserver/resources/keys.ts';
-import { deviceId } from '../../../machinery/api/device-id.ts';
 import { podClaimOf } from '../../../machinery/api/extended-resource-claims.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, condition, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
@@ -57,11 +57,10 @@ export interface Claim {
 }
 
 function bindingOf(results: readonly JsonObject[], statuses: readonly JsonObject[]): Allocation['binding'] {
-  const shareOf = (one: JsonObject): string => `${deviceId(one)} ${text(one.shareID)}`;
-  const reported = firstByKey(statuses, shareOf);
+  const reported = firstByKey(statuses, deviceKey);
   const conditionsOf = (field: string): (JsonObject | undefined)[] =>
     results.flatMap((result) =>
-      texts(result[field]).map((type) => condition(reported.get(shareOf(result))?.conditions, type)),
+      texts(result[field]).map((type) => condition(reported.get(deviceKey(result))?.conditions, type)),
     );
   const failure = conditionsOf('bindingFailureConditions').find((one) => one?.status === 'True');
   if (failure !== undefined)

@@ -2,6 +2,7 @@
  * Finds devices for a pod's requests on one node. The result is the first solution in kube-scheduler's order. The search
  * also skips branches that have too few devices left, which kube-scheduler would try.
  */
+import { MAX_ALLOCATION_RESULTS } from '../../../machinery/api/claim-limits.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { increase } from '../../../util/counts.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
@@ -10,8 +11,6 @@ import type { Counters, PoolPart } from './pools.ts';
 import { AllocationError, type Alternative, type Constraint, type Request } from './requests.ts';
 import { addAmount } from './usage.ts';
 
-/** The results that one claim can hold. */
-const MAX_RESULTS = 32;
 /** The candidates of one search, with their shares and counters: about 10 MB. */
 const MAX_OBJECTS = 100_000;
 const STEPS_PER_CHOICE = 40;
@@ -32,7 +31,7 @@ export class Search {
   steps = 0;
   readonly #requests: readonly Request[];
   readonly #parts: readonly PoolPart[];
-  readonly #candidates: Map<Alternative, Candidates>;
+  readonly #candidates = new Map<Alternative, Candidates>();
   readonly #catalog: Catalog;
   readonly #picks: Selection[] = [];
   readonly #picksByDevice = new Map<string, Selection[]>();
@@ -45,7 +44,7 @@ export class Search {
   #objects = 0;
 
   constructor(catalog: Catalog, requests: readonly Request[], parts: readonly PoolPart[]) {
-    [this.#catalog, this.#requests, this.#parts, this.#candidates] = [catalog, requests, parts, new Map()];
+    [this.#catalog, this.#requests, this.#parts] = [catalog, requests, parts];
   }
 
   /** Throws an {@link AllocationError}. */
@@ -81,8 +80,8 @@ export class Search {
       for (const one of request) fewest = Math.min(fewest, one.count ?? (yield* this.#countAll(one)));
       const { claim, request: name } = request[0]!;
       const before = counted.get(claim) ?? 0;
-      if (before + fewest > MAX_RESULTS) {
-        const cause = `adding ${fewest} devices exceeds the claim limit of ${MAX_RESULTS}, with ${before} already accounted for`;
+      if (before + fewest > MAX_ALLOCATION_RESULTS) {
+        const cause = `adding ${fewest} devices exceeds the claim limit of ${MAX_ALLOCATION_RESULTS}, with ${before} already accounted for`;
         throw new AllocationError(`, request ${name}: ${cause}`, claim);
       }
       increase(counted, claim, fewest);
@@ -121,10 +120,10 @@ export class Search {
       yield this.#count(STEPS_PER_CHOICE);
       const candidates = this.#candidatesOf(alternative);
       const count = alternative.count ?? candidates.found.length;
-      if (count === 0 || count > MAX_RESULTS) continue;
+      if (count === 0 || count > MAX_ALLOCATION_RESULTS) continue;
       // Whether an error is reached depends on the earlier choices.
       isPossible ||= (yield* candidates.reach(count)) || candidates.lastError >= 0;
-      if ((this.#resultCounts.get(alternative.claim) ?? 0) + count <= MAX_RESULTS)
+      if ((this.#resultCounts.get(alternative.claim) ?? 0) + count <= MAX_ALLOCATION_RESULTS)
         yield this.#pick(index, alternative, 0, count);
     }
     this.#isHopeless ||= !isPossible;

@@ -1,4 +1,4 @@
-/** Which DeviceTaintRules select a device, and which tolerations cover a device's taint. */
+/** Which DeviceTaintRules select a device. */
 import type { DeviceReference } from '../../../machinery/api/device-id.ts';
 import { at, mapOf } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';

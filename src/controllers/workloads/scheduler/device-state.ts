@@ -53,6 +53,7 @@ export interface Demand {
 
 interface Stored {
   classes: ReadonlyMap<string, KubeObject>;
+  extendedClasses: ReadonlyMap<string, string>;
   claims: ReadonlyMap<string, Claim>;
   slices: readonly KubeObject[];
   rules: readonly KubeObject[];
@@ -88,7 +89,7 @@ export class DeviceState {
   private constructor(stored: Stored, pools: Pools, features: Features, now: number) {
     [this.#stored, this.pools, this.now] = [stored, pools, now];
     this.catalog = new Catalog(features, stored.classes, ruleFinder(stored.rules), new Usage());
-    this.extendedClasses = classesByResource(stored.classes.values());
+    this.extendedClasses = stored.extendedClasses;
   }
 
   /** `writing` are the allocations that earlier runs have begun. */
@@ -188,14 +189,14 @@ export async function readDevices(
   const extended = new Set(pods.values().flatMap(({ shape }) => (shape.extended ? [shape.extended] : [])));
   if (!hasClaims && extended.size === 0) return undefined;
   const classes = await readClasses(cluster);
-  const provided = classesByResource(classes.values());
-  if (!hasClaims && !extended.values().some((wanted) => wanted.keys().some((name) => provided.has(name))))
+  const extendedClasses = classesByResource(classes.values());
+  if (!hasClaims && !extended.values().some((wanted) => wanted.keys().some((name) => extendedClasses.has(name))))
     return undefined;
   const fence = await readFence();
   const [claims, slices, rules] = [await readClaims(cluster), await readSlices(cluster), await readTaintRules(cluster)];
   const stopped = await StoppedSearches.load(cluster, () =>
     versionOf([...classes.values(), ...slices, ...rules, ...claims.values().map(({ object }) => object)]),
   );
-  const stored = { classes, claims, slices, rules, fence, stopped };
+  const stored = { classes, extendedClasses, claims, slices, rules, fence, stopped };
   return cluster.meter.run(DeviceState.of(stored, writing, cluster.connection.config, cluster.now));
 }

@@ -1,6 +1,6 @@
 /** Whether a pod's ResourceClaims and extended resources can be served on a node, and with which devices. */
 import { resourceClaimNames } from '../../../apiserver/authz/node-relations.ts';
-import { MAX_CLAIM_CONSUMERS } from '../../../apiserver/resources/controlled.ts';
+import { MAX_CLAIM_CONSUMERS } from '../../../machinery/api/claim-limits.ts';
 import { claimNameOf } from '../../../machinery/api/extended-resource-claims.ts';
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
