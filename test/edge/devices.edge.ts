@@ -1,4 +1,4 @@
-/** Device allocation in the deployed bundle: across the loss of the controllers' region, and in a clone. */
+/** Device allocation in the deployed bundle: across the loss of the controllers' region, in a clone, and with taints. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Tree } from '../e2e/api.ts';
 import { allocatedTwice } from '../upstream/devices/checker.ts';
@@ -61,5 +61,47 @@ describe.each([false, true])('with isolateClusters %s', (isolateClusters) => {
     await clone.json(`${CORE}/pods/${name}?gracePeriodSeconds=0`, { method: 'DELETE' });
     await expect.poll(() => running(clone), WAIT).toHaveLength(DEVICES);
     expect(allocatedTwice(await allocated(clone))).toEqual([]);
+  });
+
+  test('a pod waits for a slice and a binding condition, beside an endless search, until a taint evicts it', async () => {
+    const lab = await createCluster(rig, 'lab', { settings: { simulatedNodes: 1 } });
+    const patch = (path: string, body: object) =>
+      lab.json(path, { method: 'PATCH', headers: { 'Content-Type': 'application/merge-patch+json' }, body });
+    const podOf = async (name: string) =>
+      (await itemsOf(lab, `${CORE}/pods`)).find((pod) => pod.metadata.name === name);
+    const messageOf = async (name: string) => (await podOf(name)).status.conditions?.[0].message;
+    const submit = async (name: string, count: number) => {
+      const requests = Array.from({ length: count }, (_, i) => ({
+        name: `r${i}`,
+        exactly: { deviceClassName: 'gpu' },
+      }));
+      await lab.json(claimsOf('default'), { body: named(name, { spec: { devices: { requests } } }) });
+      const resourceClaims = [{ name: 'gpu', resourceClaimName: name }];
+      const spec = { containers: [{ name: 'c', image: 'i' }], resourceClaims, terminationGracePeriodSeconds: 0 };
+      await lab.json(`${CORE}/pods`, { body: named(name, { spec }) });
+    };
+    await lab.json(`${DRA}/deviceclasses`, { body: named('gpu', { spec: {} }) });
+    await submit('small', 1);
+    await expect.poll(() => messageOf('small'), WAIT).toContain('cannot allocate all claims');
+
+    const conditions = { bindingConditions: ['Attached'], bindingFailureConditions: ['Failed'] };
+    const devices = Array.from({ length: 20 }, (_, i) => ({ name: `gpu-${i}`, ...conditions }));
+    const pool = { name: 'pool', resourceSliceCount: 1 };
+    const spec = { driver: 'example.com', nodeName: 'simulated-0', pool, devices };
+    await lab.json(`${DRA}/resourceslices`, { body: named('pool', { spec }) });
+    await expect.poll(() => allocated(lab), WAIT).toHaveLength(1);
+    await submit('large', 20);
+    await expect.poll(() => messageOf('large'), WAIT).toContain('the search reached its limit of steps');
+    expect((await podOf('small')).spec.nodeName).toBeUndefined();
+
+    const attached = { type: 'Attached', status: 'True', reason: 'Done', lastTransitionTime: '2020-01-01T00:00:00Z' };
+    const status = { devices: [{ driver: 'example.com', pool: 'pool', device: 'gpu-0', conditions: [attached] }] };
+    await patch(`${claimsOf('default')}/small/status`, { status });
+    await expect.poll(() => running(lab), WAIT).toMatchObject([{ metadata: { name: 'small' } }]);
+
+    const taints = [{ key: 'example.com/broken', effect: 'NoExecute' }];
+    await patch(`${DRA}/resourceslices/pool`, { spec: { devices: devices.map((one) => ({ ...one, taints })) } });
+    await expect.poll(() => podOf('small'), WAIT).toBeUndefined();
+    await expect.poll(() => allocated(lab), WAIT).toEqual([]);
   });
 });
