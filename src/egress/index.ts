@@ -20,6 +20,7 @@ import {
   WRONG_KEY,
 } from '../apiserver/outbound/egress-protocol.ts';
 import type { KeyPair } from '../apiserver/tenants/pki.ts';
+import { sendHead } from '../util/send-head.ts';
 import { EgressAgents } from './agents.ts';
 import { OpenCalls } from './calls.ts';
 import { failureOf } from './failures.ts';
@@ -137,7 +138,7 @@ async function forward(
       else reply.fail(failureOf(error, target));
     });
     response.once('close', () => response.writableFinished || out.destroy());
-    if (body === undefined) request.pipe(out).flushHeaders();
+    if (body === undefined) sendHead(request.pipe(out));
     else out.end(body);
   };
   await attempt(true);

@@ -11,6 +11,7 @@ import {
   STATUS_HEADER,
   VERSION_HEADER,
 } from '../apiserver/outbound/egress-protocol.ts';
+import { sendHead } from '../util/send-head.ts';
 import { decodedHeadersOf, headersOf } from './requests.ts';
 
 /** Well below the 60 s of common proxies and Cloudflare's 100 s. */
@@ -57,7 +58,7 @@ export function replyFor(response: ServerResponse, target: EgressTarget): Reply 
     send(answer) {
       response.writeHead(...headFor(answer, target));
       // A quiet watch or log may send no byte for a long time.
-      if (answer.headers['content-length'] === undefined) response.flushHeaders();
+      if (answer.headers['content-length'] === undefined) sendHead(response);
       answer.on('error', () => response.destroy());
       answer.pipe(response);
     },

@@ -17,6 +17,7 @@ import {
   seatOf,
   TOO_MANY_SOCKETS,
 } from '../../protocol/tunnel.ts';
+import { sendHead } from '../../util/send-head.ts';
 import { SharedSeats } from '../../util/shared-seats.ts';
 import { utf8Bytes } from '../../util/utf8-bytes.ts';
 import { explained, headOf, PARSER_OPTIONS } from './pod-response.ts';
@@ -118,8 +119,7 @@ export class Applications {
       exchange.outgoing.destroy();
       throw new Error('too many uploads are waiting');
     }
-    // Sends the head. `flushHeaders` would encode its bytes as UTF-8 again.
-    exchange.outgoing.write('', 'latin1');
+    sendHead(exchange.outgoing);
     this.#uploads.set(id, exchange);
     setTimeout(() => this.#takeUpload(head, id)?.outgoing.destroy(), BODY_MS).unref();
     stream.sendHead({ status: 204, headers: [] } satisfies ResponseHead);

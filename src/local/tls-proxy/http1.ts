@@ -10,6 +10,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { splice } from '../../egress/streams/relay.ts';
 import { needsWrapping, wrapUpgrade } from '../../egress/streams/wrap.ts';
+import { sendHead } from '../../util/send-head.ts';
 import { ClientResponse } from './client-response.ts';
 import type { Connection } from './connections.ts';
 import type { Limits } from './deadline.ts';
@@ -142,9 +143,8 @@ function forward(request: IncomingMessage, response: ServerResponse, pool: Upstr
       status,
       lengthLast(fields).flatMap(({ name, value }) => [name, value]),
     );
-    // An answer without a length streams: its head must not wait for the first event. `flushHeaders` would encode
-    // its bytes as UTF-8 again.
-    if (!fields.some(({ name }) => name === 'content-length')) response.write('', 'latin1');
+    // An answer without a length streams: its head must not wait for the first event.
+    if (!fields.some(({ name }) => name === 'content-length')) sendHead(response);
   });
   const refused = connection.admit(head, response) ?? refusal(head);
   if (refused) sink.fail(refused);
