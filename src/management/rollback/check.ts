@@ -10,6 +10,7 @@ import { badRequest } from '../../machinery/status/status.ts';
 import { folderShards } from '../../protocol/folder-shards.ts';
 import { SETTINGS_KEY } from '../../protocol/keyspace.ts';
 import { clusterKey, eachRecord, publishedTenant, readCluster } from '../lifecycle/objects.ts';
+import { refusedIngresses } from './ingresses.ts';
 import {
   EARLIER_RELEASES,
   type EarlierRelease,
@@ -101,8 +102,11 @@ async function readStored(
   const record = read?.records[0];
   const shards = tenant?.source.shards ?? [];
   const inFolder = shards.length > 0 ? await folderShards(env) : undefined;
+  const isPublic =
+    tenant !== undefined && record !== undefined && tenant.source.load(tenant.ref, settings).ingress === 'public';
   return {
     settings,
+    refusedIngresses: isPublic ? await refusedIngresses(tenant.keyspace()) : [],
     format: record ? storedFormat(record.value) : 0,
     configured: inFolder
       ? { place: 'cluster.json', shards: inFolder }

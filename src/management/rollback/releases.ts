@@ -3,6 +3,7 @@
  * the first row, and each release adds a row for itself.
  */
 
+import { SERVE_UNPROTECTED } from '../../apiserver/ingress/protections.ts';
 import { type ClusterObject, secretFormatOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { conditionOf, progressOf } from '../../apiserver/tenants/conditions.ts';
 import type { OwnerQuota } from '../../apiserver/tenants/owner-quota.ts';
@@ -19,6 +20,8 @@ export interface StoredCluster {
   format: number;
   /** Where the cluster's first shards are configured, and those that are named there. */
   configured: { place: string; shards: readonly Pick<ShardSpec, 'name'>[] };
+  /** The public Ingresses that are not served, because they ask for a protection. */
+  refusedIngresses: readonly string[];
 }
 
 export interface StoredDeployment {
@@ -37,6 +40,7 @@ export interface EarlierRelease {
 }
 
 const SHARDS_FORMAT = 4;
+const MAX_NAMES = 5;
 
 const error = (reason: string, message: string, remedy: string): Finding => ({
   severity: 'error',
@@ -81,7 +85,7 @@ const noOriginalUid: Check<StoredCluster> = ({ name, settings }) => {
   return error(
     'RestoredAfterDeletion',
     'It was restored after its deletion, so the release would reject its issued and service account tokens, and change its Ingress names. Its objects are safe.',
-    `Move its users to a clone from "gunwale cluster create NEW --from ${name}" and delete it, or roll back anyway and issue all its tokens again.`,
+    `Move its users to a clone from "gunwale cluster create NEW --from ${name}", and run "gunwale cluster delete ${name}". Or roll back anyway, and issue all its tokens again.`,
   );
 };
 
@@ -91,6 +95,18 @@ const noContainerNodes: Check<StoredCluster> = ({ name, object }) => {
     'ContainerNodes',
     'The release serves no node host, so its nodes would not start again, and it would stop the workload controllers.',
     `Save what their volumes hold, and run "gunwale cluster update ${name} --nodes 0". Revoke the credentials of all hosts, which the release takes for ordinary users.`,
+  );
+};
+
+const noRefusedIngresses: Check<StoredCluster> = ({ name, refusedIngresses: names }) => {
+  if (names.length === 0) return undefined;
+  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
+  const setting =
+    name === 'default' ? 'the flag --ingress=private' : `"gunwale cluster update ${name} --ingress private"`;
+  return error(
+    'ProtectedIngresses',
+    `The release would serve these Ingresses to anyone, although they ask for a password or another protection: ${names.slice(0, MAX_NAMES).join(', ')}${more}.`,
+    `Delete them, annotate them with "${SERVE_UNPROTECTED}: true", or make all Ingresses private with ${setting}.`,
   );
 };
 
@@ -194,6 +210,7 @@ export const EARLIER_RELEASES: readonly EarlierRelease[] = [
       noOriginalUid,
       noDeletionProtection,
       noContainerNodes,
+      noRefusedIngresses,
       withoutSettings(['simulatedMetrics']),
     ],
     quota: [withoutQuotaFields(['nodes'])],

@@ -3,6 +3,7 @@ import { QUOTAS_PATH } from '../../../src/apiserver/tenants/owner-quota.ts';
 import { ROLLBACK_PATH, type RollbackIssue } from '../../../src/apiserver/tenants/rollback.ts';
 import { generateSettings } from '../../../src/apiserver/tenants/settings.ts';
 import { EARLIER_RELEASES } from '../../../src/management/rollback/releases.ts';
+import { callTenant } from '../../../src/management/tenant-api.ts';
 import { UnavailableError } from '../../../src/protocol/keyspace.ts';
 import { MemoryDeployment } from '../../support/memory-deployment.ts';
 import { CLUSTERS, Management, manifest } from './lifecycle/support.ts';
@@ -52,6 +53,39 @@ it.each(['0.3.0', '0.2.0'])('a rollback to %s waits for operations, and warns of
   expect(await issuesFor(to)).toEqual([warning, ...errors]);
   await management.settle();
   expect(await issuesFor(to)).toEqual([warning]);
+});
+
+it('a public Ingress that asks for a protection prevents a rollback', async () => {
+  await management.create('a', { settings: { ingress: 'public' } });
+  const tenant = (await management.deployment.find('a'))!;
+  const ingresses = '/apis/networking.k8s.io/v1/namespaces/default/ingresses';
+  const create = (name: string, annotations: object, ingressClassName = 'gunwale') =>
+    callTenant(tenant, 'POST', ingresses, {
+      metadata: { name, annotations },
+      spec: { ingressClassName, defaultBackend: { service: { name, port: { number: 80 } } } },
+    });
+  const password = { 'nginx.ingress.kubernetes.io/auth-type': 'basic' };
+  await create('open', {});
+  await create('waived', { ...password, 'gunwale.dev/serve-unprotected': 'true' });
+  await create('foreign', password, 'other');
+  expect(await issuesFor('0.3.0')).toEqual([]);
+
+  await create('admin', password);
+  await create('by-service', {});
+  await callTenant(tenant, 'POST', '/api/v1/namespaces/default/services', {
+    metadata: { name: 'by-service', annotations: { 'konghq.com/plugins': 'sign-in' } },
+    spec: { ports: [{ port: 80 }] },
+  });
+  await management.update('a', { suspended: true });
+  expect((await management.call('GET', `${ROLLBACK_PATH}?to=0.3.0`)).body.issues).toMatchObject([
+    {
+      severity: 'error',
+      subject: 'cluster/a',
+      message: expect.stringMatching(/: default\/admin, default\/by-service\.$/),
+    },
+  ]);
+  await management.update('a', { suspended: false, settings: { ingress: 'private' } });
+  expect(await issuesFor('0.3.0')).toEqual([]);
 });
 
 it('finds a restore that only the settings show', async () => {
@@ -106,7 +140,7 @@ it('an ingress domain prevents a rollback to 0.2.0', async () => {
 it('a removed shard that the configuration still names prevents a rollback to 0.2.0', async () => {
   const settings = { ...(await generateSettings(management.deployment.placement)), shards: [] };
   const configured = { place: 'GUNWALE_CONFIG', shards: [{ name: 'volatile' }] };
-  const cluster = { name: 'default', object: undefined, settings, format: 1, configured };
+  const cluster = { name: 'default', object: undefined, settings, refusedIngresses: [], format: 1, configured };
   expect(EARLIER_RELEASES.flatMap((row) => row.cluster).flatMap((check) => check(cluster) ?? [])).toMatchObject([
     { reason: 'RemovedShard', remedy: expect.stringContaining('GUNWALE_CONFIG') },
   ]);
