@@ -50,3 +50,20 @@ test('a Cluster counts its failing workloads, and names none', async () => {
   expect(await shownAfter(300_000)).toBe('False ');
   expect(await loops.outbox()).toEqual([]);
 });
+
+test('the count ends with the workload controllers, and returns with them', async () => {
+  const host = await Host.start();
+  const loops = await host.create('shop', { settings: { workloadControllers: true } });
+  const shown = async () => {
+    await loops.poke();
+    await loops.pass(10_000);
+    return (await host.condition('shop', 'WorkloadsFailing'))?.status;
+  };
+  await shown();
+  await loops.api.create('/api/v1/namespaces/default/pods', { metadata: { name: 'homeless' }, spec: template().spec });
+  expect(await shown()).toBe('True');
+  await host.update('shop', { settings: { workloadControllers: false } });
+  expect(await shown()).toBe('False');
+  await host.update('shop', { settings: { workloadControllers: true } });
+  expect(await shown()).toBe('True');
+});
