@@ -18,6 +18,8 @@ import { type Engine, EngineError, HOST_LABEL, MACHINE_LABEL, tailOf } from './e
 import { type NodeImages, PROXY_VARIABLES } from './node-image.ts';
 import type { NodeRun, NodeRuntime } from './reconciler.ts';
 
+/** For an engine or a container that hangs. Each step in the container has a shorter limit, and names its own obstacle. */
+const START_MINUTES = 15;
 const STOP_MS = 10_000;
 const REFUSED = /privileged|capabilit|apply caps|operation not permitted|authorization denied/i;
 
@@ -63,6 +65,11 @@ function failureOf(engine: Engine, lines: readonly string[], code: unknown): Usa
     );
   const reason = own === undefined ? `its container has ended: ${cause}` : cause;
   return new UsageError(`${reason}. See "Troubleshooting" in docs/containers.md.`);
+}
+
+function notReady(engine: Engine, lines: readonly string[]): UsageError {
+  const last = lines.length > 0 ? `Its last output: ${lines.at(-1)}` : `Check that "${engine.name} run" works`;
+  return new UsageError(`it was not ready after ${START_MINUTES} minutes. ${last}`);
 }
 
 export class Containers implements NodeRuntime {
@@ -123,7 +130,10 @@ export class Containers implements NodeRuntime {
       '--',
       image,
     ]);
+    const late = Promise.withResolvers<never>();
+    const deadline = setTimeout(() => late.reject(notReady(engine, lines)), START_MINUTES * 60_000);
     const lines = tailOf(child.stderr, (line) => {
+      if (line === READY_LINE) clearTimeout(deadline);
       if (line === READY_LINE && this.#options.isTemporary) this.#used.add(key);
       if (line === READY_LINE) node.onReady();
       else if (line.startsWith(WARNING_PREFIX)) node.onWarning(line.slice(WARNING_PREFIX.length));
@@ -131,8 +141,10 @@ export class Containers implements NodeRuntime {
     const closed = once(child, 'close');
     let code: unknown;
     try {
-      [code] = (await Promise.race([closed, aborted, this.#connect(child, node, machineId).then(() => closed)])) ?? [];
+      const connected = this.#connect(child, node, machineId);
+      [code] = (await Promise.race([closed, aborted, late.promise, connected.then(() => closed)])) ?? [];
     } finally {
+      clearTimeout(deadline);
       child.stdin.destroy();
       // The relay reads it, unless that never began.
       if (child.stdout.readableFlowing === null) child.stdout.resume();

@@ -65,6 +65,23 @@ describe('the engine', () => {
     );
   });
 
+  test('that starts no container fails the node after a deadline', async () => {
+    engines({ docker: '[ $1 = run ] || exit 0; while read -r _; do :; done' });
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const images = new NodeImages(undefined, { onLine() {} });
+    const runtime = new Containers({ id: 'a', findEngine, images, target: () => ({ server: 'https://127.0.0.1:1' }) });
+    const cluster = { name: 'team', uid: 'uid', version: '1.36', nodes: 1 } as const;
+    const token = async () => {
+      vi.advanceTimersByTime(15 * 60_000);
+      return 'token';
+    };
+    const callbacks = { token, onProgress() {}, onWarning() {}, onReady() {} };
+    await expect(
+      runtime.run({ cluster, number: 1, signal: new AbortController().signal, ...callbacks }),
+    ).rejects.toThrow('it was not ready after 15 minutes. Check that "docker run" works');
+  });
+
   test('removes only the volumes of its own host whose clusters are gone', async () => {
     const log = join(temporaryFolder(), 'log');
     const listed = 'gunwale-a-kept-uid-1 gunwale-a-gone-uid-1 gunwale-a-gone-uid-2 gunwale-b-gone-uid-1 other';
