@@ -1,7 +1,7 @@
 import { constants } from 'node:os';
 import { say } from '../output.ts';
 
-const SIGNALS = ['SIGINT', 'SIGTERM'] as const;
+const SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /** For work that the server goes on with when the command is stopped. `note` says so. */
 export async function interruptibly<T>(note: string, work: () => Promise<T>): Promise<T> {

@@ -1,7 +1,7 @@
 /** What `cluster update` is about to do that its flags do not say. */
 
 import { keptProtections, protect } from '../../apiserver/config/protections.ts';
-import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
+import { type ClusterObject, type ClusterSpec, isDeletionProtected } from '../../apiserver/tenants/cluster-resource.ts';
 import { nodesWarning } from '../../apiserver/tenants/node-hosts.ts';
 import { expiryWarning } from '../../apiserver/tenants/ttl.ts';
 import { droppedPaths, droppedSettingsWarning } from '../dropped-settings.ts';
@@ -12,7 +12,8 @@ export function updateWarnings(before: ClusterObject, spec: ClusterSpec, now: Da
     settingsWarning(before, spec),
     limitsWarning(before, spec),
     egressWarning(before, spec),
-    nodesWarning(before, spec),
+    // The server refuses to remove the nodes of a protected cluster.
+    isDeletionProtected(before) ? undefined : nodesWarning(before, spec),
   ].filter((warning) => warning !== undefined);
 }
 

@@ -98,6 +98,11 @@ test.each<[ClusterSpec, ClusterSpec, string?]>([
   [{ limits: { storage: '4Gi', watches: 1 } }, { limits: { watches: 2 } }, 'cluster dev: storage=4Gi.'],
   [{ egress: { allow: ['a.test', 'b.test'] } }, { egress: { allow: ['b.test'] } }, 'no longer call a.test.'],
   [{ egress: { allow: ['a.test'] } }, {}],
+  [{ nodes: 1 }, { nodes: 0 }, 'all data in their volumes'],
+  [
+    { nodes: 1, deletionProtection: true },
+    { nodes: 0, deletionProtection: true },
+  ],
 ])('an update of a day-old cluster from %j to %j', (spec, next, expected) => {
   const cluster = { metadata: { name: 'dev', creationTimestamp: EARLY }, spec } as ClusterObject;
   const warnings = updateWarnings(cluster, next, new Date(LATE));
