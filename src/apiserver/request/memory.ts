@@ -18,6 +18,8 @@ export const LARGE_BYTES = 16 << 10;
 const MAX_SHARE = 0.8;
 /** An estimate that is short by less than this, or by less than half, stands. */
 const TOLERATED_BYTES = 256 << 10;
+/** A write that waited longer could meet its deadline of 34 s while it runs. Clients retry a 429, but not that 504. */
+const QUEUE_MS = 15_000;
 
 interface Held {
   reservation: Reservation;
@@ -30,6 +32,9 @@ const held = new WeakMap<ClientRequest, Held>();
 
 const estimate = (bytes: number, nodes: number): number =>
   Math.min(bytes * COPIES + nodes * NODE_BYTES, isolateMemory.limit * MAX_SHARE);
+
+const queueFor = ({ signal }: ClientRequest, bytes: number): Promise<Reservation> =>
+  isolateMemory.reserve(bytes, { signal, waitMs: QUEUE_MS });
 
 /** Estimates the memory for processing an object that is not decoded yet. */
 function memoryFor({ method }: ClientRequest, encoded: Uint8Array): number {
@@ -67,7 +72,7 @@ export function releaseMemory(request: ClientRequest): void {
 /** Queues until the body can be processed. Throws `MemoryExhaustedError`. */
 export async function reserveForBody(request: ClientRequest, body: Uint8Array): Promise<void> {
   if (body.length <= UNCOUNTED_BYTES || growIfLarge(request, body)) return;
-  const reservation = await isolateMemory.reserve(memoryFor(request, body), { signal: request.signal });
+  const reservation = await queueFor(request, memoryFor(request, body));
   hold(request, reservation, body.length >= LARGE_BYTES);
 }
 
@@ -97,7 +102,7 @@ export function reservingReads(request: ClientRequest, keyspace: Keyspace): Keys
   const get: Keyspace['get'] = async (keys, consistency) => {
     const outcome = await keyspace.get(keys, consistency).then((result) => admit(request, result));
     if (typeof outcome !== 'number') return outcome;
-    const reservation = await isolateMemory.reserve(outcome, { signal: request.signal });
+    const reservation = await queueFor(request, outcome);
     releaseMemory(request);
     hold(request, reservation, true);
     return keyspace.get(keys, consistency);
