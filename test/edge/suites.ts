@@ -4,7 +4,7 @@ import { installQuietClients } from '../clients/programs.ts';
 import { LATER_RELEASES } from '../reference/release.ts';
 import type { Command } from '../runner/execute.ts';
 import { networkNamespace, program, python, type Requirement } from '../runner/requirements.ts';
-import { mostlyWaiting, node, type Suite, vitest } from '../runner/suite.ts';
+import { mostlyWaiting, node, type Suite, sharing, vitest } from '../runner/suite.ts';
 import { applyManifests, downloadManifests } from '../upstream/suites.ts';
 import { helmSource, ROLLOUT } from './acceptance/helm.ts';
 import { buildPorcupine } from './outages/porcupine.ts';
@@ -122,9 +122,9 @@ export function edgeShort(): Suite[] {
   ];
 }
 
-export function edgeFull(): Suite[] {
+/** A rig has one thread, so two fit side by side. */
+function edgeShared(): Suite[] {
   return [
-    { ...edgeTests(SLOW), name: 'edge-slow', requires: [networkNamespace, program('script')] },
     { ...edgeTests(FEATURES), name: 'edge-features' },
     { ...edgeTests([DEPLOY]), name: 'edge-deploy' },
     { ...edgeTests([DELETION]), name: 'edge-deletion' },
@@ -137,9 +137,6 @@ export function edgeFull(): Suite[] {
       prepare: installQuietClients,
       requires: [python, ...['go', 'java', 'mvn'].map(program)],
     },
-    outages('outages'),
-    outages('outages-isolated', ISOLATED, '--only=all wnam'),
-    outages('outages-sensitivity', '--released'),
     { name: 'edge-mutations', command: node('test/faults/mutations.ts', '--rig'), isolate: true },
     clients('edge-clients-far', FULL_RTT),
     clients('edge-rollout-far', [...FULL_RTT, '--simulated-nodes=3'], ROLLOUT),
@@ -162,6 +159,16 @@ export function edgeFull(): Suite[] {
       'usage.edge',
     ]),
     { ...onRig('edge-manifests', FULL_RTT, applyManifests), prepare: [downloadManifests] },
+  ];
+}
+
+export function edgeFull(): Suite[] {
+  return [
+    ...edgeShared().map(sharing(1)),
+    { ...edgeTests(SLOW), name: 'edge-slow', requires: [networkNamespace, program('script')] },
+    outages('outages'),
+    outages('outages-isolated', ISOLATED, '--only=all wnam'),
+    outages('outages-sensitivity', '--released'),
     { ...edgeTests(['lists.edge']), name: 'edge-lists-large', env: { LIST_SECRETS: '1000' } },
     { ...edgeTests(['deletion.edge']), name: 'edge-deletion-pods', env: { COLLECTION: 'pods' } },
     { ...edgeTests(['deletion.edge']), name: 'edge-deletion-secrets', env: { COLLECTION: 'secrets' } },

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { CHECKOUT, type Command, type ExecuteOptions } from './execute.ts';
+import { CHECKOUT, COMPILE_CACHE, type Command, type ExecuteOptions } from './execute.ts';
 import type { Requirement } from './requirements.ts';
 import { type Result, result } from './result.ts';
 
@@ -33,6 +33,11 @@ export const measurement: Pick<Suite, 'parse' | 'verbose'> = {
 };
 
 export const mostlyWaiting = (suite: Suite): Suite => ({ ...suite, cores: 1 / 3 });
+
+/** For a suite that tolerates a busy machine, and keeps this many cores busy. */
+export const sharing =
+  (cores: number) =>
+  (suite: Suite): Suite => ({ cores, inMemory: true, ...suite, env: { ...COMPILE_CACHE, ...suite.env } });
 
 /** For a suite with a process per core. It leaves room for one that also waits. */
 export const computing = (suite: Suite): Suite => ({ ...suite, cores: 4 / 3 });

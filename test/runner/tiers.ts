@@ -30,9 +30,19 @@ import {
 } from '../upstream/suites.ts';
 import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
-import { CHECKOUT, COMPILE_CACHE, type Command } from './execute.ts';
+import { CHECKOUT, type Command } from './execute.ts';
 import { networkNamespace, program } from './requirements.ts';
-import { computing, measurement, mostlyWaiting, node, type Suite, select, vitest, withCluster } from './suite.ts';
+import {
+  computing,
+  measurement,
+  mostlyWaiting,
+  node,
+  type Suite,
+  select,
+  sharing,
+  vitest,
+  withCluster,
+} from './suite.ts';
 
 /** What `npm test` runs of the checks, transcripts and end-to-end files. The CI tier runs all the others. */
 const QUICK_CHECKS = ['lint', 'types', 'types-console'];
@@ -106,9 +116,15 @@ const SLOW_SCENARIOS = [
   'management/versions/round-trip',
 ].map((name) => `test/unit/${name}.test.ts`);
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
-const RELEASE_UPGRADES = ['deleted-cluster', 'deployments', 'egress', 'rollback', 'versions'].map(
-  (name) => `test/upgrade/${name}.upgrade.ts`,
-);
+const RELEASE_UPGRADES = [
+  'deleted-cluster',
+  'deployments',
+  'egress',
+  'joined-node',
+  'rollback',
+  'rollback-steps',
+  'versions',
+].map((name) => `test/upgrade/${name}.upgrade.ts`);
 
 const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
 const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/mixed/main.ts', ...args));
@@ -127,13 +143,11 @@ function withTimeout(minutes: number, suites: readonly Suite[]): Suite[] {
 
 /** For suites that tolerate a busy machine. Most of them also wait for servers, so three share two cores. */
 function sideBySide(minutes: number, suites: readonly Suite[]): Suite[] {
-  return withTimeout(minutes, suites).map((base) => ({
-    cores: 2 / 3,
-    inMemory: true,
-    ...base,
-    env: { ...COMPILE_CACHE, ...base.env },
-  }));
+  return withTimeout(minutes, suites).map(sharing(2 / 3));
 }
+
+/** For suites whose work is mostly on one thread. */
+const oneCoreEach = (suites: readonly Suite[]): Suite[] => suites.map(sharing(1));
 
 /** `--kubernetes-version=RELEASE` among the arguments is for the server. */
 export function transcripts(name: string, args: readonly string[]): Suite {
@@ -229,10 +243,10 @@ export function ciTier(): Groups {
 /** What `npm run test:full` adds to the other two tiers. */
 export function fullTier(): Groups {
   return {
-    slow: withTimeout(120, [
+    slow: sideBySide(120, [
       dialing(endToEnd('e2e-slow', SLOW_E2E)),
       { ...dialing(endToEnd('e2e-loopback', [])), env: { GUNWALE_TRANSPORT: 'loopback' } },
-      suite('scenarios-slow', vitest([], ...SLOW_SCENARIOS)),
+      computing(suite('scenarios-slow', vitest([], ...SLOW_SCENARIOS))),
       ...laterTranscripts('transcripts-slow', slowAreas()),
       { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
       suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
@@ -271,20 +285,22 @@ export function fullTier(): Groups {
       suite('kill-storage', node('test/faults/kill-storage.ts')),
       suite('replace', node('test/faults/replace.ts')),
       suite('node-outage', node('test/faults/node-outage.ts')),
-      {
-        ...suite('operations', vitest([], 'test/unit/management/lifecycle/operations')),
-        env: { OPERATION_POINTS: '5' },
-      },
-      { ...suite('denials', vitest([], 'test/unit/controllers/denials')), env: { DENIALS: 'all' } },
-      mixed('mixed'),
-      mixed('mixed-kill', '--kill'),
-      mixed('mixed-processes', '--processes', '3', '--shards', '2'),
-      mixed('mixed-processes-kill', '--processes', '3', '--kill'),
       suite('mutations', node('test/faults/mutations.ts')),
-      suite('simulation-long', node('test/faults/simulation/main.ts', '--seeds', '1000')),
-      suite('simulation-new', node('test/faults/simulation/main.ts', '--random', '--seeds', '300')),
-      suite('growth', node('test/faults/growth/main.ts', '--short')),
-      suite('growth-sensitivity', node('test/faults/growth/sensitivity.ts')),
+      ...oneCoreEach([
+        {
+          ...suite('operations', vitest([], 'test/unit/management/lifecycle/operations')),
+          env: { OPERATION_POINTS: '5' },
+        },
+        { ...suite('denials', vitest([], 'test/unit/controllers/denials')), env: { DENIALS: 'all' } },
+        mixed('mixed'),
+        mixed('mixed-kill', '--kill'),
+        mixed('mixed-processes', '--processes', '3', '--shards', '2'),
+        mixed('mixed-processes-kill', '--processes', '3', '--kill'),
+        suite('simulation-long', node('test/faults/simulation/main.ts', '--seeds', '1000')),
+        suite('simulation-new', node('test/faults/simulation/main.ts', '--random', '--seeds', '300')),
+        suite('growth', node('test/faults/growth/main.ts', '--short')),
+        suite('growth-sensitivity', node('test/faults/growth/sensitivity.ts')),
+      ]),
     ]),
     pairs: sideBySide(120, [
       ...[1, 2, 3, 4].map((part) => pairs(`pairs-${part}`, '--part', `${part}/4`)),
@@ -300,18 +316,27 @@ export function fullTier(): Groups {
       suite('pairs-sensitivity', node('test/faults/pairs/sensitivity.ts')),
     ]),
     'edge-full': withTimeout(120, edgeFull()),
-    search: withTimeout(360, [suite('growth-long', node('test/faults/growth/main.ts'))]),
+    search: withTimeout(
+      120,
+      oneCoreEach(
+        [1, 2, 3, 4, 5, 6, 7, 8].map((part) =>
+          suite(`growth-long-${part}`, node('test/faults/growth/main.ts', '--part', `${part}/8`)),
+        ),
+      ),
+    ),
     reference: withTimeout(120, [
-      ...tables,
-      dialing(upstreamSuite('manifests')),
-      dialing({ ...suite('manifests-rollout', vitest('cli', '/manifests.e2e')), prepare: [downloadManifests] }),
-      importFromReference(),
-      { ...importFromReference(), name: 'rehearsals', command: vitest('cli', 'import-rehearsals.e2e') },
-      ...autoscalerSuites(),
-      ...permissionsFull(),
-      ...forEachRelease([certificates]),
-      ...forEachRelease([dialing(workloadComparison()), deviceComparison()]),
-      dialing(workloadMutations()),
+      ...oneCoreEach([
+        ...tables,
+        dialing(upstreamSuite('manifests')),
+        dialing({ ...suite('manifests-rollout', vitest('cli', '/manifests.e2e')), prepare: [downloadManifests] }),
+        importFromReference(),
+        { ...importFromReference(), name: 'rehearsals', command: vitest('cli', 'import-rehearsals.e2e') },
+        ...autoscalerSuites(),
+        ...permissionsFull(),
+        ...forEachRelease([certificates]),
+        ...forEachRelease([dialing(workloadComparison()), deviceComparison()]),
+        dialing(workloadMutations()),
+      ]),
       {
         name: 'bench',
         command: node('test/bench/compare.ts', '--seconds', '3'),
@@ -319,11 +344,14 @@ export function fullTier(): Groups {
         ...measurement,
       },
     ]),
-    upstream: withTimeout(120, [
-      dialing(upstreamSuite('kubectl', 'all')),
-      ...forEachRelease([dialing(upstreamSuite('e2e')), dialing(upstreamSuite('e2e-builtin'))]),
-      dialing(upstreamSuite('e2e-beyond')),
-    ]),
+    upstream: withTimeout(
+      120,
+      oneCoreEach([
+        dialing(upstreamSuite('kubectl', 'all')),
+        ...forEachRelease([dialing(upstreamSuite('e2e')), dialing(upstreamSuite('e2e-builtin'))]),
+        dialing(upstreamSuite('e2e-beyond')),
+      ]),
+    ),
     integration: withTimeout(150, integrationSuites()),
     nodes: withTimeout(120, [
       ...containersFull(),
