@@ -10,13 +10,14 @@ import { createCluster, deleteCluster, updateCluster } from './tenant-support.ts
 import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
 
 describe.each([
-  ['0.2.0', RELEASE_0_2_0],
-  ['0.3.0', RELEASE_0_3_0],
-])('beside %s', (_, release) => {
+  ['0.2.0', RELEASE_0_2_0, false],
+  ['0.3.0', RELEASE_0_3_0, false],
+  ['0.3.0, with an isolate per cluster', RELEASE_0_3_0, true],
+])('beside %s', (_, release, isolatesClusters) => {
   let rig: Rig;
 
   beforeAll(async () => {
-    const versions = await versionsWith(release);
+    const versions = await versionsWith(release, isolatesClusters);
     // In one region, so that leadership stays where the test puts it.
     rig = await startRig({ versions, isolates: 2, rtt: 20, placement: { replicas: 3, locations: ['wnam'] } });
     await rig.switchVersion('worker-1', 'current');
@@ -48,6 +49,11 @@ describe.each([
       const created = await cluster.json(CONFIG_MAPS, { body: { metadata: { name: `c${isolate}` } }, isolate });
       expect(await cluster.json(`${CONFIG_MAPS}/c${isolate}`, { isolate: 1 - isolate })).toEqual(created);
     }
+    const callers = (await rig.trace({ kind: 'isolate', to: `isolate:${cluster.uid}` })).map(({ from }) => from);
+    expect(['worker-0', 'worker-1'].map((name) => callers.includes(name))).toEqual([
+      isolatesClusters,
+      isolatesClusters,
+    ]);
   });
 
   it('runs the workloads of a created cluster, and keeps its pods, while its objects are upgraded and rolled back', async () => {

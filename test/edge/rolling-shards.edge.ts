@@ -1,10 +1,15 @@
-/** A cluster with the two shards of `gunwale start --shards 2`, which mixes release 0.2.0 with the current code. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { RELEASE_0_2_0 } from '../support/release.ts';
+/** A cluster with shards, which mixes one of the last two releases with the current code. */
+import { expect, it, onTestFinished } from 'vitest';
+import { RELEASE_0_2_0, RELEASE_0_3_0 } from '../support/release.ts';
 import { grant, named, serviceAccountToken, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { expectNothingLost, switchObjects, versionsWith, watchLoad } from './rolling-support.ts';
 import { WriteLoad } from './write-load.ts';
+
+interface Shard {
+  name: string;
+  resources: string[];
+}
 
 const IDS = [1, 2, 3];
 const leasesOf = (namespace: string): string => `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases`;
@@ -16,29 +21,35 @@ let token: string;
 /** The names of the watched leases, oldest first. */
 const watched: string[] = [];
 
-beforeAll(async () => {
-  const shards = [{ name: 'volatile', resources: ['events', 'leases'], replicas: IDS }];
+async function start(release: string, shards: Shard[]): Promise<void> {
+  const tenant = {
+    uid: 'default',
+    name: 'default',
+    replicas: IDS,
+    shards: shards.map((one) => ({ ...one, replicas: IDS })),
+  };
   rig = await startRig({
-    versions: await versionsWith(RELEASE_0_2_0),
+    versions: await versionsWith(release),
     legacyConfig: true,
-    settings: { tenant: { uid: 'default', name: 'default', replicas: IDS, shards } },
+    settings: { tenant },
     isolates: 2,
     rtt: 20,
     // In one region, so that leadership stays where the test puts it.
     placement: { replicas: 3, locations: ['wnam'] },
   });
+  onTestFinished(() => rig.stop());
   await rig.switchVersion('worker-1', 'current');
   token = await serviceAccountToken(rig, 'holder');
   await rig.json(LEASES, { body: named('renewed') });
-});
-afterAll(() => rig?.stop());
+  watched.length = 0;
+}
 
 async function lead(shard: string, id: number): Promise<void> {
   const path = `/gunwale/shards/${shard}/replicas`;
   await expect.poll(() => rig.json(path, { body: { transfer: id } })).toMatchObject({ done: true });
 }
 
-/** Each version of the Worker reads what the other wrote to the second shard. */
+/** Each version of the Worker reads what the other wrote to another shard. */
 async function expectWritesSeen(step: string): Promise<void> {
   for (const isolate of [0, 1]) {
     const [name, other] = [`${step}-${isolate}`, { isolate: 1 - isolate }];
@@ -60,7 +71,7 @@ async function expectWritesSeen(step: string): Promise<void> {
   }
 }
 
-/** A change of policy in `main` holds for the next write to the second shard. */
+/** A change of policy in `main` holds for the next write to another shard. */
 async function expectRevocationHolds(): Promise<void> {
   const write = (isolate: number): Promise<number> =>
     statusOf(rig, LEASES, { body: { metadata: { generateName: 'own-' } }, token, isolate });
@@ -79,23 +90,31 @@ async function expectNamespaceRemoved(name: string): Promise<void> {
   for (const path of paths) expect(await rig.json(path)).toMatchObject({ items: [] });
 }
 
-it('serves both shards through an upgrade and a rollback', async () => {
-  const [watches, leaseWatches] = [await watchLoad(rig), await watchLoad(rig, `${LEASES}?labelSelector=watched`)];
-  await using load = new WriteLoad(rig, 'rolling');
-  for (const version of ['current', 'released']) {
-    for (const shard of ['volatile', 'main']) {
-      for (const id of IDS) {
-        await switchObjects(rig, new RegExp(`^default/${shard}/${id}$`), version);
-        await lead(shard, id);
-        await load.progress(5);
-        await expectWritesSeen(`${version}-${shard}-${id}`);
-        await expectRevocationHolds();
+it.each([
+  ['0.2.0', RELEASE_0_2_0, [{ name: 'volatile', resources: ['events', 'leases'] }]],
+  ['0.3.0', RELEASE_0_3_0, ['events', 'leases'].map((name) => ({ name, resources: [name] }))],
+])(
+  'serves every shard through an upgrade from %s and a rollback',
+  async (_, release, shards) => {
+    await start(release, shards);
+    const [watches, leaseWatches] = [await watchLoad(rig), await watchLoad(rig, `${LEASES}?labelSelector=watched`)];
+    await using load = new WriteLoad(rig, 'rolling');
+    for (const version of ['current', 'released']) {
+      for (const shard of [...shards.map(({ name }) => name), 'main']) {
+        for (const id of IDS) {
+          await switchObjects(rig, new RegExp(`^default/${shard}/${id}$`), version);
+          await lead(shard, id);
+          await load.progress(5);
+          await expectWritesSeen(`${version}-${shard}-${id}`);
+          await expectRevocationHolds();
+        }
+        await expectNamespaceRemoved(`${version}-${shard}`);
       }
-      await expectNamespaceRemoved(`${version}-${shard}`);
+      await switchObjects(rig, /^default(\/telemetry)?$/, version);
+      await expectNamespaceRemoved(`${version}-controllers`);
     }
-    await switchObjects(rig, /^default(\/telemetry)?$/, version);
-    await expectNamespaceRemoved(`${version}-controllers`);
-  }
-  await expectNothingLost(rig, load, watches, IDS);
-  for (const events of leaseWatches) await expect.poll(() => events).toEqual(watched.map((name) => `ADDED ${name}`));
-}, 400_000);
+    await expectNothingLost(rig, load, watches, IDS);
+    for (const events of leaseWatches) await expect.poll(() => events).toEqual(watched.map((name) => `ADDED ${name}`));
+  },
+  400_000,
+);

@@ -47,8 +47,14 @@ export async function watchLoad(rig: Rig, path = SELECTED): Promise<string[][]> 
 }
 
 /** A rig's `versions`. Every party starts on the release. */
-export async function versionsWith(release: string): Promise<Record<'released' | 'current', Bundle>> {
-  return { released: await buildBundle(releaseFolder(release)), current: await buildBundle() };
+export async function versionsWith(
+  release: string,
+  isolatesClusters = false,
+): Promise<Record<'released' | 'current', Bundle>> {
+  return {
+    released: await buildBundle(releaseFolder(release), isolatesClusters),
+    current: await buildBundle(undefined, isolatesClusters),
+  };
 }
 
 /** Moves the existing objects whose names match, of which there must be some. */

@@ -8,7 +8,7 @@ import { PATCH_VERSIONS } from '../../src/machinery/api/releases.ts';
 import { type Api, type Tree, until } from '../e2e/api.ts';
 import { readLiveFiles } from '../support/live-files.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { RELEASE_0_1_0, RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
+import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
 import {
   ClusterApi,
   COLLECTIONS,
@@ -38,10 +38,14 @@ const CLUSTERS: Record<string, string[]> = {
   'v1-37': ['--kubernetes-version=1.37', '--replicas=1'],
   offline: ['--offline', '--skip-simulated-webhooks', '--replicas=1'],
   suspended: ['--replicas=1'],
+  sharded: ['--shard=events,leases'],
 };
+const OF_0_1_0 = ['default', 'encrypted', 'workloads'];
+const OF_0_2_0 = [...OF_0_1_0, 'v1-37', 'offline', 'suspended'];
 const RELEASES = [
-  { version: '0.1.0', commit: RELEASE_0_1_0, names: ['default', 'encrypted', 'workloads'] },
-  { version: '0.2.0', commit: RELEASE_0_2_0, names: ['default', ...Object.keys(CLUSTERS)] },
+  { version: '0.1.0', commit: RELEASE_0_1_0, names: OF_0_1_0 },
+  { version: '0.2.0', commit: RELEASE_0_2_0, names: OF_0_2_0 },
+  { version: '0.3.0', commit: RELEASE_0_3_0, names: [...OF_0_2_0, 'sharded'] },
 ];
 
 const APPS = '/apis/apps/v1/namespaces/kept';
@@ -71,13 +75,13 @@ async function addObjects(api: Api): Promise<void> {
   await create(api, webhooks, { metadata: { name: 'absent' }, webhooks: [WEBHOOK] });
 }
 
-async function addWorkloads(api: Api): Promise<void> {
+async function addWorkloads(api: Api, commit: string): Promise<void> {
   const [db, metadata] = [workload('db', 2), { name: 'web' }];
   const claim = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
   const volumeClaimTemplates = [{ metadata: { name: 'data' }, spec: claim }];
   await create(api, `${APPS}/statefulsets`, { ...db, spec: { ...db.spec, volumeClaimTemplates } });
   await create(api, `${APPS}/deployments`, workload('web', 3));
-  // These releases ran a pod that a kubelet would refuse.
+  // Releases before 0.3.0 ran a pod that a kubelet would refuse.
   await create(api, `${APPS}/deployments`, workload('refused', 1, { containers: [{ name: 'c', image: 'UPPER' }] }));
   await create(api, `${APPS}/daemonsets`, workload('agent'));
   const template = { spec: { containers, restartPolicy: 'Never' } };
@@ -87,7 +91,7 @@ async function addWorkloads(api: Api): Promise<void> {
   const statuses = {
     [`${APPS}/statefulsets/db`]: { availableReplicas: 2 },
     [`${APPS}/deployments/web`]: { availableReplicas: 3 },
-    [`${APPS}/deployments/refused`]: { availableReplicas: 1 },
+    [`${APPS}/deployments/refused`]: commit === RELEASE_0_3_0 ? { unavailableReplicas: 1 } : { availableReplicas: 1 },
     [`${APPS}/daemonsets/agent`]: { numberAvailable: 2 },
     [`${JOBS}/task`]: { completionTime: expect.any(String) },
   };
@@ -126,6 +130,7 @@ function updateSimulation(objects: Objects): void {
 
 describe.each(RELEASES)('release $version', ({ commit, names }) => {
   const suspends = names.includes('suspended');
+  const hasBackup = commit !== RELEASE_0_1_0;
   let server: StartedCluster;
   /** Of the release's server. It also holds the kubeconfigs, snapshots and backup. */
   let folder: string;
@@ -157,7 +162,7 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
       tokens[name] = await populate(apiOf(name));
       await addObjects(apiOf(name));
     }
-    await addWorkloads(apiOf('workloads'));
+    await addWorkloads(apiOf('workloads'), commit);
     await released('cluster', 'encrypt', 'encrypted', '--rotate-key');
     for (const name of names) before[name] = await settled(apiOf(name));
     if (commit === RELEASE_0_1_0) updateSimulation(before.workloads!);
@@ -169,7 +174,7 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
     await eventually(async () => expect(await scheduledSnapshots(apiOf('system'), 'encrypted')).not.toEqual([]));
     await released('cluster', 'update', 'encrypted', '--snapshot-interval=24h');
     scheduled = (await scheduledSnapshots(apiOf('system'), 'encrypted'))[0].name;
-    if (commit === RELEASE_0_2_0) {
+    if (hasBackup) {
       await released('quota', 'set', '--default', '--clusters=9');
       await released('backup', 'save', 'all.backup');
       await released('cluster', 'resume', 'suspended');
@@ -209,6 +214,12 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
     test('has both shards of default', async () => {
       for (const shard of ['main', 'volatile']) expect(await votersOf(apiOf('default'), shard)).toHaveLength(3);
     });
+
+    if (names.includes('sharded'))
+      test('has the shards for events and leases', async () => {
+        for (const shard of ['main', 'events', 'leases'])
+          expect(await votersOf(apiOf('sharded'), shard)).toHaveLength(3);
+      });
 
     if (suspends) {
       test('keeps its quota', async () => {
@@ -339,7 +350,7 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
     });
   });
 
-  if (commit === RELEASE_0_2_0)
+  if (hasBackup)
     describe('a deployment that is rebuilt from its backup', () => {
       beforeAll(async () => {
         await server.stop();

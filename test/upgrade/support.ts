@@ -6,6 +6,7 @@ import { type Answer, Api, connectionOf, type Sent, type Tree, until, type Watch
 import { launch, outputOf } from '../e2e/cli/run.ts';
 import { configMap, definition, gizmo, gizmosOf } from '../e2e/fixtures.ts';
 import { CHECKOUT } from '../runner/execute.ts';
+import type { Client } from '../support/ingress.ts';
 import type { StartedCluster } from '../support/local-cluster.ts';
 
 export const CORE = '/api/v1/namespaces/kept';
@@ -119,6 +120,15 @@ export class ClusterApi extends Api {
     return super.watch(this.#prefix + path, headers);
   }
 }
+
+/** For the helpers that also take the rig's client. */
+export const clientOf = (api: Api): Client => ({
+  async json(path, { body, method = body === undefined ? 'GET' : 'POST' } = {}) {
+    const { code, json, text } = await (method === 'PATCH' ? api.merge(path, body) : api.send(method, path, { body }));
+    expect(code, text).toBeLessThan(300);
+    return json;
+  },
+});
 
 /** Runs the `gunwale` command of the project in `root` on a server's data folder, and returns its output. */
 export function command({ folder }: { folder: string }, args: string[], root: string = CHECKOUT): Promise<string> {

@@ -1,5 +1,5 @@
 /** Runs the commands of the tutorial and the README in a fresh clone, and compares the output with what they show. */
-import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
@@ -36,13 +36,16 @@ function masked(output: string): string {
     .trim();
 }
 
-/** `root` has the pages. The clone always has the current code. */
+/** `root` has the pages and the examples. The clone always has the current code. */
 export function testTutorial(root?: string): void {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gunwale-')));
   const clone = join(folder, 'clone');
   const prefix = join(folder, 'prefix');
 
-  beforeAll(() => copyCheckout(clone));
+  beforeAll(async () => {
+    await copyCheckout(clone);
+    if (root !== undefined) cpSync(join(root, 'docs/examples'), join(clone, 'docs/examples'), { recursive: true });
+  });
   afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
   /** Returns a function that runs scripts as if in one terminal: exported variables carry over, and stderr joins stdout. */
