@@ -21,9 +21,11 @@ const V8_FLAGS = [
   `--max-old-space-size=${HEAP_MIB}`,
 ];
 
-/** Where a file is in the layout of the releases. */
-const releasedPath = (path: string): string =>
-  path.replace(/^src\/(machinery|apiserver)\//, 'src/').replace('support/snapshots.ts', 'snapshots/support.ts');
+/** Where a file is in the layouts of the releases. */
+const releasedPaths = (path: string): string[] => [
+  path.replace('src/management/', 'src/apiserver/management/'),
+  path.replace(/^src\/(machinery|apiserver)\//, 'src/').replace('support/snapshots.ts', 'snapshots/support.ts'),
+];
 
 /** Takes the product and its test support from `checkout`. */
 const redirect = (checkout: string): Plugin => ({
@@ -34,7 +36,8 @@ const redirect = (checkout: string): Plugin => ({
       const file = resolve(resolveDir, specifier);
       if (!importer.startsWith(HERE) || file.startsWith(HERE)) return undefined;
       const path = relative(OWN_CHECKOUT, file);
-      const there = join(checkout, existsSync(join(checkout, path)) ? path : releasedPath(path));
+      const candidates = [path, ...releasedPaths(path)].map((one) => join(checkout, one));
+      const there = candidates.find((one) => existsSync(one)) ?? candidates[0]!;
       // Older commits do not freeze the prototypes.
       return file.endsWith('freeze-prototypes.ts') && !existsSync(there)
         ? { path: 'data:text/javascript,', external: true }
