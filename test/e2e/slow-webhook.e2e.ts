@@ -1,7 +1,7 @@
 /** Webhooks that never respond hold up only the writes that they match. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
-import { Api, until } from './api.ts';
+import { Api, type Tree, until } from './api.ts';
 import { type HookServer, startHooks } from './webhooks/server.ts';
 
 const DEFAULT = '/api/v1/namespaces/default';
@@ -61,6 +61,9 @@ test('another Deployment rolls out and gets endpoints before the first call time
   expect([timeouts, hooks.seen('/pods').length]).toEqual([0, SLOW]);
   expect(hooks.seen('/events')).not.toEqual([]);
 
-  await until(() => hooks.seen('/pods').length >= 3 * SLOW, 'the second batch of each Deployment');
-  expect((await api.get(`${DEFAULT}/pods?labelSelector=slow`)).json.items).toHaveLength(SLOW);
+  const owners = async (): Promise<string[]> =>
+    (await api.get(`${DEFAULT}/pods?labelSelector=slow`)).json.items.map(({ metadata }: Tree) => metadata.labels.name);
+  await until(async () => (await owners()).length >= SLOW, 'the first pod of each Deployment');
+  await until(() => hooks.seen('/pods').length >= 3 * SLOW, 'the calls for further pods');
+  expect((await owners()).sort()).toEqual(Array.from({ length: SLOW }, (_, n) => `slow-${n}`).sort());
 });

@@ -1,7 +1,7 @@
 /** For test/e2e/hang.e2e.ts: a server that computes without end on two inputs, and a quicker watchdog. */
 import type { Edit } from './edit.ts';
 
-/** A request body that holds `hang-request`, and a control loop's call in namespace `hang-loop`. */
+/** For a request body that holds `hang-request`. */
 const FAULT = `{
   const { decode } = TextDecoder.prototype;
   TextDecoder.prototype.decode = function (...input) {
@@ -9,12 +9,6 @@ const FAULT = `{
     while (text.includes('hang-' + 'request')) new Array(100).fill(text);
     return text;
   };
-  globalThis.Request = new Proxy(Request, {
-    construct(target, input) {
-      while (String(input[0]).includes('/hang-loop/'));
-      return new target(...input);
-    },
-  });
 }`;
 const FIRST_IMPORT = "import '../../util/freeze-prototypes.ts';";
 const FAULT_IMPORT = `import 'data:text/javascript;base64,${btoa(FAULT)}';`;
@@ -22,6 +16,11 @@ const FAULT_IMPORT = `import 'data:text/javascript;base64,${btoa(FAULT)}';`;
 export const hang = (): Edit[] => [
   { file: 'src/local/worker/main.ts', find: FIRST_IMPORT, replace: FAULT_IMPORT + FIRST_IMPORT },
   { file: 'src/deployment/isolates/main.ts', find: FIRST_IMPORT, replace: FAULT_IMPORT + FIRST_IMPORT },
+  {
+    file: 'src/controllers/runtime/connection.ts',
+    find: /const response = await api\(new DirectRequest\(/,
+    replace: "while (path.includes('/hang-loop/')); $&",
+  },
   { file: 'src/local/watchdog.ts', find: /const SILENT_SECONDS = \w+;/, replace: 'const SILENT_SECONDS = 2;' },
   { file: 'src/local/watchdog.ts', find: /const CHECK_MS = \w+;/, replace: 'const CHECK_MS = 200;' },
 ];
