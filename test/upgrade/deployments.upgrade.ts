@@ -115,7 +115,19 @@ async function settled(api: Api): Promise<Objects> {
   };
   await until(isUnchanged, 'the controllers to settle');
   expect(Object.keys(objects).length).toBeGreaterThan(150);
+  for (const [key, object] of Object.entries(objects)) if (key.startsWith('/api/v1/pods ')) dropPodResources(object);
   return objects;
+}
+
+/** A simulated kubelet adds an empty `status.resources` to a pod of these releases when it next looks at it. */
+function dropPodResources({ metadata, status }: Tree): void {
+  const { resources = {} } = status;
+  expect(resources).toEqual({});
+  delete status.resources;
+  delete metadata.resourceVersion;
+  const kubelet = metadata.managedFields.find(({ manager }: Tree) => manager === 'simulated-kubelet');
+  delete kubelet.time;
+  delete kubelet.fieldsV1['f:status']['f:resources'];
 }
 
 /** Since 0.2.0, simulated nodes report a later patch release, and their StorageClass allows expansion. */
@@ -217,8 +229,10 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
 
     if (names.includes('sharded'))
       test('has the shards for events and leases', async () => {
+        const operator = readFileSync(fileOf('system'), 'utf8').replace('/clusters/system', '/clusters/sharded');
+        writeFileSync(fileOf('operator'), operator);
         for (const shard of ['main', 'events', 'leases'])
-          expect(await votersOf(apiOf('sharded'), shard)).toHaveLength(3);
+          expect(await votersOf(apiOf('operator'), shard)).toHaveLength(3);
       });
 
     if (suspends) {

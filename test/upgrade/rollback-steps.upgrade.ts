@@ -1,6 +1,6 @@
 /** The changelog's steps for a rollback to 0.3.0, and the commands that the check prints, run as they are written. */
 import { chmodSync, readFileSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { delimiter, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { projectFile } from '../../src/local/project.ts';
 import { shellWord } from '../../src/util/shell.ts';
@@ -126,5 +126,5 @@ test.each([
   const visitor = new Visitor(connectionOf(operatorKubeconfig).tls.ca as string);
   expect(await visitor.page(address)).toMatch(/^403 This application is private/);
   expect((await apiOf('site').get('/api/v1/nodes')).json.items).toHaveLength(1);
-  await run('gunwale backup verify before-rollback.backup', release);
+  await run(`gunwale backup verify before-rollback.backup --data ${dirname(operatorKubeconfig)}`, release);
 });
