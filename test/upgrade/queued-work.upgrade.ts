@@ -39,14 +39,17 @@ test.each([
       metadata: { name: 'web' },
       spec: { selector: { name: 'web' }, ports: [{ port: 80 }] },
     });
-    expect((await api.get(`${CORE}/endpoints/web`)).code).toBe(404);
+    // Since 0.3.0, the limit holds back only the busiest work.
+    const holdsAll = commit === RELEASE_0_2_0;
+    if (holdsAll) expect((await api.get(`${CORE}/endpoints/web`)).code).toBe(404);
 
     const { port } = server.run();
     await server.stop();
     server = await startLocalCluster(['--port', String(port)], server.folder);
     api = new ClusterApi(kubeconfig);
     await poll(async () => (await api.get(`${CORE}/endpoints/web`)).code).toBe(200);
-    expect((await api.get(`${CORE}/pods/db-0`)).code).toBe(404);
+    if (holdsAll) expect((await api.get(`${CORE}/pods/db-0`)).code).toBe(404);
+    expect((await statusOf(`${APPS}/deployments/web`)).readyReplicas ?? 0).toBeLessThan(90);
 
     await gunwale('cluster update a --controller-write-limit 5000');
     await poll(() =>
