@@ -1,7 +1,9 @@
 /** Finds out what would be lost with the file that a new backup replaces. */
+
 import { statSync } from 'node:fs';
 import { type SectionHead, unseal } from '../../management/backup/protocol.ts';
 import { expiryOf } from '../../management/lifecycle/expiry.ts';
+import { someNames } from '../../util/some-names.ts';
 import { clusterObjects, headOf } from './contents.ts';
 import { type BackupEncoder, BackupFile, isBackup } from './file.ts';
 import type { RootKeys } from './keys.ts';
@@ -30,8 +32,7 @@ const isSameCluster = (name: string, a: Identity, b: Identity): boolean =>
   (a.secret !== undefined && a.secret === b.secret) || (name !== 'system' && a.uid === b.uid);
 
 function listed(names: string[]): string {
-  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
-  return `${names.length > 1 ? 'clusters' : 'cluster'} ${names.slice(0, MAX_NAMES).join(', ')}${more}`;
+  return `${names.length > 1 ? 'clusters' : 'cluster'} ${someNames(names, MAX_NAMES)}`;
 }
 
 /** `next` has produced its whole file. A file that cannot be compared is kept. */

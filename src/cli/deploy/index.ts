@@ -17,6 +17,7 @@ import {
   writeKubeconfigs,
 } from '../../local/kubeconfig.ts';
 import type { Settings } from '../../local/settings.ts';
+import { STOP_SIGNALS } from '../../local/signals.ts';
 import { UsageError } from '../../local/usage.ts';
 import { Client } from '../client.ts';
 import { confirm } from '../confirm.ts';
@@ -51,7 +52,7 @@ const outdirArgs = ({ outdir }: DeployFlags): string[] => (outdir ? [`--outdir=$
 
 export async function deploy(flags: DeployFlags): Promise<void> {
   // A regular exit stops wrangler and removes its secrets file.
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(130));
+  for (const signal of STOP_SIGNALS) process.on(signal, () => process.exit(130));
   const record = readRecord(flags.data);
   const settingsFor = (existing: DeployedVersion['existing']): Settings =>
     deploySettings({ ...flags, cluster: { ...flags.cluster, existing } }, flags.resetSettings ? {} : record.flags);

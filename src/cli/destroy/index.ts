@@ -1,8 +1,10 @@
 /** `gunwale destroy`. Nothing changes before the confirmation, and the data folder changes last. */
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { DEPLOYMENT } from '../../local/data-folder.ts';
 import { lockFolder } from '../../local/folder-lock.ts';
+import { STOP_SIGNALS } from '../../local/signals.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type DeploymentRecord, readRecord, readRootKey } from '../deploy/state.ts';
@@ -36,7 +38,7 @@ const print = (text: string): unknown => process.stdout.write(text);
 
 export async function destroy(flags: DestroyFlags): Promise<void> {
   // A regular exit stops wrangler. It is deferred so that a backup can remove its partial file.
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => setImmediate(() => process.exit(130)));
+  for (const signal of STOP_SIGNALS) process.on(signal, () => setImmediate(() => process.exit(130)));
   ignoreClosedPipe();
   const folder = join(flags.data, DEPLOYMENT);
   const lock = existsSync(folder) && !flags.dryRun ? await lockFolder(folder) : undefined;

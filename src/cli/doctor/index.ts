@@ -1,5 +1,7 @@
 /** `gunwale doctor`: checks a running cluster as a client sees it. */
+
 import { duration } from '../../local/options.ts';
+import { STOP_SIGNALS } from '../../local/signals.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { MAX_PROBE_SILENCE_MS } from '../../protocol/edge.ts';
@@ -128,7 +130,7 @@ async function* runQuickChecks(
 /** Ctrl-C or a closed pipe lets the current request finish, so that what it creates is deleted. */
 function interruption(): AbortSignal {
   const controller = new AbortController();
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => controller.abort());
+  for (const signal of STOP_SIGNALS) process.on(signal, () => controller.abort());
   process.stdout.on('error', () => controller.abort());
   controller.signal.addEventListener('abort', () => process.stderr.write('Cleaning up …\n'));
   return controller.signal;

@@ -133,10 +133,11 @@ export class Containers implements NodeRuntime {
     const late = Promise.withResolvers<never>();
     const deadline = setTimeout(() => late.reject(notReady(engine, lines)), START_MINUTES * 60_000);
     const lines = tailOf(child.stderr, (line) => {
-      if (line === READY_LINE) clearTimeout(deadline);
-      if (line === READY_LINE && this.#options.isTemporary) this.#used.add(key);
-      if (line === READY_LINE) node.onReady();
-      else if (line.startsWith(WARNING_PREFIX)) node.onWarning(line.slice(WARNING_PREFIX.length));
+      if (line.startsWith(WARNING_PREFIX)) node.onWarning(line.slice(WARNING_PREFIX.length));
+      if (line !== READY_LINE) return;
+      clearTimeout(deadline);
+      if (this.#options.isTemporary) this.#used.add(key);
+      node.onReady();
     });
     const closed = once(child, 'close');
     let code: unknown;

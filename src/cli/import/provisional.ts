@@ -2,9 +2,11 @@
  * Creates a cluster that lasts only if it is filled. Until then it has a short TTL that the command keeps extending, so
  * the server deletes it even if the command is killed.
  */
+
 import { constants } from 'node:os';
 import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
 import { duration } from '../../local/options.ts';
+import { STOP_SIGNALS } from '../../local/signals.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { deleteCluster } from '../cluster/delete.ts';
 import { patchSpec, unprotected } from '../cluster/protection.ts';
@@ -16,7 +18,6 @@ import { isTransient } from '../snapshot/restore.ts';
 
 const GRACE_SECONDS = 60;
 const RENEWAL_MS = 10_000;
-const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 export type PostCluster = (spec: ClusterSpec, dryRun?: true) => Promise<ClusterObject>;
 
@@ -50,11 +51,11 @@ export async function createFilled(
   const shortTtl = (): string => `${Math.min(longest, Math.ceil((Date.now() - startedAt) / 1000) + GRACE_SECONDS)}s`;
   const interrupted = Promise.withResolvers<NodeJS.Signals>();
   const stopListening = (): void => {
-    for (const signal of SIGNALS) process.off(signal, interrupted.resolve);
+    for (const signal of STOP_SIGNALS) process.off(signal, interrupted.resolve);
   };
   // A second signal ends the process at once.
   void interrupted.promise.then(stopListening);
-  for (const signal of SIGNALS) process.on(signal, interrupted.resolve);
+  for (const signal of STOP_SIGNALS) process.on(signal, interrupted.resolve);
   try {
     const created = await post({ ...unprotected(spec), ttl: shortTtl() });
     const filled = whileRenewing(

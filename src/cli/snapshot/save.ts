@@ -3,6 +3,7 @@ import { existsSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises';
 import { constants } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { STOP_SIGNALS } from '../../local/signals.ts';
 import { UsageError } from '../../local/usage.ts';
 import { encrypted } from '../../management/snapshots/envelope.ts';
 import { initialReadState } from '../../management/snapshots/format.ts';
@@ -20,8 +21,6 @@ import {
   warnOfLimits,
   warnOfOmissions,
 } from './source.ts';
-
-const SIGNALS: readonly NodeJS.Signals[] = ['SIGINT', 'SIGTERM', 'SIGHUP'];
 
 export async function saveSnapshot(
   source: SnapshotSource,
@@ -94,7 +93,7 @@ export async function replaceFile(
     rmSync(temporary, { force: true });
     process.exit(128 + constants.signals[signal]);
   };
-  for (const signal of SIGNALS) process.on(signal, interrupt);
+  for (const signal of STOP_SIGNALS) process.on(signal, interrupt);
   try {
     await writeFile(temporary, content, { flag: 'wx', mode: 0o600, flush: true });
     const written = destination + suffix();
@@ -102,7 +101,7 @@ export async function replaceFile(
     renameSync(temporary, written);
     return written;
   } finally {
-    for (const signal of SIGNALS) process.off(signal, interrupt);
+    for (const signal of STOP_SIGNALS) process.off(signal, interrupt);
     rmSync(temporary, { force: true });
   }
 }

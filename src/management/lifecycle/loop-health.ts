@@ -13,6 +13,7 @@ import { enqueue, WAKE_LOOPS } from '../../protocol/controller-work.ts';
 import { readGeneration } from '../../protocol/loops-generation.ts';
 import { loopsObject } from '../../protocol/loops-object.ts';
 import { within } from '../../protocol/within.ts';
+import { someNames } from '../../util/some-names.ts';
 import type { ReconcileStep } from '../operations.ts';
 import { type Condition, liveCluster, updateStatus } from './status.ts';
 
@@ -25,8 +26,7 @@ const STOPPED = {
 
 function setAsideCondition({ setAside = [], stopped }: LoopHealth): Condition {
   const type = WORK_SET_ASIDE;
-  const more = setAside.length > MAX_NAMES ? ` and ${setAside.length - MAX_NAMES} more` : '';
-  const names = setAside.slice(0, MAX_NAMES).join(', ') + more;
+  const names = someNames(setAside, MAX_NAMES);
   const items = names && `Started several times and never finished: ${names}. `;
   if (stopped !== undefined) {
     const message = `All controllers are stopped: ${STOPPED[stopped]}. ${items}Remove the cause, then suspend and resume the cluster.`;

@@ -10,6 +10,7 @@ import type { OwnerQuota } from '../../apiserver/tenants/owner-quota.ts';
 import type { RollbackIssue } from '../../apiserver/tenants/rollback.ts';
 import { protectionsOf, type StoredSettings, underlyingState } from '../../apiserver/tenants/settings.ts';
 import type { ShardSpec } from '../../keyspace/shared/shards.ts';
+import { someNames } from '../../util/some-names.ts';
 
 export interface StoredCluster {
   name: string;
@@ -100,12 +101,11 @@ const noContainerNodes: Check<StoredCluster> = ({ name, object }) => {
 
 const noRefusedIngresses: Check<StoredCluster> = ({ name, refusedIngresses: names }) => {
   if (names.length === 0) return undefined;
-  const more = names.length > MAX_NAMES ? ` and ${names.length - MAX_NAMES} more` : '';
   const setting =
     name === 'default' ? 'the flag --ingress=private' : `"gunwale cluster update ${name} --ingress private"`;
   return error(
     'ProtectedIngresses',
-    `The release would serve these Ingresses to anyone, although they ask for a password or another protection: ${names.slice(0, MAX_NAMES).join(', ')}${more}.`,
+    `The release would serve these Ingresses to anyone, although they ask for a password or another protection: ${someNames(names, MAX_NAMES)}.`,
     `Delete them, annotate them with "${SERVE_UNPROTECTED}: true", or make all Ingresses private with ${setting}.`,
   );
 };
