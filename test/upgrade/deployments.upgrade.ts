@@ -115,7 +115,6 @@ async function settled(api: Api): Promise<Objects> {
   };
   await until(isUnchanged, 'the controllers to settle');
   expect(Object.keys(objects).length).toBeGreaterThan(150);
-  for (const [key, object] of Object.entries(objects)) if (key.startsWith('/api/v1/pods ')) dropPodResources(object);
   return objects;
 }
 
@@ -128,6 +127,16 @@ function dropPodResources({ metadata, status }: Tree): void {
   const kubelet = metadata.managedFields.find(({ manager }: Tree) => manager === 'simulated-kubelet');
   delete kubelet.time;
   delete kubelet.fieldsV1['f:status']['f:resources'];
+}
+
+/** For a restore, and for the upgrade from 0.1.0, after which the kubelet looks at every pod. */
+function withoutPodResources(objects: Objects): Objects {
+  const copy = { ...objects };
+  for (const key of Object.keys(copy).filter((one) => one.startsWith('/api/v1/pods '))) {
+    copy[key] = structuredClone(copy[key]);
+    dropPodResources(copy[key]);
+  }
+  return copy;
 }
 
 /** Since 0.2.0, simulated nodes report a later patch release, and their StorageClass allows expansion. */
@@ -280,7 +289,7 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
         Object.entries(objects)
           .filter(([key]) => key.startsWith('/api/v1/pods '))
           .map(([, { metadata, spec, status }]) => ({ uid: metadata.uid, spec, status }));
-      const old = podsOf(before.workloads!);
+      const old = podsOf(comparable(before.workloads!));
       expect(old).toHaveLength(9);
       const touch = { metadata: { labels: { touched: 'yes' } } };
       for (const { metadata } of (await api.get(`${CORE}/pods`)).json.items)
@@ -296,7 +305,7 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
       await eventually(async () =>
         expect((await api.get(`${CORE}/endpoints/web`)).json.subsets[0].addresses).toHaveLength(4),
       );
-      const pods = podsOf(await settled(api));
+      const pods = podsOf(comparable(await settled(api)));
       expect(pods.filter(({ uid }) => old.some((pod) => pod.uid === uid))).toEqual(old);
       expect(pods).toHaveLength(old.length + 2);
     });
@@ -318,7 +327,7 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
       },
     );
 
-    testDeployment((objects) => objects);
+    testDeployment(commit === RELEASE_0_1_0 ? withoutPodResources : (objects) => objects);
 
     if (suspends)
       test('has the last writes before a suspension, which ended their history', async () => {
@@ -333,7 +342,8 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
   });
 
   describe('its snapshots', () => {
-    const expectRestored = (name: string, source: string): Promise<void> => expectWhole(name, source, restorable);
+    const expectRestored = (name: string, source: string): Promise<void> =>
+      expectWhole(name, source, (objects) => withoutPodResources(restorable(objects)));
 
     async function createFrom(name: string, file: string, ...flags: string[]): Promise<void> {
       await gunwale('cluster', 'create', name, `--from-snapshot=${file}`, '--replicas=1', ...flags);
@@ -377,6 +387,6 @@ describe.each(RELEASES)('release $version', ({ commit, names }) => {
         await eventually(async () => expect(await gunwale('cluster', 'list')).not.toMatch(/^\S+ +(False|Unknown)/m));
       }, SETUP_MS);
 
-      testDeployment(withoutVersions);
+      testDeployment((objects) => withoutPodResources(withoutVersions(objects)));
     });
 });
