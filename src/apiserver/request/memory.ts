@@ -2,7 +2,7 @@
 import type { JsonValue } from '../../machinery/api/object.ts';
 import { estimateValues, treeSize } from '../../machinery/codec/limits.ts';
 import type { GetResult, Keyspace } from '../../protocol/keyspace.ts';
-import { isolateMemory, MemoryExhaustedError, type Reservation } from '../../util/memory-budget.ts';
+import { isolateMemory, MemoryExhaustedError, type Reservation, type WorkKind } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
 import { endsOnce } from './ends-once.ts';
 
@@ -29,12 +29,24 @@ interface Held {
 }
 
 const held = new WeakMap<ClientRequest, Held>();
+const waitedMs = new WeakMap<ClientRequest, number>();
 
 const estimate = (bytes: number, nodes: number): number =>
   Math.min(bytes * COPIES + nodes * NODE_BYTES, isolateMemory.limit * MAX_SHARE);
 
-const queueFor = ({ signal }: ClientRequest, bytes: number): Promise<Reservation> =>
-  isolateMemory.reserve(bytes, { signal, waitMs: QUEUE_MS });
+/** Throws `MemoryExhaustedError` once the request's waits add up to `QUEUE_MS`. */
+export async function queueFor(
+  request: ClientRequest,
+  bytes: number,
+  kind: WorkKind = 'request',
+): Promise<Reservation> {
+  const [waited, startedAt] = [waitedMs.get(request) ?? 0, Date.now()];
+  try {
+    return await isolateMemory.reserve(bytes, { kind, signal: request.signal, waitMs: QUEUE_MS - waited });
+  } finally {
+    waitedMs.set(request, waited + Date.now() - startedAt);
+  }
+}
 
 /** Estimates the memory for processing an object that is not decoded yet. */
 function memoryFor({ method }: ClientRequest, encoded: Uint8Array): number {

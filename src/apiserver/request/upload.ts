@@ -2,10 +2,10 @@
 import { MAX_BODY_BYTES } from '../../machinery/codec/limits.ts';
 import { requestEntityTooLarge } from '../../machinery/status/status.ts';
 import { concatBytes } from '../../util/bytes.ts';
-import { isolateMemory, MemoryExhaustedError, type Reservation } from '../../util/memory-budget.ts';
+import { MemoryExhaustedError, type Reservation } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
 import { endsOnce } from './ends-once.ts';
-import { LARGE_BYTES, reserveForBody } from './memory.ts';
+import { LARGE_BYTES, queueFor, reserveForBody } from './memory.ts';
 
 /** While others wait for memory, an upload keeps its share only by sending this much within `PROGRESS_MS`. */
 const PROGRESS_BYTES = 64 << 10;
@@ -71,9 +71,8 @@ class Upload {
   }
 
   async #reserve(): Promise<void> {
-    const { signal } = this.#request;
-    this.#reservation = await isolateMemory.reserve(this.#expected, { kind: 'upload', signal });
-    this.#release = endsOnce(signal, this.#reservation.release);
+    this.#reservation = await queueFor(this.#request, this.#expected, 'upload');
+    this.#release = endsOnce(this.#request.signal, this.#reservation.release);
   }
 
   readonly #refuse = (): void => {
