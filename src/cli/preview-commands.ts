@@ -7,6 +7,7 @@ import { DEFAULT_RELEASE, type Release } from '../machinery/api/releases.ts';
 const RUN_USAGE = `usage: gunwale run [flags of start] -- COMMAND [ARGUMENT...]
 
 Starts a cluster on a free port, runs COMMAND with KUBECONFIG set, removes the cluster, and exits with COMMAND's code.
+That is 127 if COMMAND is not found, and 126 if it cannot be executed.
 Workloads that are not ready by then are listed on standard error, with their causes.
 
   gunwale run --simulated-nodes 3 -- helm install web ./chart --wait

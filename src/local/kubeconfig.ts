@@ -1,6 +1,7 @@
 import { createPrivateKey } from 'node:crypto';
+import { existsSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { normalizeAddress } from '../apiserver/config/fields/network.ts';
 import { kubeconfigText } from '../apiserver/tenants/kubeconfig.ts';
 import type { KeyPair } from '../apiserver/tenants/pki.ts';
@@ -85,6 +86,13 @@ export function localUrl(address: string, port: number): string {
 /** The commands to go on with, as a shell reads them. */
 export function firstCommands(file: string): string {
   return `  ${exportCommand('KUBECONFIG', file)}\n  kubectl get namespaces\n`;
+}
+
+/** Like {@link firstCommands}, for `wrangler dev`. Management commands prefer the data folder around its own. */
+export function firstDevelopmentCommands(file: string): string {
+  const preferred = resolve(file, '../..', OPERATOR_KUBECONFIG);
+  if (!existsSync(preferred)) return firstCommands(file);
+  return `${firstCommands(file)}\nTo manage this cluster, give gunwale commands${dataFlag(dirname(file))}. Without it, they may use ${preferred}.\n`;
 }
 
 /** What a management command needs to find this data folder, with a leading space. */

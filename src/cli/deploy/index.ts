@@ -260,7 +260,9 @@ async function finishCluster(
   await confirmVersion(operator, version, flags);
   await foundSystem(operator);
   if (existsSync(join(data, 'cluster.json')))
-    say(`${file} now points to Cloudflare. The next gunwale start rewrites it, but not ${copy}.`);
+    say(
+      `${file} and the gunwale commands now point to Cloudflare. The next gunwale start points them back, but keeps ${copy}.`,
+    );
   adviseBackup(data);
   const flag = dataFlag(data);
   process.stdout.write(

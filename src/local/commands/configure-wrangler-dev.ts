@@ -6,7 +6,7 @@ import { LOCAL_INGRESS_DOMAIN } from '../../machinery/meta/ingress.ts';
 import { DEVELOPMENT, openDataFolder } from '../data-folder.ts';
 import { developmentCluster } from '../development.ts';
 import { readCertificates, writePrivately } from '../files.ts';
-import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
+import { firstDevelopmentCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
 import { projectFile } from '../project.ts';
 import { say, UsageError } from '../usage.ts';
@@ -50,7 +50,7 @@ export async function configureWranglerDev(): Promise<number> {
   setVariables([...variables, ...addresses].map((line) => `${HEADER}\n${line}\n`).join('') + own);
   const serverName = certificate ? undefined : 'localhost';
   const file = await writeLocalKubeconfigs(options.data, url, { authority: serverCA, serverName }, { token }, rootKey);
-  process.stdout.write(`When wrangler is ready:\n${firstCommands(file)}`);
+  process.stdout.write(`When wrangler is ready:\n${firstDevelopmentCommands(file)}`);
   return 0;
 }
 

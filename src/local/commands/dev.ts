@@ -11,7 +11,7 @@ import { writePrivately } from '../files.ts';
 import { refuseNodeFlags } from '../flags/nodes.ts';
 import { processFlags } from '../flags/process.ts';
 import { lockFolder } from '../folder-lock.ts';
-import { firstCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
+import { firstDevelopmentCommands, localUrl, writeLocalKubeconfigs } from '../kubeconfig.ts';
 import { parseOptions, UsageError } from '../options.ts';
 import { serverTls } from '../pki/host-certificates.ts';
 import { forwardSignals, signalChild } from '../platform/system.mjs';
@@ -62,7 +62,7 @@ export async function dev(args: string[]): Promise<number> {
   );
   if (!isDryRun) {
     const file = await writeLocalKubeconfigs(options.data, url, setup.trust, { token }, rootKey);
-    process.stdout.write(`\n${firstCommands(file)}\n`);
+    process.stdout.write(`\n${firstDevelopmentCommands(file)}\n`);
   }
   const child = wrangler(options.data, [
     'dev',

@@ -10,7 +10,7 @@ import { SAME_SIGNAL_MS } from '../signals.ts';
 import { commandName, say } from '../usage.ts';
 
 const NODES_HINT =
-  'Pods stay Pending without nodes. Add --nodes 1 to run containers, or --simulated-nodes 3 to only roll them out.';
+  'Workloads do not start without nodes. Add --nodes 1 to run containers, or --simulated-nodes 3 to only roll them out.';
 
 /** `npm start`: runs a cluster in the foreground until a signal, or until the process that started this one is gone. */
 export async function start(args: string[], launch: typeof startCluster = startCluster): Promise<number> {

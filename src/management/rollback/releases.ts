@@ -106,7 +106,7 @@ const noRefusedIngresses: Check<StoredCluster> = ({ name, refusedIngresses: name
   return error(
     'ProtectedIngresses',
     `The release would serve these Ingresses to anyone, although they ask for a password or another protection: ${someNames(names, MAX_NAMES)}.`,
-    `Delete them, annotate them with "${SERVE_UNPROTECTED}: true", or make all Ingresses private with ${setting}.`,
+    `Delete them, annotate them with ${SERVE_UNPROTECTED}=true, or make all Ingresses private with ${setting}.`,
   );
 };
 

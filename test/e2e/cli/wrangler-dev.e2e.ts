@@ -33,7 +33,9 @@ async function consolePage(port: number, headers: Record<string, string> = {}): 
 }
 
 test('the first run names a kubeconfig that works, watches stream, and clusters can be created', async () => {
-  expect(await serve('npx', 'wrangler', 'dev')).toContain('.gunwale/dev/kubeconfig');
+  const printed = await serve('npx', 'wrangler', 'dev');
+  expect(printed).toContain('.gunwale/dev/kubeconfig');
+  expect(printed).not.toContain('To manage this cluster');
   expect(await kubectl('create', 'configmap', 'plain')).toContain('created');
   expect(await cluster('list')).toMatch(/^default .* 1\.36$/m);
   expect(
@@ -66,6 +68,18 @@ test("a run with --port finds the data again and keeps the user's variables", as
     'MINE',
   ]);
   expect(await cluster('delete', 'second')).toContain('is deleted');
+});
+
+test.each([
+  ['npx', 'wrangler', 'dev'],
+  ['npm', 'run', 'dev', '--'],
+])('after a deploy, %s %s %s says how commands reach its cluster', async (...command) => {
+  const deployed = join(folder, '.gunwale/operator.kubeconfig');
+  writeFileSync(deployed, read('.gunwale/dev/operator.kubeconfig').replace(/https:\S+/, 'https://127.0.0.1:1'));
+  onTestFinished(() => rmSync(deployed));
+  const printed = await serve(...command, `--port=${await freePort(3)}`);
+  const flag = /give gunwale commands (--data .*)\. Without/.exec(printed)![1];
+  expect(await run('sh', '-c', `src/cli/gunwale.mjs cluster list ${flag}`)).toMatch(/^default /m);
 });
 
 test("the console has its headers, and is not served on an application's host", async () => {
