@@ -1,8 +1,8 @@
 /** A deployment that is set up as docs/previews.md says, with a loopback issuer in place of GitHub's. */
 import { randomUUID } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { onTestFinished } from 'vitest';
 import { parseAllDocuments, stringify } from 'yaml';
@@ -15,6 +15,7 @@ import { gunwale, launch, listen, outputOf } from './run.ts';
 import { codeBlocks } from './workflows.ts';
 
 const REQUEST_TOKEN = randomUUID();
+const EXAMPLE = 'docs/examples/ci-clusters.yaml';
 
 interface Issuer {
   url: string;
@@ -80,17 +81,20 @@ export async function startDeployment(
   const operator = (script: string): Promise<string> =>
     outputOf(launch(['bash', '-ec', prelude + script], folder, { PATH, KUBECONFIG: '.gunwale/operator.kubeconfig' }));
 
-  const example = parseAllDocuments(readPage('docs/examples/ci-clusters.yaml', root));
+  const example = parseAllDocuments(readPage(EXAMPLE, root));
   const items = example.map((document) => document.toJS());
   Object.assign(items[0].spec.settings.authentication.jwt[0].issuer, {
     url: issuer.url,
     certificateAuthority: issuer.ca,
   });
-  writeFileSync(join(folder, 'ci.yaml'), stringify({ apiVersion: 'v1', kind: 'List', items }));
-  await operator(`kubectl apply --server-side -f ci.yaml
+  mkdirSync(join(folder, dirname(EXAMPLE)), { recursive: true });
+  writeFileSync(join(folder, EXAMPLE), stringify({ apiVersion: 'v1', kind: 'List', items }));
+  const documented = codeBlocks('sh', root).find((block) => block.includes('clone-staging'))!;
+  // The manuals of earlier releases have no commands for these steps.
+  const described = `kubectl apply --server-side -f ${EXAMPLE}\ngunwale cluster create staging`;
+  await operator(`${documented.includes(EXAMPLE) ? '' : described}
+    ${documented}
     gunwale cluster update system
-    ${codeBlocks('sh', root).find((block) => block.includes('clone-staging'))}
-    gunwale cluster create staging
     gunwale cluster kubeconfig staging >staging
     kubectl --kubeconfig staging create configmap seed`);
 
