@@ -124,7 +124,8 @@ it('pauses calls to an overloaded follower and logs it without flooding', async 
   const lines = logged('call from default/main/1 to replica 3 failed (overloaded)').length;
   expect(lines).toBeGreaterThan(0);
   expect(lines).toBeLessThan(await calls(3));
-  expect((await rig.replicaStatus(1)).roundTrips.map(({ id }) => id)).toEqual([2]);
+  // The follower can still call. Each of its pre-votes lists it again, until the leader's next call fails.
+  await expect.poll(async () => (await rig.replicaStatus(1)).roundTrips.map(({ id }) => id)).toEqual([2]);
   expect([...logged(rig.adminToken), ...logged(rig.rootKey)]).toEqual([]);
 });
 
