@@ -96,6 +96,15 @@ function judge(
 /** A step that was refused earlier did different work. So did one that met a size limit, where controllers retry. */
 const isSameWork = (a: Cost, b: Cost): boolean => a.status === b.status && isTooLarge(a.error) === isTooLarge(b.error);
 
+const slownessOf = async (subject: Subject): Promise<number> => Math.max(1, (await subject.calibrate()) / REFERENCE_MS);
+
+/** A stopped step ends the trial. If only this machine's speed stopped it, that would hide the steps after it. */
+async function firstTrial(subject: Subject, steps: readonly Step[]): Promise<Cost[]> {
+  const costs = await subject.trial(steps, STOP_AFTER_MS);
+  if (costs.at(-1)!.status !== 0 || costs.length === steps.length) return costs;
+  return subject.trial(steps, STOP_AFTER_MS * (await slownessOf(subject)));
+}
+
 /** Measures step `index` of a rung again. A suspicion becomes a finding only if every repetition bears it out. */
 class Suspect {
   readonly #subject: Subject;
@@ -118,7 +127,7 @@ class Suspect {
     const verdict = (ms: number, slowness: number): Finding['kind'] | undefined =>
       judge(ms, before, this.#growth, CPU_LIMIT_MS * slowness, CPU_FLOOR_MS * slowness, Math.min(ms, stall));
     if (verdict(first.cpuMs, 1) === undefined) return undefined;
-    const slowness = hasty ? 1 : Math.max(1, (await this.#subject.calibrate()) / REFERENCE_MS);
+    const slowness = hasty ? 1 : await slownessOf(this.#subject);
     let [least, hotSpot] = [first.status === 0 && !hasty ? Infinity : first.cpuMs, first.hotSpot];
     const modes: Mode[] = hasty ? (first.status === 0 ? [] : ['profile']) : ['screen', 'profile'];
     for (const mode of modes) {
@@ -195,7 +204,7 @@ export async function grow(subject: Subject, grown: Case, options: Options = {})
   for (const n of ladder(grown, options.maxBytes)) {
     const steps = grown.steps(n);
     if (sizeOf(steps) > (grown.limit ?? BODY_LIMIT)) break;
-    const rung = { n, steps, costs: await subject.trial(steps, STOP_AFTER_MS) };
+    const rung = { n, steps, costs: await firstTrial(subject, steps) };
     options.onTrial?.(n, steps, rung.costs);
     if (
       below === undefined &&
