@@ -5,6 +5,7 @@ import { openEgress } from '../../egress/index.ts';
 import { readGiven } from '../files.ts';
 import { pairOf } from '../flags/readers/identity.ts';
 import { UsageError } from '../options.ts';
+import { STOP_SIGNALS } from '../signals.ts';
 
 const DEFAULT_PORT = '8790';
 /** A key that could be guessed would open the network to everyone. */
@@ -27,7 +28,7 @@ export async function egress(args: string[]): Promise<number> {
   const service = await openEgress({ host, port }, key, tls);
   process.stdout.write(`Egress service ready on ${host}:${port}${tls ? ' with TLS' : ''}. Ctrl-C ends it.\n`);
   await new Promise<void>((resolve) => {
-    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => resolve());
+    for (const signal of STOP_SIGNALS) process.on(signal, () => resolve());
     process.on('disconnect', () => resolve());
   });
   service.close();

@@ -6,7 +6,7 @@ import { startCluster } from '../cluster.ts';
 import { HOST_FILE } from '../flags/nodes.ts';
 import { dataFlag, firstCommands } from '../kubeconfig.ts';
 import { parseOptions } from '../options.ts';
-import { SAME_SIGNAL_MS } from '../signals.ts';
+import { SAME_SIGNAL_MS, STOP_SIGNALS } from '../signals.ts';
 import { commandName, say } from '../usage.ts';
 
 const NODES_HINT =
@@ -44,7 +44,7 @@ function stopRequested(): { stopping: AbortSignal; force: AbortSignal } {
     if (performance.now() - firstAt >= SAME_SIGNAL_MS) force.abort();
     stopping.abort();
   };
-  for (const event of ['SIGINT', 'SIGTERM', 'SIGHUP', 'disconnect']) process.on(event, onSignal);
+  for (const event of [...STOP_SIGNALS, 'disconnect']) process.on(event, onSignal);
   process.on('disconnect', () => force.abort());
   return { stopping: stopping.signal, force: force.signal };
 }
