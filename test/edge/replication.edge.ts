@@ -115,7 +115,8 @@ it('logs a failed notification of the control loops and repeats it', async () =>
 it('pauses calls to an overloaded follower and logs it without flooding', async () => {
   await using load = new WriteLoad(rig, 'overload');
   await load.progress(3);
-  await rig.configure({ faults: [{ kind: 'overloaded', to: 'default/main/3' }] });
+  const overloaded = { kind: 'overloaded', to: 'default/main/3' } as const;
+  await rig.configure({ faults: [overloaded] });
   await rig.resetCounts();
   await load.progress(40);
   const calls = async (id: number) =>
@@ -124,8 +125,12 @@ it('pauses calls to an overloaded follower and logs it without flooding', async 
   const lines = logged('call from default/main/1 to replica 3 failed (overloaded)').length;
   expect(lines).toBeGreaterThan(0);
   expect(lines).toBeLessThan(await calls(3));
-  // The follower can still call. Each of its pre-votes lists it again, until the leader's next call fails.
-  await expect.poll(async () => (await rig.replicaStatus(1)).roundTrips.map(({ id }) => id)).toEqual([2]);
+  // Each pre-vote of the follower lists it again until the leader's next call fails, so its own calls are cut too.
+  await rig.configure({ faults: [overloaded, { kind: 'overloaded', from: 'default/main/3' }] });
+  const responding = async () => (await rig.replicaStatus(1)).roundTrips.map(({ id }) => id);
+  await expect.poll(responding).toEqual([2]);
+  await load.progress(20);
+  expect(await responding()).toEqual([2]);
   expect([...logged(rig.adminToken), ...logged(rig.rootKey)]).toEqual([]);
 });
 
