@@ -27,7 +27,8 @@ async function freezeSet(endsWithQuorum: boolean): Promise<void> {
   vi.spyOn(keyspace, 'list').mockImplementation(async (request) => {
     const page = await list(request);
     if (!request.since?.valuesOf) return page;
-    return { ...page, records: [...page.records.filter((one) => one.key !== key), records[0]!] };
+    const others = page.records.filter((one) => one.key !== key);
+    return { ...page, records: [...others, records[0]!], removed: page.removed?.filter((one) => one !== key) };
   });
 }
 
