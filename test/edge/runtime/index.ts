@@ -48,7 +48,7 @@ export const worker: ExportedHandler = {
     try {
       return markPassedSocket(await context.run(() => handler.fetch(request, env, ctx)));
     } finally {
-      void endWaitUntil(request.cf?.edgeRequest as number, ctx);
+      endWaitUntil(request.cf?.edgeRequest as number, ctx, isolate.rules.waitUntilMs);
     }
   },
 };
@@ -62,10 +62,15 @@ function markPassedSocket(response: Response): Response {
   return new Response(null, { status: 101, webSocket, headers });
 }
 
-/** A timer does not keep a request alive, so this gets past its loop only if the request still has work running. */
-async function endWaitUntil(request: number, ctx: ExecutionContext): Promise<void> {
-  for (let ms = isolate.rules.waitUntilMs; ms > 0; ms = await callPlatform('remainingMs', request))
-    await scheduler.wait(ms);
+/**
+ * A timer does not keep a request alive, so it fires only if the request still has work running. An async loop over
+ * `scheduler.wait` would hold far more memory for each open watch, which counts against the script.
+ */
+function endWaitUntil(request: number, ctx: ExecutionContext, ms: number): void {
+  if (ms > 0) {
+    setTimeout(async () => endWaitUntil(request, ctx, await callPlatform('remainingMs', request)), ms);
+    return;
+  }
   isolate.usage.cancelledRequests++;
   ctx.abort(new Error('The edge rig cancelled work that outlasted waitUntil.'));
 }
