@@ -29,6 +29,7 @@ import { followTombstone } from '../routing/tombstone.ts';
 import { ResponseTooLargeError } from '../shared/bounded-get.ts';
 import type { Dependencies } from '../shared/dependencies.ts';
 import { PreconditionError } from '../shared/preconditions.ts';
+import { timeoutScaleFor } from '../shared/timeouts.ts';
 
 const DEADLINE_MS = 6_000;
 export const ATTEMPT_MS = 2_000;
@@ -123,7 +124,7 @@ export class Calls {
 
   async #attempts<Result>(call: Sent<Result>, progress: Progress): Promise<TypedResponse<Result>> {
     const { now } = this.#deps;
-    const { timeoutScale } = this.#route;
+    const timeoutScale = this.#route.timeoutScale * timeoutScaleFor(call.body.length);
     let deadline = now() + DEADLINE_MS * timeoutScale;
     for (;;) {
       if (progress.overloaded.includes(progress.target)) throw overloadError();

@@ -10,6 +10,7 @@ import {
   type Revision,
   type StoredRecord,
 } from '../../protocol/keyspace.ts';
+import { timeoutScaleFor } from '../shared/timeouts.ts';
 import {
   type Basis,
   type Clock,
@@ -128,13 +129,13 @@ export class KeyLocking implements Partial<Keyspace> {
 
   /** Waits until the batch is ready, sends it unless another request has, and returns this change's outcome. */
   async #deliver(queue: WriteQueue, batch: WriteBatch, outcome: Promise<ProposeResult>): Promise<ProposeResult> {
-    const stop = this.#platform.timeout(DEADLINE_MS, () =>
+    const { key, value } = batch.changes[0]!.put;
+    const stop = this.#platform.timeout(DEADLINE_MS * timeoutScaleFor(value.length), () =>
       batch.fail(new OutcomeUnknownError('the shard did not answer in time; the write may have happened')),
     );
     try {
       await Promise.race([Promise.all([batch.base, batch.flushed]), outcome]);
       if (queue.take(batch)) {
-        const { key } = batch.changes[0]!.put;
         const { returnsPrevious } = batch;
         const send: Send = (base, operations, policyRevision, others) =>
           this.#inner.propose(

@@ -176,6 +176,31 @@ describe('keyspace client', () => {
     expect(calls).toEqual(['1 get', 'join', '1 get']);
   });
 
+  it('waits longer for a large proposal than for a small one before it sends it again', async () => {
+    const attemptsFor = async (bytes: number) => {
+      const { client, route, calls, sleep } = clientOf({ 1: done, 2: done, 3: done });
+      const { link } = route;
+      route.link = (id) => ({
+        ...link(id),
+        async call(operation, body, timeoutMs) {
+          const response = await link(id).call(operation, body, timeoutMs);
+          const takesMs = calls.length === 1 ? 3_000 : 0;
+          await sleep(Math.min(takesMs, timeoutMs));
+          if (takesMs > timeoutMs) throw new Error('timed out');
+          return response;
+        },
+      });
+      const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 };
+      const meta = { labels: {}, fields: {}, terms: [], tag };
+      await client.propose({
+        conditions: [],
+        operations: [{ type: 'put', key: '/a', value: new Uint8Array(bytes), meta }],
+      });
+      return calls.length;
+    };
+    expect([await attemptsFor(1_000), await attemptsFor(1 << 20)]).toEqual([2, 1]);
+  });
+
   it('tells an unknown outcome from a proposal that was never made', async () => {
     const lost = clientOf({ 1: down, 2: down, 3: down });
     await expect(lost.client.propose(batch)).rejects.toThrow(OutcomeUnknownError);
