@@ -76,6 +76,13 @@ const fails = (status: Parameters<typeof encodeFailure>[0]): Reply => {
 };
 const batch = { conditions: [], operations: [{ type: 'delete' as const, key: '/registry/pods/n/a' }] };
 
+function putOfSize(bytes: number) {
+  const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 };
+  const meta = { labels: {}, fields: {}, terms: [], tag };
+  const put = { type: 'put' as const, key: '/registry/pods/n/a', value: new Uint8Array(bytes), meta };
+  return { conditions: [], operations: [put] };
+}
+
 describe('keyspace client', () => {
   it('follows the hint to the leader and remembers it', async () => {
     const { client, calls, memory } = clientOf({ 1: follows(2), 2: done, 3: down });
@@ -190,12 +197,7 @@ describe('keyspace client', () => {
           return response;
         },
       });
-      const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 };
-      const meta = { labels: {}, fields: {}, terms: [], tag };
-      await client.propose({
-        conditions: [],
-        operations: [{ type: 'put', key: '/a', value: new Uint8Array(bytes), meta }],
-      });
+      await client.propose(putOfSize(bytes));
       return calls.length;
     };
     expect([await attemptsFor(1_000), await attemptsFor(1 << 20)]).toEqual([2, 1]);
@@ -243,10 +245,7 @@ describe('keyspace client', () => {
     await expect(read('overloaded')).rejects.toThrow(OverloadedError);
     await expect(read('tooLarge')).rejects.toThrow(TooLargeError);
     const { client } = clientOf({ 1: done, 2: done, 3: done });
-    const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 0, resourceVersionAt: 0 };
-    const meta = { labels: {}, fields: {}, terms: [], tag };
-    const big = { type: 'put' as const, key: '/registry/pods/n/a', value: new Uint8Array((3 << 20) + 1), meta };
-    await expect(client.propose({ conditions: [], operations: [big] })).rejects.toThrow(TooLargeError);
+    await expect(client.propose(putOfSize((3 << 20) + 1))).rejects.toThrow(TooLargeError);
   });
 
   it('never reads below what it was answered with', async () => {
