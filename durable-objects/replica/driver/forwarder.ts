@@ -1,4 +1,5 @@
 import { OPERATIONS } from '../../../src/protocol/operations.ts';
+import { timeoutScaleFor } from '../../../src/protocol/timeouts.ts';
 import type { Host } from './host.ts';
 import { Rejection } from './rejection.ts';
 
@@ -25,7 +26,8 @@ export class Forwarder {
     const bytes = Math.max(body.length, operation === OPERATIONS.list.name ? LIST_BYTES : CALL_BYTES);
     const charged = this.#host.memory.charge(2 * body.length);
     this.#bytes += bytes;
-    const response = await this.#host.forward(leader, body, timeoutMs, operation).catch(() => undefined);
+    const scaledMs = timeoutMs * timeoutScaleFor(body.length);
+    const response = await this.#host.forward(leader, body, scaledMs, operation).catch(() => undefined);
     this.#bytes -= bytes;
     charged.release();
     if (response === undefined) throw new Rejection('unknown');

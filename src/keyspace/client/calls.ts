@@ -18,6 +18,7 @@ import {
 import { isOverloaded, isRetryable, logPlatformError } from '../../protocol/platform-errors.ts';
 import { noteSpendingLimit } from '../../protocol/spending-limit.ts';
 import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../../protocol/storage-fault.ts';
+import { timeoutScaleFor } from '../../protocol/timeouts.ts';
 import { backoff } from '../../util/delay.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
 import { noteLatency } from '../routing/nearby.ts';
@@ -29,7 +30,6 @@ import { followTombstone } from '../routing/tombstone.ts';
 import { ResponseTooLargeError } from '../shared/bounded-get.ts';
 import type { Dependencies } from '../shared/dependencies.ts';
 import { PreconditionError } from '../shared/preconditions.ts';
-import { timeoutScaleFor } from '../shared/timeouts.ts';
 
 const DEADLINE_MS = 6_000;
 export const ATTEMPT_MS = 2_000;

@@ -10,7 +10,7 @@ import {
   type Revision,
   type StoredRecord,
 } from '../../protocol/keyspace.ts';
-import { timeoutScaleFor } from '../shared/timeouts.ts';
+import { timeoutScaleFor } from '../../protocol/timeouts.ts';
 import {
   type Basis,
   type Clock,
@@ -129,10 +129,8 @@ export class KeyLocking implements Partial<Keyspace> {
 
   /** Waits until the batch is ready, sends it unless another request has, and returns this change's outcome. */
   async #deliver(queue: WriteQueue, batch: WriteBatch, outcome: Promise<ProposeResult>): Promise<ProposeResult> {
-    const { key, value } = batch.changes[0]!.put;
-    const stop = this.#platform.timeout(DEADLINE_MS * timeoutScaleFor(value.length), () =>
-      batch.fail(new OutcomeUnknownError('the shard did not answer in time; the write may have happened')),
-    );
+    const { key } = batch.changes[0]!.put;
+    const stop = this.#startDeadline(batch);
     try {
       await Promise.race([Promise.all([batch.base, batch.flushed]), outcome]);
       if (queue.take(batch)) {
@@ -148,6 +146,18 @@ export class KeyLocking implements Partial<Keyspace> {
     } finally {
       stop();
     }
+  }
+
+  /** Fails the batch unless the returned function is called in time. Changes that join later extend the deadline. */
+  #startDeadline(batch: WriteBatch): () => void {
+    let stop: () => void;
+    const waitFrom = (elapsedMs: number): void => {
+      const deadlineMs = DEADLINE_MS * timeoutScaleFor(batch.bytes);
+      if (elapsedMs < deadlineMs) stop = this.#platform.timeout(deadlineMs - elapsedMs, () => waitFrom(deadlineMs));
+      else batch.fail(new OutcomeUnknownError('the shard did not answer in time; the write may have happened'));
+    };
+    waitFrom(0);
+    return () => stop();
   }
 
   unlock(): void {

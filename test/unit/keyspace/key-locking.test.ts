@@ -1,6 +1,7 @@
 import fc, { type Scheduler } from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KeyLocking, type Platform, type WriteQueues } from '../../../src/keyspace/layers/key-locking.ts';
+import { realTime } from '../../../src/keyspace/layers/write-queue.ts';
 import { type Batch, type Keyspace, OutcomeUnknownError, type ProposeResult } from '../../../src/protocol/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
@@ -157,5 +158,39 @@ describe('changes in turn', () => {
       }),
       { numRuns: 20 },
     );
+  });
+});
+
+describe('the deadline of a batch', () => {
+  it.each([
+    { sizes: [10], deadlineMs: 8_000 },
+    { sizes: [3 << 20], deadlineMs: 32_000 },
+    { sizes: [10, 3 << 20], deadlineMs: 32_000 },
+  ])('is $deadlineMs ms for updates of $sizes bytes', async ({ sizes, deadlineMs }) => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const memory = memoryKeyspace();
+    await memory.propose({ conditions: [], operations: [put(['start'])] });
+    const propose = vi.fn(() => new Promise<ProposeResult>(() => undefined));
+    const silent: Keyspace = { ...memory, get: (keys) => memory.get(keys, { type: 'leader' }), propose };
+    const queues: WriteQueues = new Map();
+    const errors: unknown[] = [];
+    for (const size of sizes) {
+      const client = new KeyLocking(silent, queues, { ...realTime, keep: () => undefined });
+      client
+        .get([KEY], { type: 'lock' })
+        .then(({ records }) =>
+          client.propose({
+            conditions: [{ type: 'revision', key: KEY, revision: records[0]!.modRevision }],
+            operations: [put(['x'.repeat(size)])],
+          }),
+        )
+        .catch((error) => errors.push(error));
+    }
+    await vi.advanceTimersByTimeAsync(deadlineMs - 1);
+    expect(propose).toHaveBeenCalledTimes(1);
+    expect(errors).toEqual([]);
+    await vi.advanceTimersByTimeAsync(1);
+    expect(errors).toEqual(sizes.map(() => expect.any(OutcomeUnknownError)));
   });
 });
