@@ -7,6 +7,7 @@ import { Processes } from '../../bench/processes.ts';
 import { startReference } from '../../bench/reference.ts';
 import { Api } from '../../e2e/api.ts';
 import { integer } from '../../edge/flags.ts';
+import { Tally as Checks } from '../../faults/tally.ts';
 import { BINARIES, RELEASE } from '../../reference/release.ts';
 import { startLocalCluster } from '../../support/local-cluster.ts';
 import { compare, type Tally } from './compare.ts';
@@ -23,22 +24,18 @@ const { first, seeds } = new Command('test/upstream/devices/main.ts')
   .parse()
   .opts<{ first: number; seeds: number }>();
 
-/** Returns whether all seeds agree. */
-async function compareSeeds(sides: readonly [Api, Api]): Promise<boolean> {
+const checks = new Checks();
+
+async function compareSeeds(sides: readonly [Api, Api]): Promise<void> {
   const hasRules = (await sides[1].get(`${DRA}/devicetaintrules`)).code === 200;
   const queue = Array.from({ length: seeds }, (_, i) => first + i).values();
   const tally: Tally = { placed: 0, unplaced: 0 };
-  let failures = 0;
   const work = async (): Promise<void> => {
     for (const seed of queue)
-      await compare(sides, scenarioOf(seed, hasRules), tally).catch(({ message }: Error) => {
-        failures++;
-        console.error(`seed ${seed}: ${message}`);
-      });
+      await checks.check(`seed ${seed}`, () => compare(sides, scenarioOf(seed, hasRules), tally));
   };
   await Promise.all(Array.from({ length: CONCURRENCY }, work));
-  console.log(`${seeds - failures} of ${seeds} seeds agree: ${tally.placed} pods placed, ${tally.unplaced} not`);
-  return failures === 0 && tally.placed > 0;
+  checks.verify(`${tally.placed} pods placed, ${tally.unplaced} not`, tally.placed > 0 ? [] : ['no pod was placed']);
 }
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-devices-'));
@@ -59,13 +56,12 @@ try {
   running.push(reference, scheduler);
   scheduler.start(join(BINARIES, 'kube-scheduler'), [`--kubeconfig=${reference.kubeconfig}`, ...SCHEDULER]);
   const { kubeconfig } = gunwale.run();
-  process.exitCode = (await compareSeeds([new Api(kubeconfig), new Api(reference.kubeconfig)])) ? 0 : 1;
-  console.log(await handOver(kubeconfig, folder));
+  await compareSeeds([new Api(kubeconfig), new Api(reference.kubeconfig)]);
+  await checks.check('handovers', async () => console.log(await handOver(kubeconfig, folder)));
 } catch (error) {
-  console.error(error);
-  process.exitCode = 1;
+  checks.verify('the run itself', [String((error as Error).stack)]);
 } finally {
   await Promise.all(running.map((one) => one.stop()));
   rmSync(folder, { recursive: true, force: true });
 }
-process.exit();
+checks.end();
