@@ -61,6 +61,8 @@ function countAttempt(site: Site, write: string): void {
     .filter((time) => time > Math.max(series[0]! + THINNED_MS, now - WINDOW_MS));
   attempts.set(key, series);
   site.rejected++;
+  // After 15 failures, upstream's Deployment controller resets its backoff. A timer that is still due then starts over.
+  if (site.side.name === 'reference' && /^\w+-replicasets /.test(write)) return;
   if (recent.length >= TOO_MANY) site.report(`retries do not thin out: ${write}, ${TOO_MANY} times in ${WINDOW_MS} ms`);
 }
 
