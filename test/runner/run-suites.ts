@@ -95,6 +95,8 @@ async function runSuite(suite: Suite, print: Print): Promise<Result> {
   const { stdout, error } = await execute(inNamespace ? isolated(command) : command, options);
   const outcome = parse(stdout, error === undefined);
   if (isolate && !inNamespace) outcome.notes.push('ran on the host network: cannot create a network namespace here');
+  if ((error !== undefined || outcome.failed > 0) && temporary?.keep())
+    outcome.notes.push(`its files are kept in ${temporary.env.TMPDIR}`);
   if (error === undefined) return outcome;
   return { ...outcome, failed: Math.max(outcome.failed, 1), failures: [...outcome.failures, error] };
 }

@@ -2,7 +2,7 @@
  * A suite's TMPDIR, in memory. A server commits with fsync on its only thread, so a suite that unpacks or compiles
  * beside it on the same disk can stall it for longer than its timeouts.
  */
-import { accessSync, constants, mkdtempSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { accessSync, constants, mkdtempSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 const SHARED_MEMORY = '/dev/shm';
@@ -10,6 +10,8 @@ const NEEDED_BYTES = 2 * 2 ** 30;
 
 export interface TemporaryFolder extends Disposable {
   env: { TMPDIR: string };
+  /** Leaves the folder in place if it holds files, such as a failed suite's logs. Returns whether it does. */
+  keep(): boolean;
 }
 
 /** Undefined if `parent` is missing, too small, or does not allow programs, which tests write there. */
@@ -35,5 +37,9 @@ export function memoryFolder(
     return undefined;
   }
   process.on('exit', remove);
-  return { env: { TMPDIR: folder }, [Symbol.dispose]: remove };
+  const keep = (): boolean => {
+    if (folder !== undefined && readdirSync(folder).length > 0) folder = undefined;
+    return folder === undefined;
+  };
+  return { env: { TMPDIR: folder }, keep, [Symbol.dispose]: remove };
 }
