@@ -60,7 +60,7 @@ export const ingressBenchmark = (): Suite => ({
 
 const PROGRAMS = ['e2e.test', 'ginkgo', 'kubectl', ...CONTROL_PLANE];
 
-/** The [Serial] tests of each server run beside the others, on a cluster of their own. */
+/** The [Serial] tests of each server have a cluster of their own, and run beside the others where they can. */
 export function nodeConformance(): Suite[] {
   const common: Omit<Suite, 'name' | 'command'> = {
     isolate: true,
@@ -75,8 +75,11 @@ export function nodeConformance(): Suite[] {
     cores: undefined,
     prepare: [...common.prepare!, node('test/containers/prepare.ts', 'matching')],
   };
-  return ['reference', 'local', 'edge', 'containers'].flatMap((server) => {
-    const [name, suite] = [`node-${server}`, server === 'containers' ? inContainers : common];
+  // The rig has all regions on one thread, and loses its quorum while another cluster starts 100 pods.
+  const onRig = { ...common, cores: undefined };
+  const servers = { reference: common, local: common, edge: onRig, containers: inContainers };
+  return Object.entries(servers).flatMap(([server, suite]) => {
+    const name = `node-${server}`;
     return [
       { ...suite, name, command: node('test/node/conformance.ts', server) },
       { ...suite, name: `${name}-serial`, command: node('test/node/conformance.ts', server, '--serial') },
