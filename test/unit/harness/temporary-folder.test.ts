@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { runSuites } from '../../runner/run-suites.ts';
 import { memoryFolder } from '../../runner/temporary-folder.ts';
+import { temporaryFolder } from '../../support/temporary.ts';
 
 test('a temporary folder starts empty and goes with its suite', () => {
   const folder = memoryFolder(tmpdir(), 1)!;
@@ -21,8 +22,7 @@ test.each([
   ['with files stays', ['server.log']],
   ['without files goes', []],
 ])('a folder that is to be kept %s', (_name, files) => {
-  const folder = memoryFolder(tmpdir(), 1)!;
-  onTestFinished(() => rmSync(folder.env.TMPDIR, { recursive: true, force: true }));
+  const folder = memoryFolder(temporaryFolder(), 1)!;
   for (const file of files) writeFileSync(join(folder.env.TMPDIR, file), '');
   expect(folder.keep()).toBe(files.length > 0);
   folder[Symbol.dispose]();
