@@ -36,9 +36,6 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'daemonset TestTaintedNode',
       'daemonset TestUnschedulableNodeDaemonDoesLaunchPod',
       'daemonset TestUpdateStatusDespitePodCreationFailure',
-      // Their update of a new Job must arrive before the controller's first status.
-      'job TestMutablePodResourcesForSuspendedJobsNotYetStarted',
-      'job TestMutableSchedulingDirectivesForSuspendedJobsNotYetStarted',
       // It tries to schedule a pod once, 200 ms after a request whose response the attempt needs.
       'scheduler/preemption TestAsyncPreemption',
       // Each keeps the shared server's one thread busy, and has two minutes.
@@ -96,6 +93,16 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
       'scheduler/preemption/misc TestDisablePreemption',
       'scheduler/preemption/nominatednodename TestNominatedNode',
       'scheduler/preemption/nominatednodename TestPreferNominatedNode',
+    ],
+  },
+  {
+    // They check the validation of an update, which they send once and which must arrive before a new Job's first
+    // status. The built-in controller writes that status sooner than a client on loopback can respond.
+    alone: true,
+    builtIn: [],
+    tests: [
+      'job TestMutablePodResourcesForSuspendedJobsNotYetStarted',
+      'job TestMutableSchedulingDirectivesForSuspendedJobsNotYetStarted',
     ],
   },
   {
