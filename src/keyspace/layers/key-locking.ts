@@ -152,7 +152,7 @@ export class KeyLocking implements Partial<Keyspace> {
   #startDeadline(batch: WriteBatch): () => void {
     let stop: () => void;
     const waitFrom = (elapsedMs: number): void => {
-      const deadlineMs = DEADLINE_MS * timeoutScaleFor(batch.bytes);
+      const deadlineMs = DEADLINE_MS * timeoutScaleFor(Math.max(batch.bytes, batch.bytesAhead));
       if (elapsedMs < deadlineMs) stop = this.#platform.timeout(deadlineMs - elapsedMs, () => waitFrom(deadlineMs));
       else batch.fail(new OutcomeUnknownError('the shard did not answer in time; the write may have happened'));
     };

@@ -58,6 +58,8 @@ export class WriteBatch {
   readonly base: Promise<Revision | undefined>;
   readonly changes: Change[] = [];
   bytes = 0;
+  /** The size of the batch that must commit before this one is sent. */
+  readonly bytesAhead: number;
   taken = false;
   /** Whether any change asks for it. */
   returnsPrevious: true | undefined;
@@ -66,8 +68,9 @@ export class WriteBatch {
   readonly #settled = settledElsewhere();
   readonly #flushed = settledElsewhere();
 
-  constructor(base: Promise<Revision | undefined>) {
+  constructor(base: Promise<Revision | undefined>, bytesAhead = 0) {
     this.base = base;
+    this.bytesAhead = bytesAhead;
   }
 
   /** Resolves when {@link result} is set. */
@@ -244,7 +247,7 @@ export class WriteQueue {
   #begin(base: Promise<Revision | undefined>): WriteBatch {
     const committed = settledElsewhere<Revision | undefined>();
     committed.resolve(base);
-    const batch = new WriteBatch(committed.promise);
+    const batch = new WriteBatch(committed.promise, this.#tip?.basis.batch.bytes);
     // With an empty queue, releasing the lock flushes the batch at once.
     if (this.#waiting.length > 0) void batch.flushed.then(this.#clock.timeout(GATHER_MS, () => batch.flush()));
     this.#open = batch;

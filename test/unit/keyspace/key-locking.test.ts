@@ -166,7 +166,8 @@ describe('the deadline of a batch', () => {
     { sizes: [10], deadlineMs: 8_000 },
     { sizes: [3 << 20], deadlineMs: 32_000 },
     { sizes: [10, 3 << 20], deadlineMs: 32_000 },
-  ])('is $deadlineMs ms for updates of $sizes bytes', async ({ sizes, deadlineMs }) => {
+    { sizes: [3 << 20, 10], deadlineMs: 32_000, unsent: 1 },
+  ])('is $deadlineMs ms for updates of $sizes bytes', async ({ sizes, deadlineMs, unsent = 0 }) => {
     vi.useFakeTimers();
     onTestFinished(() => void vi.useRealTimers());
     const memory = memoryKeyspace();
@@ -174,7 +175,7 @@ describe('the deadline of a batch', () => {
     const propose = vi.fn(() => new Promise<ProposeResult>(() => undefined));
     const silent: Keyspace = { ...memory, get: (keys) => memory.get(keys, { type: 'leader' }), propose };
     const queues: WriteQueues = new Map();
-    const errors: unknown[] = [];
+    const outcomes: unknown[] = [];
     for (const size of sizes) {
       const client = new KeyLocking(silent, queues, { ...realTime, keep: () => undefined });
       client
@@ -185,12 +186,16 @@ describe('the deadline of a batch', () => {
             operations: [put(['x'.repeat(size)])],
           }),
         )
-        .catch((error) => errors.push(error));
+        .catch((error) => error)
+        .then((outcome) => outcomes.push(outcome));
     }
     await vi.advanceTimersByTimeAsync(deadlineMs - 1);
     expect(propose).toHaveBeenCalledTimes(1);
-    expect(errors).toEqual([]);
+    expect(outcomes).toEqual([]);
     await vi.advanceTimersByTimeAsync(1);
-    expect(errors).toEqual(sizes.map(() => expect.any(OutcomeUnknownError)));
+    expect(outcomes).toEqual([
+      ...Array(sizes.length - unsent).fill(expect.any(OutcomeUnknownError)),
+      ...Array(unsent).fill(expect.objectContaining({ ok: false, aborted: true })),
+    ]);
   });
 });
