@@ -149,6 +149,11 @@ class SharedAnswer implements ResponseSink {
   /** From the common stream. */
   share(bytes: Buffer): void {
     if (this.#over) return;
+    if (this.#joined === Number.POSITIVE_INFINITY) {
+      // The join frame was lost with an earlier stream, and so were the events that followed it.
+      this.#disconnect();
+      return;
+    }
     if (this.#sink === undefined || this.#own < this.#joined || this.#held.length > 0) {
       this.#held.push(bytes);
       return;
@@ -166,7 +171,10 @@ class SharedAnswer implements ResponseSink {
 
   /** The common stream is lost. */
   lost(): void {
-    if (this.#joined === Number.POSITIVE_INFINITY) return;
+    if (this.#joined < Number.POSITIVE_INFINITY) this.#disconnect();
+  }
+
+  #disconnect(): void {
     this.#forget();
     if (this.#over) return;
     this.#over = true;

@@ -122,7 +122,12 @@ function installation(watches: number) {
     arrived = arrived.subarray(bytes);
     if (piece.length > 0) common!.body(Buffer.from(piece));
   };
-  return { all, more, hear, arrived: () => arrived.length, lose: () => [common!.fail(undefined), abandon()] };
+  const lose = () => {
+    arrived = Buffer.alloc(0);
+    common!.fail(undefined);
+    abandon();
+  };
+  return { all, more, hear, arrived: () => arrived.length, lose };
 }
 
 const index = fc.nat(4);
@@ -206,5 +211,21 @@ describe('answers that go on over the common stream', () => {
     await turn();
     hear(Number.POSITIVE_INFINITY);
     expect([all[1]!, next!].map(({ client }) => client.text)).toEqual(['b', 'b']);
+  });
+
+  it('fail at the next event if their join frame was lost with the stream', async () => {
+    const { all, more, hear, lose } = installation(1);
+    const watch = all[0]!;
+    watch.hear();
+    watch.take([Buffer.from('a')]);
+    await turn();
+    await turn();
+    lose();
+    more(1)[0]!.hear();
+    watch.take([Buffer.from('b')]);
+    await turn();
+    await turn();
+    hear(Number.POSITIVE_INFINITY);
+    expect([watch.client.text, watch.client.over, watch.aborted]).toEqual(['', 'failed', true]);
   });
 });
