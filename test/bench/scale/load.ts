@@ -136,7 +136,9 @@ export class Load {
 
   async #watch(node: number, resourceVersion: string): Promise<void> {
     const { signal } = this.#closing;
-    const path = `/api/v1/pods?watch=1&resourceVersion=${resourceVersion}&fieldSelector=spec.nodeName%3Dnode-${node}`;
+    // A kubelet allows bookmarks too. Without them this watch cannot be padded, so the edge would hold its headers.
+    const query = `watch=1&allowWatchBookmarks=true&resourceVersion=${resourceVersion}`;
+    const path = `/api/v1/pods?${query}&fieldSelector=spec.nodeName%3Dnode-${node}`;
     const response = await this.#rig.fetch(path, { headers: { accept: PROTOBUF }, signal });
     if (!response.ok) return this.#fail(`watch: ${response.status} ${await response.text()}`);
     this.#undelivered.set(node, 0);
