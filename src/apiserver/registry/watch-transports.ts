@@ -12,11 +12,15 @@ export const SLICE_BYTES = 64 << 10;
  * that would seem to be its end to a front that has not read yet that it is shared.
  */
 const LINGER_MS = 5_000;
+/** A shared write waits for other watches' bytes, never for its client: the proxy ends a slow client itself. */
+const SHARED_GRACE_MS = 30_000;
 const MAX_POLL_MS = 500;
 
 export interface WatchTransport {
   /** Most bytes for one write. */
   readonly sliceBytes: number;
+  /** How long a write may wait while other work needs the memory, if not the budget's default. */
+  readonly graceMs?: number | undefined;
   /** Resolves when the client can take more. */
   write(bytes: Uint8Array): Promise<void>;
   close(): void;
@@ -34,6 +38,10 @@ export class HttpTransport implements WatchTransport {
   constructor(writable: WritableStream, shared: SharedAnswer | undefined) {
     this.#writer = writable.getWriter();
     this.#shared = shared;
+  }
+
+  get graceMs(): number | undefined {
+    return this.#shared?.isShared ? SHARED_GRACE_MS : undefined;
   }
 
   get canShare(): boolean {

@@ -151,7 +151,7 @@ class SharedAnswer implements ResponseSink {
     if (this.#over) return;
     if (this.#joined === Number.POSITIVE_INFINITY) {
       // The join frame was lost with an earlier stream, and so were the events that followed it.
-      this.#disconnect();
+      this.lost();
       return;
     }
     if (this.#sink === undefined || this.#own < this.#joined || this.#held.length > 0) {
@@ -169,12 +169,8 @@ class SharedAnswer implements ResponseSink {
     else this.#goOn();
   }
 
-  /** The common stream is lost. */
+  /** The common stream is lost. An answer that has not joined fails too: its join frame may have been on the way. */
   lost(): void {
-    if (this.#joined < Number.POSITIVE_INFINITY) this.#disconnect();
-  }
-
-  #disconnect(): void {
     this.#forget();
     if (this.#over) return;
     this.#over = true;

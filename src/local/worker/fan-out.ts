@@ -69,9 +69,13 @@ export class FanOut {
     return this.#writer !== undefined && this.#waitingBytes < WAITING_BYTES;
   }
 
-  /** Resolves when it takes more, or never will. */
-  async roomMade(): Promise<void> {
-    while (this.#writer !== undefined && !this.hasRoom) await this.#sent.wait();
+  /** Calls `send` in the turn that finds room, before another waiter can take it. Rejects when the stream is lost. */
+  async whenRoom(send: () => void): Promise<void> {
+    while (!this.hasRoom) {
+      if (this.#writer === undefined) throw new Error('the front is gone');
+      await this.#sent.wait();
+    }
+    send();
   }
 
   /** From here on an answer comes over this stream, after so many bytes of its own. */
@@ -175,10 +179,8 @@ export class SharedAnswer {
   }
 
   /** Sends parts of an answer that is shared, as soon as there is room. Rejects when the stream is lost. */
-  async write(parts: Parts): Promise<void> {
-    await this.#fanOut.roomMade();
-    if (!this.hasRoom) throw new Error('the front is gone');
-    this.send(parts, 0);
+  write(parts: Parts): Promise<void> {
+    return this.#fanOut.whenRoom(() => this.send(parts, 0));
   }
 
   end(): void {

@@ -194,7 +194,24 @@ describe('answers that go on over the common stream', () => {
     ]);
   });
 
-  it('break off with the common stream; others go on, over the next one', async () => {
+  it('all go on after waiting for room together', async () => {
+    const { all, hear } = installation(12);
+    for (const watch of all) watch.hear();
+    for (const watch of all) watch.take([Buffer.from('a')]);
+    const slice = 'x'.repeat(64 << 10);
+    await Promise.all(
+      all.map(async (watch) => {
+        for (let i = 0; i < 16; i++) await watch.write(slice);
+      }),
+    );
+    await turn();
+    hear(Number.POSITIVE_INFINITY);
+    expect(all.map(({ client }) => [client.text.length, client.over])).toEqual(
+      Array(12).fill([1 + (1 << 20), undefined]),
+    );
+  });
+
+  it('fail with the common stream, even if they had not joined it; later ones use the next', async () => {
     const { all, more, hear, lose } = installation(2);
     for (const watch of all) watch.hear();
     all[0]!.take([Buffer.from('a')]);
@@ -202,26 +219,26 @@ describe('answers that go on over the common stream', () => {
     await turn();
     hear(Number.POSITIVE_INFINITY);
     lose();
-    expect(all.map(({ client }) => client.over)).toEqual(['failed', undefined]);
+    expect(all.map(({ client }) => client.over)).toEqual(['failed', 'failed']);
     const [next] = more(1);
     next!.hear();
     await sleep(5);
-    for (const watch of [all[1]!, next!]) watch.take([Buffer.from('b')]);
+    next!.take([Buffer.from('b')]);
     await turn();
     await turn();
     hear(Number.POSITIVE_INFINITY);
-    expect([all[1]!, next!].map(({ client }) => client.text)).toEqual(['b', 'b']);
+    expect(next!.client.text).toBe('b');
   });
 
-  it('fail at the next event if their join frame was lost with the stream', async () => {
-    const { all, more, hear, lose } = installation(1);
+  it('fail at the next event if their join frame was lost before their head arrived', async () => {
+    const { all, hear, lose } = installation(2);
     const watch = all[0]!;
-    watch.hear();
+    all[1]!.hear();
     watch.take([Buffer.from('a')]);
     await turn();
     await turn();
     lose();
-    more(1)[0]!.hear();
+    watch.hear();
     watch.take([Buffer.from('b')]);
     await turn();
     await turn();
