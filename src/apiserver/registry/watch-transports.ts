@@ -12,8 +12,11 @@ export const SLICE_BYTES = 64 << 10;
  * that would seem to be its end to a front that has not read yet that it is shared.
  */
 const LINGER_MS = 5_000;
-/** A shared write waits for other watches' bytes, never for its client: the proxy ends a slow client itself. */
-const SHARED_GRACE_MS = 30_000;
+/**
+ * A shared write waits for other watches' bytes, never for its client: the proxy ends a slow client itself. This is less
+ * than the 15 s that a request waits for memory.
+ */
+const SHARED_GRACE_MS = 10_000;
 const MAX_POLL_MS = 500;
 
 export interface WatchTransport {

@@ -91,6 +91,7 @@ class SharedAnswer implements ResponseSink {
   #own = 0;
   #joined = Number.POSITIVE_INFINITY;
   #held: Buffer[] = [];
+  #heldBytes = 0;
   #ownEnded = false;
   #shareEnded = false;
   /** Its client is gone or was too slow: the rest is for nobody. */
@@ -156,6 +157,9 @@ class SharedAnswer implements ResponseSink {
     }
     if (this.#sink === undefined || this.#own < this.#joined || this.#held.length > 0) {
       this.#held.push(bytes);
+      this.#heldBytes += bytes.length;
+      // A client that has stopped reading also pauses its own connection, so it would never catch up.
+      if (this.unsent > 0 && this.#heldBytes > MAX_UNSENT_BYTES) this.lost();
       return;
     }
     this.#sink.body(bytes);
@@ -169,7 +173,7 @@ class SharedAnswer implements ResponseSink {
     else this.#goOn();
   }
 
-  /** The common stream is lost. An answer that has not joined fails too: its join frame may have been on the way. */
+  /** Fails the answer. When the stream is lost, one that has not joined fails too: its join frame may have been on the way. */
   lost(): void {
     this.#forget();
     if (this.#over) return;

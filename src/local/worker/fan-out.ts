@@ -1,6 +1,6 @@
 import type { ClientRequest } from '../../apiserver/request/client-request.ts';
 import { encodeFanOut, type FanOutFrame, type FanOutOffer } from '../../protocol/fan-out.ts';
-import { Settlement, settledElsewhere } from '../../util/settled-elsewhere.ts';
+import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 
 /** Bytes that may wait for the front. */
 const WAITING_BYTES = 4 << 20;
@@ -38,7 +38,8 @@ export class FanOut {
   /** Frames of `#waiting` that more answers may share, by their first part. */
   readonly #shared = new Map<Uint8Array, Extract<Waiting, { type: 'data' }>>();
   #wake: (() => void) | undefined;
-  #sent = new Settlement();
+  /** Writes that wait for room, oldest first. There are none while there is room. */
+  readonly #blocked: { send: () => void; result: PromiseWithResolvers<void> }[] = [];
 
   /** Serves the front's request for the stream. */
   serve(signal: AbortSignal): Response {
@@ -69,13 +70,12 @@ export class FanOut {
     return this.#writer !== undefined && this.#waitingBytes < WAITING_BYTES;
   }
 
-  /** Calls `send` in the turn that finds room, before another waiter can take it. Rejects when the stream is lost. */
-  async whenRoom(send: () => void): Promise<void> {
-    while (!this.hasRoom) {
-      if (this.#writer === undefined) throw new Error('the front is gone');
-      await this.#sent.wait();
-    }
-    send();
+  /** Calls `send` once there is room, in the order of arrival. Rejects when the stream is lost. */
+  whenRoom(send: () => void): Promise<void> {
+    const result = settledElsewhere();
+    this.#blocked.push({ send, result });
+    this.#unblock();
+    return result.promise;
   }
 
   /** From here on an answer comes over this stream, after so many bytes of its own. */
@@ -114,8 +114,9 @@ export class FanOut {
   async #run(writer: WritableStreamDefaultWriter<Uint8Array>): Promise<void> {
     while (this.#writer === writer) {
       if (this.#waiting.length > 0) {
-        await writer.write(this.#message());
-        this.#tellSent();
+        const message = this.#message();
+        this.#unblock();
+        await writer.write(message);
         continue;
       }
       const woken = settledElsewhere();
@@ -124,10 +125,17 @@ export class FanOut {
     }
   }
 
-  #tellSent(): void {
-    const sent = this.#sent;
-    this.#sent = new Settlement();
-    sent.resolve();
+  #unblock(): void {
+    if (this.#writer === undefined) this.#rejectBlocked();
+    while (this.hasRoom && this.#blocked.length > 0) {
+      const { send, result } = this.#blocked.shift()!;
+      send();
+      result.resolve();
+    }
+  }
+
+  #rejectBlocked(): void {
+    for (const { result } of this.#blocked.splice(0)) result.reject(new Error('the stream to the proxy is lost'));
   }
 
   #message(): Uint8Array {
@@ -145,7 +153,7 @@ export class FanOut {
     this.#waiting = [];
     this.#waitingBytes = 0;
     this.#shared.clear();
-    this.#tellSent();
+    this.#rejectBlocked();
   }
 }
 

@@ -6,7 +6,7 @@ import { isolateMemory, MemoryExhaustedError } from '../../../../src/util/memory
 
 it.each([
   { waitsFor: 'its client', isShared: false, seconds: 2 },
-  { waitsFor: 'the shared stream', isShared: true, seconds: 30 },
+  { waitsFor: 'the shared stream', isShared: true, seconds: 10 },
 ])('drops a write that waits for $waitsFor after $seconds s when memory is short', async ({ isShared, seconds }) => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());

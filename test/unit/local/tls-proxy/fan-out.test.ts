@@ -1,6 +1,6 @@
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import fc from 'fast-check';
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { FanOut as Front } from '../../../../src/local/tls-proxy/fan-out.ts';
 import type { ResponseHead, ResponseSink } from '../../../../src/local/tls-proxy/upstream-types.ts';
 import { FanOut, type SharedAnswer } from '../../../../src/local/worker/fan-out.ts';
@@ -194,21 +194,57 @@ describe('answers that go on over the common stream', () => {
     ]);
   });
 
-  it('all go on after waiting for room together', async () => {
+  it('take turns when they wait for room, and all go on', async () => {
     const { all, hear } = installation(12);
     for (const watch of all) watch.hear();
     for (const watch of all) watch.take([Buffer.from('a')]);
-    const slice = 'x'.repeat(64 << 10);
+    const turns: number[] = [];
     await Promise.all(
       all.map(async (watch) => {
-        for (let i = 0; i < 16; i++) await watch.write(slice);
+        for (let i = 0; i < 16; i++) {
+          await watch.write(i.toString(16).repeat(64 << 10));
+          turns.push(i);
+        }
       }),
     );
     await turn();
     hear(Number.POSITIVE_INFINITY);
-    expect(all.map(({ client }) => [client.text.length, client.over])).toEqual(
-      Array(12).fill([1 + (1 << 20), undefined]),
+    expect(turns).toEqual([...turns].sort((a, b) => a - b));
+    expect(all.map(({ client, sent }) => [client.text === sent, client.over])).toEqual(
+      Array(12).fill([true, undefined]),
     );
+  });
+
+  it('stop waiting for room when the stream is replaced', async () => {
+    const worker = new FanOut();
+    const request = new AbortController();
+    onTestFinished(() => request.abort());
+    worker.serve(request.signal);
+    worker.data(1, [new Uint8Array(4 << 20)], 0);
+    const send = vi.fn();
+    const waiting = worker.whenRoom(send);
+    worker.serve(request.signal);
+    await expect(waiting).rejects.toThrow('the stream to the proxy is lost');
+    expect(send).not.toHaveBeenCalled();
+  });
+
+  it('fail if their client stopped reading before they joined, and too much is held', async () => {
+    const { all, hear } = installation(2);
+    for (const watch of all) watch.hear();
+    for (const watch of all) await watch.write('own');
+    all[0]!.client.unsent = 1;
+    for (let i = 0; i < 5; i++) {
+      const event = Buffer.alloc(1 << 20, 'x');
+      for (const watch of all) watch.take([event]);
+      await turn();
+      await turn();
+      hear(Number.POSITIVE_INFINITY);
+    }
+    all[1]!.hear();
+    expect(all.map(({ client }) => [client.text.length, client.over])).toEqual([
+      [0, 'failed'],
+      [3 + (5 << 20), undefined],
+    ]);
   });
 
   it('fail with the common stream, even if they had not joined it; later ones use the next', async () => {
