@@ -176,9 +176,9 @@ describe('the deadline of a batch', () => {
     const silent: Keyspace = { ...memory, get: (keys) => memory.get(keys, { type: 'leader' }), propose };
     const queues: WriteQueues = new Map();
     const outcomes: unknown[] = [];
-    for (const size of sizes) {
+    const updates = sizes.map((size) => {
       const client = new KeyLocking(silent, queues, { ...realTime, keep: () => undefined });
-      client
+      return client
         .get([KEY], { type: 'lock' })
         .then(({ records }) =>
           client.propose({
@@ -188,7 +188,7 @@ describe('the deadline of a batch', () => {
         )
         .catch((error) => error)
         .then((outcome) => outcomes.push(outcome));
-    }
+    });
     await vi.advanceTimersByTimeAsync(deadlineMs - 1);
     expect(propose).toHaveBeenCalledTimes(1);
     expect(outcomes).toEqual([]);
@@ -197,5 +197,6 @@ describe('the deadline of a batch', () => {
       ...Array(sizes.length - unsent).fill(expect.any(OutcomeUnknownError)),
       ...Array(unsent).fill(expect.objectContaining({ ok: false, aborted: true })),
     ]);
+    await Promise.all(updates);
   });
 });
