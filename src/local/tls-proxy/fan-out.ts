@@ -6,6 +6,8 @@ type Abortable = Pick<Exchange, 'abort'>;
 
 /** A client for which so much waits is too slow for what it watches: its answer ends, as kube-apiserver's does. */
 const MAX_UNSENT_BYTES = 4 * 1024 * 1024;
+/** A join frame may arrive before the response's head. If the client has left, no head follows, and the events are dropped. */
+const HEAD_TIMEOUT_MS = 10_000;
 
 /**
  * The stream over which the Worker sends once what many answers have in common. It is opened when the first answer comes
@@ -92,6 +94,7 @@ class SharedAnswer implements ResponseSink {
   #joined = Number.POSITIVE_INFINITY;
   #held: Buffer[] = [];
   #heldBytes = 0;
+  #headTimer: NodeJS.Timeout | undefined;
   #ownEnded = false;
   #shareEnded = false;
   /** Its client is gone or was too slow: the rest is for nobody. */
@@ -102,6 +105,7 @@ class SharedAnswer implements ResponseSink {
   }
 
   begin(sink: ResponseSink, abort: () => void): void {
+    clearTimeout(this.#headTimer);
     this.#sink = sink;
     this.#abort = abort;
   }
@@ -145,6 +149,7 @@ class SharedAnswer implements ResponseSink {
   /** From the common stream: it goes on after so many bytes of the answer's own. */
   join(after: number): void {
     this.#joined = after;
+    if (this.#sink === undefined) this.#headTimer = setTimeout(() => this.lost(), HEAD_TIMEOUT_MS).unref();
   }
 
   /** From the common stream. */
@@ -175,6 +180,7 @@ class SharedAnswer implements ResponseSink {
 
   /** Fails the answer. When the stream is lost, one that has not joined fails too: its join frame may have been on the way. */
   lost(): void {
+    clearTimeout(this.#headTimer);
     this.#forget();
     if (this.#over) return;
     this.#over = true;

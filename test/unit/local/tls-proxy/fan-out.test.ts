@@ -228,12 +228,40 @@ describe('answers that go on over the common stream', () => {
     expect(send).not.toHaveBeenCalled();
   });
 
+  it('do not wait for room while there is no stream', async () => {
+    await expect(new FanOut().whenRoom(vi.fn())).rejects.toThrow('the stream to the proxy is lost');
+  });
+
+  it.each([
+    { headAfterMs: 9_999, client: ['ab', undefined] },
+    { headAfterMs: 10_000, client: ['', 'failed'] },
+  ])('keep their events for less than 10 s without a head ($headAfterMs ms)', async ({ headAfterMs, client }) => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const { all, hear } = installation(2);
+    const watch = all[0]!;
+    const send = async (text: string) => {
+      watch.take([Buffer.from(text)]);
+      await turn();
+      await turn();
+      hear(Number.POSITIVE_INFINITY);
+    };
+    all[1]!.hear();
+    await send('a');
+    vi.advanceTimersByTime(headAfterMs);
+    watch.hear();
+    vi.advanceTimersByTime(60_000);
+    await send('b');
+    expect([watch.client.text, watch.client.over]).toEqual(client);
+  });
+
   it('fail if their client stopped reading before they joined, and too much is held', async () => {
     const { all, hear } = installation(2);
     for (const watch of all) watch.hear();
     for (const watch of all) await watch.write('own');
     all[0]!.client.unsent = 1;
     for (let i = 0; i < 5; i++) {
+      expect(all[0]!.client.over).toBeUndefined();
       const event = Buffer.alloc(1 << 20, 'x');
       for (const watch of all) watch.take([event]);
       await turn();
