@@ -4,8 +4,9 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { DEVELOPMENT } from '../local/data-folder.ts';
+import { DEPLOYMENT, DEVELOPMENT } from '../local/data-folder.ts';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig.ts';
+import { localShellWord } from '../local/platform/desktop.ts';
 import { UsageError } from '../local/usage.ts';
 import type { Target } from './client.ts';
 import { type KubeconfigTarget, loadKubeconfig, readKubeconfig } from './kubeconfig.ts';
@@ -71,10 +72,14 @@ function locate({ kubeconfig, data }: TargetFlags): FoundTarget {
   const stopped = found?.localData === undefined && files.some((file) => readKubeconfig(file).identity);
   if (found !== undefined && !stopped) return found;
   const development = join(folder, DEVELOPMENT, OPERATOR_KUBECONFIG);
-  if (!existsSync(development))
-    throw new UsageError(`No cluster runs on ${folder}. Start or deploy one, or pass --kubeconfig.`);
+  // `start` overwrites the kubeconfigs of an earlier deploy, but not this copy.
+  const deployed = join(folder, DEPLOYMENT, OPERATOR_KUBECONFIG);
+  const advice = existsSync(deployed)
+    ? `Start one, or for the deployment on Cloudflare pass --kubeconfig ${localShellWord(deployed)}`
+    : 'Start or deploy one, or pass --kubeconfig.';
+  if (!existsSync(development)) throw new UsageError(`No cluster runs on ${folder}. ${advice}`);
   const { connection, ...rest } = read(development);
-  const ifUnreachable = `No cluster runs on ${folder}, and its wrangler dev does not respond. Start or deploy one, or pass --kubeconfig.`;
+  const ifUnreachable = `No cluster runs on ${folder}, and its wrangler dev does not respond. ${advice}`;
   return { ...rest, connection: { ...connection, ifUnreachable } };
 }
 

@@ -79,3 +79,10 @@ test("a user's kubeconfig in a data folder is not exchanged for the administrato
   });
   expect(findCluster({ kubeconfig: join(data, 'ann') }).connection.authorization).toBe('Bearer ann');
 });
+
+test("after a local server has stopped, the error names the kubeconfig of the folder's deployment", () => {
+  const kubeconfig = textOf('client-certificate-data: YQ==, client-key-data: YQ==');
+  expect(() => findTarget({ data: temporaryFolder({ kubeconfig }) })).toThrow('Start or deploy one');
+  const data = temporaryFolder({ kubeconfig, 'cloudflare/operator.kubeconfig': textOf('token: t') });
+  expect(() => findTarget({ data })).toThrow(`pass --kubeconfig ${join(data, 'cloudflare/operator.kubeconfig')}`);
+});
