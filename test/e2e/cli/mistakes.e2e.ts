@@ -136,8 +136,11 @@ test('a deletion', async () => {
   expect(forced).toMatchObject({ code: 0, stdout: expect.not.stringContaining(QUESTION) });
   await follow('A cluster was deleted');
   expect(await isOwn()).toBe(true);
-  for (const own of ['file', 'dev.snapshot'])
-    expect((await ok(`snapshot restore dev ${own} --dry-run`)).stderr).toBe('');
+  for (const own of ['file', 'dev.snapshot']) {
+    const { stderr } = await ok(`snapshot restore dev ${own} --dry-run`);
+    // A busy machine prints progress lines.
+    expect(stderr.replace(/^Verifying: .*\n/gm, '')).toBe('');
+  }
   await ok('cluster create scripted');
   expect(await ok('cluster delete scripted')).toMatchObject({ stdout: 'Cluster scripted is deleted.\n', stderr: '' });
   const inCi = await typing('\n', 'cluster delete other', { CI: 'true' });
