@@ -233,6 +233,7 @@ describe('answers that go on over the common stream', () => {
   });
 
   it.each([
+    { headAfterMs: -1, client: ['ab', undefined] },
     { headAfterMs: 9_999, client: ['ab', undefined] },
     { headAfterMs: 10_000, client: ['', 'failed'] },
   ])('keep their events for less than 10 s without a head ($headAfterMs ms)', async ({ headAfterMs, client }) => {
@@ -247,9 +248,12 @@ describe('answers that go on over the common stream', () => {
       hear(Number.POSITIVE_INFINITY);
     };
     all[1]!.hear();
+    if (headAfterMs < 0) watch.hear();
     await send('a');
-    vi.advanceTimersByTime(headAfterMs);
-    watch.hear();
+    if (headAfterMs >= 0) {
+      vi.advanceTimersByTime(headAfterMs);
+      watch.hear();
+    }
     vi.advanceTimersByTime(60_000);
     await send('b');
     expect([watch.client.text, watch.client.over]).toEqual(client);
