@@ -20,6 +20,7 @@ export default ({ production }) => ({
     'test/e2e/auth/exec-credential.ts',
     'test/edge/{probe-worker,runtime/index,runtime/isolate-clock,acceptance/install-helm,acceptance/transcripts}.ts',
     'test/faults/growth/{sensitivity,child/controllers,child/planted,child/server,child/watchdog}.ts',
+    'test/faults/mutations/guards/*.ts',
     'test/faults/pairs/{sensitivity,isolate}.ts',
     'test/faults/simulation/{hooks,player,observed,isolate-state,lifecycle/index,lifecycle/isolate-cache}.ts',
     'test/generator/derive.ts',

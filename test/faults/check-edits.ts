@@ -1,14 +1,17 @@
 // Checks that every edit of edits/catalog.ts and every patch below test/ still applies, and that each mutation names a
-// test that exists. It starts no server and changes no file.
+// test that exists, which for a guard must be in `npm test`. It starts no server and changes no file.
 // usage: check-edits.ts [CHECKOUT]
 import { globSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { CHECKOUT } from '../runner/execute.ts';
 import { finish, result } from '../runner/result.ts';
+import { filesOf } from '../unit/projects.ts';
 import { SYMPTOMS, WORKLOAD_MUTATIONS } from '../upstream/workloads/mutations/symptoms.ts';
 import { CATALOG } from './edits/catalog.ts';
+import { applyEdits } from './edits/edit.ts';
 import { type EditName, editedFiles, patchesIn } from './edits/index.ts';
 import { missingTests } from './edits/test-names.ts';
+import { readGuards, testFileOf } from './mutations/guards.ts';
 import { MUTATIONS, RIG_MUTATIONS, readNotices } from './mutations/notices.ts';
 import { SCENARIOS } from './simulation/scenario.ts';
 
@@ -21,9 +24,9 @@ function verify(ok: boolean, failure: string): void {
   else failures.push(failure);
 }
 
-function checkApplies(name: EditName): void {
+function checkApplies(name: string, apply: () => unknown): void {
   try {
-    editedFiles(name, root);
+    apply();
     passed++;
   } catch (error) {
     failures.push(`${name}: ${(error as Error).message}`);
@@ -39,7 +42,7 @@ function checkPaired(folder: string, expectations: readonly string[]): void {
 }
 
 for (const name of [...Object.keys(CATALOG), ...globSync('test/**/*.patch', { cwd: root }).sort()])
-  checkApplies(name as EditName);
+  checkApplies(name, () => editedFiles(name as EditName, root));
 
 checkPaired(WORKLOAD_MUTATIONS, [...SYMPTOMS.keys()]);
 const notices = [MUTATIONS, RIG_MUTATIONS].flatMap((folder) => {
@@ -48,13 +51,22 @@ const notices = [MUTATIONS, RIG_MUTATIONS].flatMap((folder) => {
   return Object.entries(byName).map(([name, notice]) => ({ patch: `${folder}/${name}.patch`, ...notice }));
 });
 
-const missing = missingTests(
-  root,
-  notices.flatMap(({ seed, by }) => (seed === undefined ? by : [])),
-);
+const guards = await readGuards(root);
+const missing = missingTests(root, [
+  ...notices.flatMap(({ seed, by }) => (seed === undefined ? by : [])),
+  ...guards.map(({ test }) => test),
+]);
 for (const { patch, seed, scenario = 'storage', by } of notices) {
   if (seed === undefined) verify(!missing.includes(by), `${patch}: there is no test ${by}`);
   else verify((SCENARIOS as readonly string[]).includes(scenario), `${patch}: there is no scenario ${scenario}`);
+}
+
+const quickFiles = new Set([...filesOf('unit'), ...filesOf('unit-isolated')]);
+for (const guard of guards) {
+  const name = `the guard "${guard.guard}" of ${guard.area}`;
+  checkApplies(name, () => applyEdits(root, [guard]));
+  verify(!missing.includes(guard.test), `${name}: there is no test ${guard.test}`);
+  verify(quickFiles.has(testFileOf(guard)), `${name}: npm test does not run ${testFileOf(guard)}`);
 }
 
 finish(result({ passed, failures }));

@@ -286,6 +286,7 @@ export function fullTier(): Groups {
       suite('replace', node('test/faults/replace.ts')),
       suite('node-outage', node('test/faults/node-outage.ts')),
       suite('mutations', node('test/faults/mutations.ts')),
+      suite('guard-mutations', node('test/faults/guard-mutations.ts')),
       ...oneCoreEach([
         {
           ...suite('operations', vitest([], 'test/unit/management/lifecycle/operations')),

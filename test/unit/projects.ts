@@ -43,10 +43,14 @@ const SCENARIO_PATHS: readonly string[] = Object.entries(SCENARIOS).flatMap(([fo
 /** A file that replaces modules needs Vite's module loader, and a process of its own. */
 const REPLACES_MODULES = /\bvi\.(?:mock|doMock|resetModules)\(/;
 
+/** The fast tests of guards run in `npm test`, whatever their folder. */
+const isScenario = (file: string): boolean =>
+  !file.endsWith('.guards.test.ts') && SCENARIO_PATHS.some((path) => file.startsWith(path));
+
 export type UnitProject = `${'unit' | 'scenarios'}${'' | '-isolated'}`;
 
 function projectOf(file: string): UnitProject {
-  const tier = SCENARIO_PATHS.some((path) => file.startsWith(path)) ? 'scenarios' : 'unit';
+  const tier = isScenario(file) ? 'scenarios' : 'unit';
   return REPLACES_MODULES.test(readFileSync(join(import.meta.dirname, file), 'utf8')) ? `${tier}-isolated` : tier;
 }
 

@@ -36,13 +36,19 @@ export function editedText(name: EditName, argument?: string): string {
   return text!;
 }
 
-/** A temporary copy of the product and of `moreParts`, with the edits made. The caller removes it. */
-export function editedCheckout(name: EditName, moreParts: readonly string[] = []): string {
-  const files = editedFiles(name);
+/** A temporary copy of the product and of `moreParts`. The caller removes it. */
+export function copiedCheckout(moreParts: readonly string[] = []): string {
   const copy = mkdtempSync(join(tmpdir(), 'gunwale-edited-'));
   const options = { recursive: true, preserveTimestamps: true, filter: (path: string) => !isDataFolder(path) };
   for (const part of [...PARTS, ...moreParts]) cpSync(join(CHECKOUT, part), join(copy, part), options);
   symlinkSync(join(CHECKOUT, 'node_modules'), join(copy, 'node_modules'));
+  return copy;
+}
+
+/** As {@link copiedCheckout}, with the edits made. */
+export function editedCheckout(name: EditName, moreParts: readonly string[] = []): string {
+  const files = editedFiles(name);
+  const copy = copiedCheckout(moreParts);
   for (const [file, text] of files) writeFileSync(join(copy, file), text);
   return copy;
 }
