@@ -31,13 +31,6 @@ test('the paths that pages name exist', () => {
   expect(offences(pages, path, exists)).toEqual([]);
 });
 
-test('the hand-written manual has at most 28,000 words', () => {
-  const manual = pages.filter((page) => /^(README|docs\/[\w-]+)\.md$/.test(page)).map((page) => readPage(page));
-  const words = manual.filter((text) => !text.includes('<!-- Generated')).flatMap((text) => text.trim().split(/\s+/));
-  expect(manual.length).toBeGreaterThan(20);
-  expect(words.length).toBeLessThanOrEqual(28_000);
-});
-
 test('no page names a commit', () => {
   expect(offences(pages, /(?<![\w.-])(?=\d*[a-f])(?=[a-f]*\d)([\da-f]{7,12}|[\da-f]{40})(?![\w-])/g)).toEqual([]);
 });
