@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [unit, edge, tools, api, releases, scenarios]
+        group: [unit, edge, guards, tools, api, releases, scenarios]
     uses: ./.github/workflows/group.yml
     with:
       group: ${{ matrix.group }}

@@ -19,11 +19,9 @@ const SLOW = [
   'alarms',
   'cost',
   'deploy-account',
-  'deploy-guards',
   'deploy-settings',
   'deploy-upgrade',
   'destroy',
-  'destroy-guards',
   'doctor',
   'doctor-edge',
   'doctor-full',
@@ -50,6 +48,7 @@ const SLOW = [
   'workers-logs',
   'write-memory',
 ].map((name) => `test/edge/${name}.edge.ts`);
+const GUARDS = ['deploy-guards', 'destroy-guards', 'revocation'].map((name) => `test/edge/${name}.edge.ts`);
 const SMOKE = 'test/edge/smoke.edge.ts';
 /** Also for the full tier: features that unit tests cover too, and tests of the rig itself. */
 const FEATURES = [
@@ -71,7 +70,6 @@ const FEATURES = [
   'quiet-streams',
   'quota',
   'repair',
-  'revocation',
   'rig-hosts',
   'rules',
   'settings',
@@ -102,13 +100,21 @@ function isolated(name: string, files: readonly string[]): Suite {
 
 export const edgeSmoke = (): Suite => ({ ...edgeTests([SMOKE]), name: 'deploy-bundle' });
 
+export const edgeGuards = (): Suite => ({
+  ...edgeTests(GUARDS),
+  name: 'edge-guards',
+  requires: [networkNamespace, program('script')],
+});
+
 export const edgeRollout = (): Suite => clients('edge-rollout', [...SHORT_RTT, '--simulated-nodes=3'], ROLLOUT);
 
 export function edgeShort(): Suite[] {
   return [
     mostlyWaiting(
       edgeTests(
-        [SMOKE, DEPLOY, DELETION, AGENT, NGINX, QUIET_CLIENTS, ...SLOW, ...FEATURES].map((file) => `--exclude=${file}`),
+        [SMOKE, DEPLOY, DELETION, AGENT, NGINX, QUIET_CLIENTS, ...GUARDS, ...SLOW, ...FEATURES].map(
+          (file) => `--exclude=${file}`,
+        ),
       ),
     ),
     {

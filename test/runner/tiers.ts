@@ -4,7 +4,7 @@ import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { containersFull, containersShort } from '../containers/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
 import { helmSource } from '../edge/acceptance/helm.ts';
-import { edgeFull, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
+import { edgeFull, edgeGuards, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { tables } from '../generator/suite.ts';
 import {
   copyBenchmark,
@@ -95,19 +95,10 @@ const SLOW_SCENARIOS = [
   'management/backup/changing-clusters',
   'management/backup/deleted',
   'management/backup/in-place',
-  'management/backup/overwrite',
   'management/backup/rebuild',
-  'management/lifecycle/guards/delayed-clone',
-  'management/lifecycle/guards/deletion-protection',
-  'management/lifecycle/guards/write-races',
   'management/lifecycle/limits',
   'management/lifecycle/operations/operations',
   'management/lifecycle/supersession',
-  'management/lifecycle/suspension',
-  'management/overlaps/copy-limits',
-  'management/overlaps/lost-shards',
-  'management/overlaps/one-at-a-time',
-  'management/overlaps/stale-runs',
   'management/shards',
   'management/snapshots/epoch',
   'management/snapshots/limits',
@@ -115,6 +106,14 @@ const SLOW_SCENARIOS = [
   'management/versions/cluster',
   'management/versions/round-trip',
 ].map((name) => `test/unit/${name}.test.ts`);
+/** The long tests of guards, as the starts of paths. */
+const GUARD_SCENARIOS = [
+  'backup/overwrite.test.ts',
+  'lifecycle/guards/',
+  'lifecycle/suspension.test.ts',
+  'overlaps/',
+].map((name) => `test/unit/management/${name}`);
+const SCENARIO_PROJECTS = ['scenarios', 'scenarios-isolated'];
 const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
 const RELEASE_UPGRADES = [
   'deleted-cluster',
@@ -204,6 +203,10 @@ function laterTranscripts(name: string, areas: readonly string[]): Suite[] {
 export function ciTier(): Groups {
   return {
     edge: sideBySide(25, [...edgeShort(), edgeSmoke()]),
+    guards: sideBySide(25, [
+      edgeGuards(),
+      computing(suite('guard-scenarios', vitest(SCENARIO_PROJECTS, ...GUARD_SCENARIOS))),
+    ]),
     tools: sideBySide(25, [
       containersShort(),
       suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE, ...RELEASE_UPGRADES]))),
@@ -227,7 +230,7 @@ export function ciTier(): Groups {
       ...permissionsShort(),
     ]),
     scenarios: sideBySide(25, [
-      computing(suite('scenarios', vitest(['scenarios', 'scenarios-isolated'], ...excluding(SLOW_SCENARIOS)))),
+      computing(suite('scenarios', vitest(SCENARIO_PROJECTS, ...excluding([...SLOW_SCENARIOS, ...GUARD_SCENARIOS])))),
       computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '30'))),
       suite(
         'simulation-sqlite',

@@ -61,6 +61,10 @@ test('the check fails for each stale edit, patch and name of a test', async () =
       test.each([1])('case %i', () => {});`,
     'test/faults/mutations/seeds.json': JSON.stringify(notices),
     'test/faults/mutations/rig/seeds.json': '{}',
+    'test/faults/mutations/guards/area.ts': `export const guards = [
+      { guard: 'slow', file: 'src/a.ts', find: 'two', replace: '', test: 'test/a.test.ts > suite > plain' },
+      { guard: 'stale', file: 'src/a.ts', find: 'four', replace: '', test: 'test/a.test.ts > gone' },
+    ];`,
     'test/upstream/workloads/mutations/unknown.patch': good,
     'test/elsewhere/stale.patch': patches.stale,
     ...Object.fromEntries(Object.entries(patches).map(([name, text]) => [`test/faults/mutations/${name}.patch`, text])),
@@ -69,6 +73,12 @@ test('the check fails for each stale edit, patch and name of a test', async () =
   const { stdout, error } = await execute(node('test/faults/check-edits.ts', root), { print: () => {} });
   expect(error).toBe('exit code 1');
   const { failures } = parseClosingLines(stdout);
+  expect(failures.filter((line) => line.startsWith('the guard '))).toEqual([
+    'the guard "slow" of area: npm test does not run test/a.test.ts',
+    'the guard "stale" of area: src/a.ts has 0 matches, not 1, of: four',
+    'the guard "stale" of area: there is no test test/a.test.ts > gone',
+    'the guard "stale" of area: npm test does not run test/a.test.ts',
+  ]);
   expect(failures.filter((line) => line.startsWith('test/faults/')).map((line) => line.trim())).toEqual(
     [
       'ambiguous.patch: src/a.ts has 2 matches, not 1, of: one',
