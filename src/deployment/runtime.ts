@@ -44,6 +44,8 @@ const BASE_BYTES = 96 << 10;
 /** Memory for each byte of the settings record, which is held decrypted, parsed and compiled. */
 const SETTINGS_EXPANSION = 3;
 const RECHECK_MS = 5000;
+/** How often a request is served before it gets the rejection that a change of settings has caused. */
+const SETTINGS_ATTEMPTS = 20;
 
 export interface RuntimeDeps {
   platform: Pick<Platform, 'env' | 'keep' | 'connect' | 'fanOut'>;
@@ -326,7 +328,7 @@ export class TenantRuntime {
     let server = await this.servingServer(hasCredentials(request));
     if (server === undefined) throw this.notServing();
     // A change of version can write the settings twice in a row.
-    for (;;) {
+    for (let attempt = 1; ; attempt++) {
       const response: Response = await server[entry](request);
       // These two are what outdated settings cause; see `RequestPolicy.pinSettings`.
       if (response.status !== 401 && response.status !== 429) return response;
@@ -334,7 +336,7 @@ export class TenantRuntime {
       const newer: Server | undefined = await this.server(source).catch(() => server);
       if (newer !== server) await this.#requireSameEpoch(request, startedAt);
       if (newer === undefined || !isServing(newer)) throw this.notServing();
-      if (newer === server || !request.canReplay) return response;
+      if (newer === server || !request.canReplay || attempt === SETTINGS_ATTEMPTS) return response;
       server = newer;
     }
   }
@@ -359,10 +361,10 @@ export class TenantRuntime {
   async call(request: ServerRequest, select: () => Promise<Server | undefined>): Promise<Response> {
     const startedAt = Date.now();
     const repeat = await repeatable(request);
-    for (let server = await select(); server !== undefined; ) {
+    for (let [server, attempt] = [await select(), 1]; server !== undefined; attempt++) {
       const response = await server.loopback(repeat());
       const newer: Server | undefined = response.status === 429 ? await select() : server;
-      if (newer === server) return response;
+      if (newer === server || attempt === SETTINGS_ATTEMPTS) return response;
       if (newer !== undefined && !request.headers.has(EPOCH_HEADER)) await this.#requireSameEpoch(request, startedAt);
       server = newer;
     }

@@ -163,7 +163,8 @@ export class TenantHandle implements Tenant {
   }
 
   withLayer(layer: (records: Keyspace) => Keyspace): Tenant {
-    return this.#with({ layer });
+    const inner = this.#options.layer;
+    return this.#with({ layer: inner ? (records) => layer(inner(records)) : layer });
   }
 
   withFence(fence: RunFence): Tenant {

@@ -9,6 +9,7 @@ import { badRequest, conflict, methodNotSupported, notFound } from '../machinery
 import { mayIssueCredentials } from './credentials/permission.ts';
 import { publishedTenant, readCluster } from './lifecycle/objects.ts';
 import { mayEscalate, requireEscalate, requireUnfrozen } from './lifecycle/privileges.ts';
+import { beginningBy } from './operation-deadline.ts';
 import type { Subresource } from './operations.ts';
 
 /** Loaded on first use. */
@@ -66,7 +67,7 @@ export async function serveOperation(ctx: RequestContext, deployment: Deployment
   return handler({
     deployment,
     cluster,
-    tenant,
+    tenant: ctx.policy.deadline === undefined ? tenant : beginningBy(ctx.policy.deadline, tenant),
     request,
     url,
     user,

@@ -91,11 +91,16 @@ export interface WorkItem {
   ifTerm?: string;
 }
 
+/** Tells whether a request's deadline has passed. */
+export type Deadline = () => boolean;
+
 export interface Batch {
   conditions: Condition[];
   operations: Operation[];
   /** Asks for the replaced records. Without it, the elements of the result's `previous` may all be undefined. */
   returnsPrevious?: true | undefined;
+  /** Of the requests that wait for it; see `write-deadline.ts`. */
+  deadlines?: readonly Deadline[] | undefined;
 }
 
 export type ProposeResult<Failed = Condition> =

@@ -44,7 +44,7 @@ export interface RequestContext {
   /** Calls the cluster's API as the server itself. Absent in such a call. */
   readonly loopbackFetch?: ((request: Request) => Promise<Response>) | undefined;
   readonly now: () => Date;
-  /** After this time of {@link now}, no admission webhook is called or waited for. */
+  /** After this time of {@link now}, no admission webhook is called or waited for, and no write is sent. */
   readonly deadline?: number | undefined;
   /** Sends to webhooks and other peers. */
   readonly outbound: Outbound;

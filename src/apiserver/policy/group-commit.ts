@@ -10,6 +10,7 @@ import type { TenantUid } from '../../machinery/api/identity.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
 import { type Batch, OutcomeUnknownError, type ProposeResult } from '../../protocol/keyspace.ts';
 import { within } from '../../protocol/within.ts';
+import { DeadlineExceededError, deadlinesOf, isLate } from '../../protocol/write-deadline.ts';
 import { Settlement } from '../../util/settled-elsewhere.ts';
 import { noteCommitted, notePolicyRevision, type PolicyBundle, policyFor, withOperations } from './bundle.ts';
 
@@ -82,7 +83,15 @@ async function runRound(tenant: TenantUid, entries: Entry[]): Promise<void> {
   if (first === undefined) return;
   const conditions = group.flatMap(({ batch }) => batch.conditions);
   const operations = group.flatMap(({ batch }) => batch.operations);
-  const result = await first.keyspace.records.propose({ conditions, operations }, bundle.revision);
+  const deadlines = deadlinesOf(group.map(({ batch }) => batch));
+  let result: ProposeResult;
+  try {
+    result = await first.keyspace.records.propose({ conditions, operations, deadlines }, bundle.revision);
+  } catch (error) {
+    // The next round leaves out the writes that are late.
+    if (error instanceof DeadlineExceededError && group.some(({ batch }) => isLate(batch))) return;
+    throw error;
+  }
   if (result.ok) {
     distribute(group, result);
     await noteCommitted(tenant, bundle, operations, result);
@@ -105,6 +114,7 @@ async function select(entries: Entry[], bundle: PolicyBundle): Promise<Entry[]> 
   let [bytes, projected] = [0, bundle];
   for (const entry of entries) {
     if (Date.now() > entry.expiresAt) entry.outcome ??= { error: policyKeepsChanging() };
+    else if (isLate(entry.batch)) entry.outcome ??= { error: new DeadlineExceededError() };
     else if (!(await entry.allowedBy(bundle)))
       entry.outcome ??= { result: { ok: false, policyMoved: true, policyRevision: bundle.revision } };
     if (entry.outcome !== undefined) continue;

@@ -8,12 +8,14 @@ import {
   type Batch,
   type Condition,
   type Consistency,
+  type Deadline,
   isPolicyKey,
   isUnconfirmed,
   type Keyspace,
   type ProposeResult,
   type Revision,
 } from '../../protocol/keyspace.ts';
+import { DeadlineExceededError, isLate } from '../../protocol/write-deadline.ts';
 import type { TokenBucket } from '../../util/token-bucket.ts';
 import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
 import {
@@ -115,6 +117,7 @@ export class RequestPolicy {
   #settingsRevision: Revision | undefined;
   #fence: Fence = {};
   #causes: readonly Condition[] = [];
+  #deadlines: readonly Deadline[] | undefined;
   readonly #options: GuardOptions;
   /** The bundle under which all checks last passed. */
   #checkedUnder: PolicyBundle;
@@ -151,7 +154,7 @@ export class RequestPolicy {
     this.keyspace = {
       get: (keys, consistency) => this.#checked(reads.get(keys, consistency), consistency),
       list: (request) => this.#checked(reads.list(request), request.consistency),
-      propose: (batch, policyRevision) => this.#propose(batch, policyRevision),
+      propose: (batch, policyRevision) => this.#propose({ deadlines: this.#deadlines, ...batch }, policyRevision),
       watch: async (request, signal) => {
         const opening = keyspace.records.watch(request, signal);
         opening.catch(() => undefined);
@@ -191,6 +194,16 @@ export class RequestPolicy {
     this.#causes = causes;
     this.#fence = fence;
     this.#requireSettings(this.#bundle);
+  }
+
+  /** Gives the deadline to each later write that has none of its own. */
+  pinDeadline(deadline: Deadline): void {
+    this.#deadlines = [deadline];
+  }
+
+  /** Undefined if the request has none. */
+  get deadline(): Deadline | undefined {
+    return this.#deadlines?.[0];
   }
 
   /** Whether the request is a controller's, and writes only while that record is unchanged. */
@@ -409,6 +422,12 @@ export class RequestPolicy {
     throw policyKeepsChanging();
   }
 
+  #requireInTime(batch: Batch): void {
+    if (!isLate(batch)) return;
+    this.bare.replicas.unlock();
+    throw new DeadlineExceededError();
+  }
+
   #noteCommit(): void {
     this.#committed = true;
     this.nearbyReads.end();
@@ -420,11 +439,13 @@ export class RequestPolicy {
   }
 
   async #send(batch: Batch, policyRevision: Revision | undefined): Promise<ProposeResult> {
+    this.#requireInTime(batch);
     const grouped = writesPolicy(batch);
     if (policyRevision !== undefined || !(grouped || this.#dependsOnPolicy))
       return this.bare.records.propose(batch, policyRevision);
     this.#take(await policyFor(this.tenant, this.bare));
     await this.#recheck();
+    this.#requireInTime(batch);
     if (!grouped) return this.bare.records.propose(batch, this.#checkedUnder.revision);
     const { checkPolicyWrite } = this.#options;
     await checkPolicyWrite?.(this.#bundle, batch).catch(async () => {

@@ -1,13 +1,16 @@
+import { wrap } from '../../keyspace/shared/view.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { conflict, notFound, StatusError } from '../../machinery/status/status.ts';
-import type { Batch, Operation, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Batch, Keyspace, Operation, StoredRecord } from '../../protocol/keyspace.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
+import { NO_DEADLINE } from '../../protocol/write-deadline.ts';
 import { runWrites } from '../../util/write-pool.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { builtinRow } from '../admission/lookup.ts';
 import { byPolicy, decideWrite } from '../policy/guard.ts';
+import { LONGEST_WRITE_MS } from '../request/deadline.ts';
 import type { DeleteOptions } from '../request/options.ts';
 import {
   deletionFinalizers,
@@ -127,7 +130,7 @@ function decide(scope: Scope, options: DeleteOptions, object: KubeObject): Step 
 /**
  * Deletes an object, or marks it and leaves it to its finalizers and grace period. `known`: a record of it that was
  * read before, to begin with; `isConfirmed` if a quorum confirmed it during this request. Throws 404, and 409 for
- * preconditions that do not hold.
+ * preconditions that do not hold or an object that keeps changing.
  */
 export async function deleteObject(
   scope: Scope,
@@ -137,6 +140,7 @@ export async function deleteObject(
 ): Promise<Deleted> {
   const { ctx, resource } = scope;
   const key = keyOf(resource, scope.namespace, scope.name);
+  const deadline = Date.now() + LONGEST_WRITE_MS;
   let record = known ?? (await ctx.keyspace.get([key], { type: 'leader', cached: 'unlessNearby' })).records[0];
   let confirmed = false;
   for (;;) {
@@ -152,6 +156,7 @@ export async function deleteObject(
       if (outcome.gone && !outcome.withEndpoints) await deleteEndpointsOf(scope);
       return outcome;
     }
+    if (Date.now() > deadline) throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
     record = outcome.retry;
     confirmed = true;
   }
@@ -184,8 +189,11 @@ async function endpointsDeletion(service: Scope): Promise<Batch | undefined> {
 export async function deleteEndpointsOf(scope: Scope): Promise<void> {
   const endpoints = endpointsScope(scope);
   if (endpoints === undefined) return;
-  // The Service's deletion has succeeded, and must be reported so.
-  await unlessGone(deleteObject(endpoints, { dryRun: false })).catch(({ message }: Error) =>
+  // The Service's deletion has succeeded, so it is completed even after the deadline, and reported as a success.
+  const { keyspace } = scope.ctx;
+  const propose: Keyspace['propose'] = (batch) => keyspace.propose({ ...batch, deadlines: [NO_DEADLINE] });
+  const ctx = { ...scope.ctx, keyspace: wrap(keyspace, { propose }) };
+  await unlessGone(deleteObject({ ...endpoints, ctx }, { dryRun: false })).catch(({ message }: Error) =>
     logLimited('deleting a Service', `Endpoints ${scope.namespace}/${scope.name} were not deleted: ${message}`),
   );
 }

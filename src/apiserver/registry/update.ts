@@ -14,6 +14,7 @@ import { deviceAccessFaults } from '../admission/device-access.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import type { Attributes } from '../context/context.ts';
 import { decideWrite } from '../policy/guard.ts';
+import { LONGEST_WRITE_MS } from '../request/deadline.ts';
 import { keyOf } from '../resources/keys.ts';
 import {
   type Allocate,
@@ -48,9 +49,6 @@ import { sentVersion } from './resource-version.ts';
 import { storageConflict } from './storage-conflict.ts';
 import { warningsAbout } from './warnings/index.ts';
 import { ingressWarnings, isReviewed } from './warnings/ingresses.ts';
-
-/** Milliseconds for which a write that names no version goes on trying against concurrent ones, as upstream's requests. */
-const RETRY_MS = 34_000;
 
 /** How an update makes the new object. */
 export interface Update {
@@ -98,7 +96,7 @@ type Decision =
 export async function updateObject(scope: Scope, update: Update): Promise<Written & { created: boolean }> {
   const { ctx, resource } = scope;
   const key = keyOf(resource, scope.namespace, scope.name);
-  const deadline = Date.now() + RETRY_MS;
+  const deadline = Date.now() + LONGEST_WRITE_MS;
   const read = (): Promise<StoredRecord | undefined> => readUnconfirmed(scope, key, update);
   let record = await read();
   let confirmed = false;

@@ -1,10 +1,11 @@
 import { badRequest, timeout } from '../../machinery/status/status.ts';
+import type { Deadline } from '../../protocol/keyspace.ts';
 import { parseDuration } from './numbers.ts';
 
 /** What kube-apiserver gives a request at most, and where the client names no time. */
 const LONGEST_MS = 60_000;
 /** What it gives a write of one object at most, from the start of its handler. */
-const LONGEST_WRITE_MS = 34_000;
+export const LONGEST_WRITE_MS = 34_000;
 const WRITE_VERBS: ReadonlySet<string> = new Set(['create', 'update', 'patch', 'delete']);
 const MAX_TIMER_MS = 2 ** 31 - 1;
 
@@ -17,9 +18,25 @@ export function deadlineOf(text: string, serverMs = 0): number | undefined {
   return given > 0 && given < (limit ?? LONGEST_MS) ? given : limit;
 }
 
+/** When each request with a timeout first reached a server. */
+const arrivals = new WeakMap<object, number>();
+
+/** A request that is served again, as under newer settings, gets only what is left of its timeout. */
+export function timeLeft(request: object, timeoutMs: number): number {
+  const arrival = arrivals.get(request);
+  if (arrival === undefined) arrivals.set(request, Date.now());
+  return arrival === undefined ? timeoutMs : timeoutMs - (Date.now() - arrival);
+}
+
 /** The deadline for a handler that starts `now`. A request without one, such as the server's own, gets none. */
 export const handlerDeadline = (deadline: number | undefined, verb: string, now: () => Date): number | undefined =>
   deadline !== undefined && WRITE_VERBS.has(verb) ? Math.min(deadline, now().getTime() + LONGEST_WRITE_MS) : deadline;
+
+/** The timer that responds with 504 can fire a moment before the clock shows the deadline. */
+export const writeDeadline =
+  (deadline: number, now: () => Date, request: { terminated: boolean }): Deadline =>
+  () =>
+    request.terminated || now().getTime() >= deadline;
 
 /** Whether `work` ends within so many milliseconds; it goes on in any case. Rejects as it does. */
 export function endsWithin(milliseconds: number, work: Promise<void>): Promise<boolean> {

@@ -27,6 +27,7 @@ import { ReplacedError } from '../../protocol/loops-generation.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
 import { isAtSpendingLimit, noteSpendingLimit, SPENDING_LIMIT } from '../../protocol/spending-limit.ts';
 import { StorageFaultError } from '../../protocol/storage-fault.ts';
+import { DeadlineExceededError } from '../../protocol/write-deadline.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
 import { encodeTree } from './encode.ts';
@@ -55,7 +56,8 @@ function statusOf(error: unknown): StatusError | undefined {
   if (error instanceof CompactedError) return expired('The resourceVersion for the provided list is too old.');
   if (error instanceof StorageFaultError) return plainError(error.message);
   if (error instanceof OutcomeUnknownError && error.cause instanceof StorageFaultError) return timeout(error.message);
-  if (error instanceof OutcomeUnknownError) return timeout('request did not complete within the allotted timeout');
+  if (error instanceof OutcomeUnknownError || error instanceof DeadlineExceededError)
+    return timeout('request did not complete within the allotted timeout');
   if (error instanceof OverloadedError) return tooManyRequests('the server has received too many requests', 1);
   if (error instanceof MemoryExhaustedError) return tooManyRequests(`${error.message}, please try again later`, 1);
   // No Retry-After, which client-go follows, and no 409, after which kubectl repeats a patch.

@@ -2,7 +2,7 @@ import type { MiddlewareHandler } from 'hono';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../../machinery/api/identity.ts';
 import { ofFilter } from '../../machinery/status/status.ts';
-import { deadlineOf, endsWithin, tooLate } from './deadline.ts';
+import { deadlineOf, endsWithin, timeLeft, tooLate } from './deadline.ts';
 import { isLasting, requestInfo } from './info.ts';
 import { StreamedResponse } from './streamed-response.ts';
 import { requestUrl, writtenPath } from './url.ts';
@@ -78,14 +78,15 @@ interface DeadlineDeps {
   keep?: (work: Promise<unknown>) => void;
 }
 
-/** Answers when the time is over that the client gives; what is under way goes on. Requests that last have no such time. */
+/** Responds with 504 at the deadline. A write that has been sent may still commit. Long-running requests have no deadline. */
 export const deadline: Stage<DeadlineDeps> =
   ({ config, loopback, keep }) =>
   async (c, next) => {
     if (isLasting(c.get('info'))) return next();
     const given = c.get('url').searchParams.get('timeout') ?? '';
-    const milliseconds = deadlineOf(given, loopback ? 0 : config.requestTimeoutMilliseconds);
-    if (milliseconds === undefined) return next();
+    const timeoutMs = deadlineOf(given, loopback ? 0 : config.requestTimeoutMilliseconds);
+    if (timeoutMs === undefined) return next();
+    const milliseconds = timeLeft(c.req.raw, timeoutMs);
     const end = Date.now() + milliseconds;
     c.set('deadline', c.get('received').getTime() + milliseconds);
     const work = milliseconds < 1 ? undefined : next();

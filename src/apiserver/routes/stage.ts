@@ -10,7 +10,7 @@ import { AuthorizerError } from '../authz/index.ts';
 import type { Plugin, RequestContext } from '../context/context.ts';
 import { unreachable } from '../outbound/index.ts';
 import { createNamespace } from '../registry/create-namespace.ts';
-import { handlerDeadline } from '../request/deadline.ts';
+import { handlerDeadline, writeDeadline } from '../request/deadline.ts';
 import { answerError, plainInternalError } from '../request/error-response.ts';
 import { UnreadablePathError } from '../request/info.ts';
 import { releaseMemory, reservingReads } from '../request/memory.ts';
@@ -77,6 +77,8 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
   const { longRunning, watchEvents } = streamMetrics(deps, info, request.method);
   const listed: RequestContext['listed'] = (page, more) => deps.flowControl.listed(tenant, info, page, more);
   const keyspace = record === undefined ? policy.keyspace : timedKeyspace(policy.keyspace, record);
+  const deadline = handlerDeadline(c.get('deadline'), info.verb, now);
+  if (deadline !== undefined) policy.pinDeadline(writeDeadline(deadline, now, c.get('observed')));
   const answered = (body: Uint8Array, contentType: string) => {
     c.set('bytes', body.byteLength);
     record?.answered(body, contentType);
@@ -97,7 +99,7 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     loopbackFetch: deps.loopbackFetch,
     warnings: c.get('warnings'),
     now,
-    deadline: handlerDeadline(c.get('deadline'), info.verb, now),
+    deadline,
     outbound,
     admissionMetrics: metrics.admission,
     certificateMetrics: metrics.certificateRequests,

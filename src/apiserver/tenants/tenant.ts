@@ -68,7 +68,7 @@ export interface Tenant {
   awaitReplicas(): Promise<number>;
   /** A handle for one task, whose reads share a quorum round (`SharedRound`). */
   sharingRound(): Tenant;
-  /** A handle whose storage calls pass through `layer`, instead of any earlier one. */
+  /** A handle whose storage calls pass through `layer`, and then through any earlier one. */
   withLayer(layer: (records: Keyspace) => Keyspace): Tenant;
   /** A handle whose writes are conditional on `fence`, instead of any earlier one. */
   withFence(fence: RunFence): Tenant;

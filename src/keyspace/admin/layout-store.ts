@@ -1,8 +1,10 @@
 import { atRevision } from '../../protocol/at-revision.ts';
 import { putJson, readJson } from '../../protocol/json-record.ts';
-import type { Keyspace, Operation } from '../../protocol/keyspace.ts';
+import { type Keyspace, type Operation, OverloadedError } from '../../protocol/keyspace.ts';
 import { LAYOUT_KEY, type Layout } from '../../protocol/layout.ts';
 import type { Location } from '../../protocol/placement.ts';
+
+const ATTEMPTS = 20;
 
 export const putLayout = (layout: Layout): Operation => putJson(LAYOUT_KEY, layout);
 
@@ -22,13 +24,14 @@ export class LayoutStore {
   /** Stores the result of `change` if it differs, retrying on conflict. */
   async update<T extends Layout | undefined>(change: (layout: Layout | undefined) => T): Promise<T> {
     const key = LAYOUT_KEY;
-    for (;;) {
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const { value: before, revision } = (await readJson<Layout>(this.#shard, key)) ?? {};
       const after = change(before);
       if (after === undefined || JSON.stringify(after) === JSON.stringify(before)) return after;
       const condition = atRevision(key, revision);
       if ((await this.#shard.propose({ conditions: [condition], operations: [putLayout(after)] })).ok) return after;
     }
+    throw new OverloadedError('the layout of the shard keeps changing');
   }
 
   /** Records the location of a new id in an existing layout, unless the id already has one. */

@@ -1,4 +1,5 @@
 import {
+  type Batch,
   CompactedError,
   FutureRevisionError,
   NoSpaceError,
@@ -19,6 +20,7 @@ import { isOverloaded, isRetryable, logPlatformError } from '../../protocol/plat
 import { noteSpendingLimit } from '../../protocol/spending-limit.ts';
 import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../../protocol/storage-fault.ts';
 import { timeoutScaleFor } from '../../protocol/timeouts.ts';
+import { requireInTime } from '../../protocol/write-deadline.ts';
 import { backoff } from '../../util/delay.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
 import { noteLatency } from '../routing/nearby.ts';
@@ -54,7 +56,7 @@ interface Call<Request, Result> extends Attempts {
 /** A call whose request is encoded, once for all attempts. */
 type Sent<Result> = Omit<Call<never, Result>, 'request'> & { body: Uint8Array };
 
-interface Attempts {
+interface Attempts extends Pick<Batch, 'deadlines'> {
   first: number;
   attemptMs: number;
   /** Whether an attempt without a response may have had an effect. */
@@ -127,6 +129,7 @@ export class Calls {
     const timeoutScale = this.#route.timeoutScale * timeoutScaleFor(call.body.length);
     let deadline = now() + DEADLINE_MS * timeoutScale;
     for (;;) {
+      requireInTime(call, progress.mayBeDone);
       if (progress.overloaded.includes(progress.target)) throw overloadError();
       const timeout = Math.max(MIN_ATTEMPT_MS, Math.min(call.attemptMs * timeoutScale, deadline - now()));
       const over = now() + timeout;

@@ -93,7 +93,7 @@ export class Client implements Store {
       const writes = !isConditional || batch.conditions.length + batch.operations.length > 0;
       const proposal = writes ? encodeProposal(id, batch, policy) : NO_PROPOSAL;
       const race = writes ? outcomeRace(this.#route, proposal, now) : undefined;
-      const attempts = { first: this.#calls.leader(), attemptMs: ATTEMPT_MS, writes, race };
+      const attempts = { first: this.#calls.leader(), attemptMs: ATTEMPT_MS, writes, race, deadlines: batch.deadlines };
       const { result, mayBeDone } = await (isConditional
         ? this.#calls.call({ operation: OPERATIONS.proposeIf, request: { preconditions, proposal }, ...attempts })
         : this.#calls.call({ operation: OPERATIONS.propose, request: proposal, ...attempts }));

@@ -8,12 +8,15 @@ import {
   type Condition,
   type Keyspace,
   type Operation,
+  OverloadedError,
   PLAIN_META,
   type ProposeResult,
   type Revision,
 } from '../../protocol/keyspace.ts';
 import { OPERATION_KEY, runNumberOf, SupersededError } from '../../protocol/operation-record.ts';
 import { intercept, type ShardView, wrap } from '../shared/view.ts';
+
+const ATTEMPTS = 10;
 
 export interface RunFence {
   /** Precedes each read and watch, except passive reads. Throws {@link SupersededError}. */
@@ -61,7 +64,7 @@ export async function proposeInShard(main: Keyspace, batch: Batch, propose: Prop
   const [key, number] = [OPERATION_KEY, String(fence.revision)];
   const isOwn: Condition = { type: 'field', key, field: 'number', value: number };
   const copy: Operation = { type: 'put', key, value: new Uint8Array(), meta: { ...PLAIN_META, fields: { number } } };
-  for (;;) {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
     const result = await propose({ ...batch, conditions: [isOwn, ...conditions] });
     if (!('failed' in result) || result.failed !== isOwn) return result;
     // Only `main` can tell a later run from one whose number was lost with the storage of `main`.
@@ -72,4 +75,5 @@ export async function proposeInShard(main: Keyspace, batch: Batch, propose: Prop
     const stored = await propose({ conditions: [atRevision(key, result.current?.modRevision)], operations: [copy] });
     if ('policyMoved' in stored) return stored;
   }
+  throw new OverloadedError('other runs keep writing to the shard');
 }

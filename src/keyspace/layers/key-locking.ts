@@ -61,7 +61,7 @@ export class KeyLocking implements Partial<Keyspace> {
     const put = held && this.#read && soleChange(batch, this.#read.record);
     if (held !== undefined && put !== undefined) {
       const record = await this.#current();
-      const joined = record && held.queue.join(this, record, put, policyRevision, batch.conditions);
+      const joined = record && held.queue.join(this, record, put, policyRevision, batch);
       if (joined !== undefined) {
         this.#held = undefined;
         joined.batch.returnsPrevious ??= batch.returnsPrevious;
@@ -134,10 +134,9 @@ export class KeyLocking implements Partial<Keyspace> {
     try {
       await Promise.race([Promise.all([batch.base, batch.flushed]), outcome]);
       if (queue.take(batch)) {
-        const { returnsPrevious } = batch;
-        const send: Send = (base, operations, policyRevision, others) =>
+        const send: Send = (base, puts, policyRevision) =>
           this.#inner.propose(
-            { conditions: [{ type: 'revision', key, revision: base }, ...others], operations, returnsPrevious },
+            { ...puts, conditions: [{ type: 'revision', key, revision: base }, ...puts.conditions] },
             policyRevision,
           );
         this.#platform.keep(batch.commit(send));

@@ -24,6 +24,7 @@ import {
 } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import { within } from '../../protocol/within.ts';
+import { DeadlineExceededError, requireInTime } from '../../protocol/write-deadline.ts';
 import { ifShardGone } from '../routing/tombstone.ts';
 import { MAIN, Placement, type ShardSpec } from '../shared/shards.ts';
 import { isEmpty } from '../shared/single-page.ts';
@@ -197,19 +198,36 @@ export class ShardedKeyspace implements Store {
     throw new OverloadedError('the policy keeps changing');
   }
 
-  async #proposeParts(batch: Batch, parts: Part[], policyRevision: Revision | undefined): Promise<ProposeResult> {
+  async #proposeParts(
+    batch: Batch,
+    parts: Part[],
+    policyRevision: Revision | undefined,
+    attempt: number = 1,
+  ): Promise<ProposeResult> {
     const whole: Committed = { ok: true, revisions: [], previous: [], policyRevision: 0 };
     let committed: { part: Part; result: Committed } | undefined;
     let fences: Condition[] = [];
+    const undo = async (): Promise<void> => {
+      if (committed !== undefined && !isBulkCopy(batch)) await this.#rollBack(committed.part, committed.result);
+    };
+    const undoIfLate = async (error: unknown): Promise<never> => {
+      if (error instanceof DeadlineExceededError) await undo();
+      throw error;
+    };
     for (const part of parts) {
       const isBase = part.shard === HOME && parts.length > 1;
       const onlyChecked = isBase && part.operationsAt.length === 0;
       const base = isBase && !isBulkCopy(batch) ? await this.#base(part, policyRevision) : undefined;
       if (base !== undefined) ({ fences } = base);
-      const result = onlyChecked ? base!.result : await this.#proposePart(part, fences, policyRevision);
+      const result = onlyChecked
+        ? base!.result
+        : await this.#proposePart(part, fences, policyRevision).catch(undoIfLate);
       if (!result.ok) {
-        if (committed !== undefined && !isBulkCopy(batch)) await this.#rollBack(committed.part, committed.result);
-        return 'policyMoved' in result ? result : this.#rejection(batch, parts, part, result, policyRevision);
+        await undo();
+        const rejection = 'policyMoved' in result ? result : await this.#rejection(batch, part, result);
+        if (rejection !== undefined) return rejection;
+        if (attempt === ATTEMPTS) throw namespaceReplaced();
+        return this.#proposeParts(batch, parts, policyRevision, attempt + 1);
       }
       if (part.shard === HOME && !onlyChecked) committed = { part, result };
       for (const [i, at] of part.operationsAt.entries()) {
@@ -280,6 +298,7 @@ export class ShardedKeyspace implements Store {
   }
 
   async #proposePart({ shard, batch }: Part, fences: Condition[], policyRevision?: Revision): Promise<ProposeResult> {
+    requireInTime(batch);
     if (shard !== HOME) {
       const fenced = { ...batch, conditions: [...batch.conditions, ...fences] };
       return proposeInShard(this.#main, fenced, (each) => this.#side(shard).propose(each, policyRevision));
@@ -322,23 +341,21 @@ export class ShardedKeyspace implements Store {
     };
   }
 
-  /** Maps a failed namespace fence to the batch's own condition. If the fence is stale, removes it and retries. */
+  /** Maps a failed namespace fence to the batch's own condition. If the fence is stale, removes it and returns nothing. */
   async #rejection(
     batch: Batch,
-    parts: Part[],
     part: Part,
     result: Exclude<Rejected, { policyMoved: true }>,
-    policyRevision: Revision | undefined,
-  ): Promise<ProposeResult> {
+  ): Promise<ProposeResult | undefined> {
     if (batch.conditions.includes(result.failed)) return result;
     const failed = batch.conditions.find(({ key }) => key.startsWith(NAMESPACES))!;
     const [current] = (await this.#main.get([failed.key], { type: 'linearizable' })).records;
     if (!holds(failed, current)) return { ...result, failed, current };
     const fence = result.current;
     const isStale = current?.meta.fields['status.phase'] === 'Active' && openNamespace(current)[0]?.key === fence?.key;
-    if (fence === undefined || !isStale) throw new OverloadedError('the namespace is being replaced');
+    if (fence === undefined || !isStale) throw namespaceReplaced();
     await this.#side(part.shard).reopen(fence);
-    return this.#proposeParts(batch, parts, policyRevision);
+    return undefined;
   }
 
   /** Undoes a part's puts in `main`, unless one of the records has changed since. */
@@ -365,6 +382,8 @@ export class ShardedKeyspace implements Store {
     return this.#sides[shard - 1]!;
   }
 }
+
+const namespaceReplaced = (): Error => new OverloadedError('the namespace is being replaced');
 
 /** Tells a shard of a change of policy. */
 async function announce(side: SideShard, policy: Revision, written: readonly string[]): Promise<void> {

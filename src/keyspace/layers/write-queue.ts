@@ -1,4 +1,5 @@
-import type { Condition, Operation, ProposeResult, Revision, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Batch, Condition, Operation, ProposeResult, Revision, StoredRecord } from '../../protocol/keyspace.ts';
+import { DeadlineExceededError, deadlinesOf, requireInTime } from '../../protocol/write-deadline.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 
 type Put = Extract<Operation, { type: 'put' }>;
@@ -33,7 +34,7 @@ export const realTime: Clock = {
 };
 
 /** A change that waits to be committed with its batch. */
-interface Change {
+interface Change extends Pick<Batch, 'deadlines'> {
   put: Put;
   /** The condition on the record's revision. */
   own: Condition;
@@ -44,13 +45,8 @@ interface Change {
   reject: (error: unknown) => void;
 }
 
-/** Sends a batch of puts on condition that the first replaces revision `base` and that `others` hold. */
-export type Send = (
-  base: Revision,
-  puts: Put[],
-  policyRevision: Revision | undefined,
-  others: Condition[],
-) => Promise<ProposeResult>;
+/** Sends a batch of puts on the further condition that the first replaces revision `base`. */
+export type Send = (base: Revision, batch: Batch, policyRevision: Revision | undefined) => Promise<ProposeResult>;
 
 /** Successive changes of one record. They commit atomically, because each builds on the one before. */
 export class WriteBatch {
@@ -93,10 +89,11 @@ export class WriteBatch {
   }
 
   /** Adds a change; resolves with its own part of the batch's result. */
-  add(put: Put, policyRevision: Revision | undefined, [own, ...others]: Condition[]): Promise<ProposeResult> {
+  add(put: Put, policyRevision: Revision | undefined, { conditions, deadlines }: Batch): Promise<ProposeResult> {
+    const [own, ...others] = conditions;
     this.bytes += put.value.length;
     const { promise, resolve, reject } = settledElsewhere<ProposeResult>();
-    this.changes.push({ put, own: own!, others, policyRevision, resolve, reject });
+    this.changes.push({ put, own: own!, others, deadlines, policyRevision, resolve, reject });
     return promise;
   }
 
@@ -108,12 +105,19 @@ export class WriteBatch {
       return;
     }
     const policies = this.changes.flatMap(({ policyRevision }) => (policyRevision === undefined ? [] : policyRevision));
-    const puts = this.changes.map(({ put }) => put);
-    const others = this.changes.flatMap((change) => change.others);
+    const batch: Batch = {
+      conditions: this.changes.flatMap(({ others }) => others),
+      operations: this.changes.map(({ put }) => put),
+      returnsPrevious: this.returnsPrevious,
+      deadlines: deadlinesOf(this.changes),
+    };
     try {
-      this.finish(await send(base, puts, policies.length === 0 ? undefined : Math.min(...policies), others));
+      requireInTime(batch);
+      this.finish(await send(base, batch, policies.length === 0 ? undefined : Math.min(...policies)));
     } catch (error) {
-      this.fail(error);
+      // Each change builds on the one before, so none can be left out. The requests that have time try again.
+      if (error instanceof DeadlineExceededError) this.finish(notCommitted(this.changes[0]!.own));
+      else this.fail(error);
     }
   }
 
@@ -218,7 +222,7 @@ export class WriteQueue {
     record: StoredRecord,
     put: Put,
     policyRevision: Revision | undefined,
-    conditions: Condition[],
+    write: Batch,
   ): { batch: WriteBatch; outcome: Promise<ProposeResult> } | undefined {
     const tip = this.#tip;
     const current = tip === undefined ? record.modRevision < FIRST_PLACEHOLDER : record === tip.record;
@@ -226,7 +230,7 @@ export class WriteQueue {
     const batch =
       this.#open ?? this.#begin(tip === undefined ? Promise.resolve(record.modRevision) : revisionOf(tip.basis));
     const basis = { batch, index: batch.changes.length };
-    const outcome = batch.add(put, policyRevision, conditions);
+    const outcome = batch.add(put, policyRevision, write);
     const { key, value, meta } = put;
     const { createRevision } = record;
     this.#tip = { basis, record: { key, value, meta, createRevision, modRevision: ++this.#placeholder } };

@@ -13,6 +13,8 @@ import type { ClusterRun, ManagedCluster } from '../operations.ts';
 import { Run } from '../run.ts';
 import { clusterKey, readCluster } from './objects.ts';
 
+const PUBLISH_ATTEMPTS = 50;
+
 async function isLatestSpec({ deployment, cluster: { metadata } }: ManagedCluster): Promise<boolean> {
   const latest = await readCluster(deployment.system.keyspace(), metadata.name);
   return (latest?.metadata.generation ?? metadata.generation) === metadata.generation;
@@ -41,7 +43,8 @@ export function isOvertaken(cluster: ClusterObject, latest: ClusterObject): bool
 export async function publishUnlessSuperseded({ deployment, cluster, run }: ClusterRun, ref: TenantRef): Promise<void> {
   const key = clusterKey(ref.name);
   let revision = Number(cluster.metadata.resourceVersion);
-  while (!(await deployment.publish(ref, [{ type: 'revision', key, revision }]))) {
+  for (let attempt = 1; !(await deployment.publish(ref, [{ type: 'revision', key, revision }])); attempt++) {
+    if (attempt === PUBLISH_ATTEMPTS) throw new Error('the Cluster keeps changing');
     const [record] = (await deployment.system.keyspace().get([key], { type: 'linearizable' })).records;
     if (record === undefined) throw new SupersededError();
     const latest = decodeStored(record) as unknown as ClusterObject;

@@ -13,6 +13,7 @@ import {
   UnavailableError,
 } from '../../../src/protocol/keyspace.ts';
 import { encodeFailure, encodeGetResponse, encodeProposeResponse } from '../../../src/protocol/messages.ts';
+import { DeadlineExceededError, NO_DEADLINE } from '../../../src/protocol/write-deadline.ts';
 
 type Reply = (operation: string, body: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 
@@ -84,6 +85,35 @@ function putOfSize(bytes: number) {
 }
 
 describe('keyspace client', () => {
+  it('sends no proposal after its deadline', async () => {
+    let isLate = false;
+    const redirect: Reply = () => {
+      isLate = true;
+      return encodeFailure('notLeader', 2);
+    };
+    const { client, calls } = clientOf({ 1: redirect, 2: done });
+    await expect(client.propose({ ...batch, deadlines: [NO_DEADLINE, () => isLate] })).rejects.toThrow(
+      DeadlineExceededError,
+    );
+    expect(calls).toEqual(['1 propose']);
+  });
+
+  it('resends a proposal that may be done only while one of its requests has time', async () => {
+    let isLate = false;
+    const lost: Reply = (...call) => {
+      isLate = true;
+      return down(...call);
+    };
+    const alone = clientOf({ 1: lost, 2: done });
+    await expect(alone.client.propose({ ...batch, deadlines: [() => isLate] })).rejects.toThrow(OutcomeUnknownError);
+    expect(alone.calls).toEqual(['1 propose']);
+    isLate = false;
+    const shared = clientOf({ 1: lost, 2: done });
+    expect(await shared.client.propose({ ...batch, deadlines: [() => isLate, NO_DEADLINE] })).toMatchObject({
+      ok: true,
+    });
+  });
+
   it('follows the hint to the leader and remembers it', async () => {
     const { client, calls, memory } = clientOf({ 1: follows(2), 2: done, 3: down });
     expect(await client.propose(batch)).toMatchObject({ ok: true, revisions: [8], policyRevision: 3 });

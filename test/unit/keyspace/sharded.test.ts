@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { RequestPolicy } from '../../../src/apiserver/policy/guard.ts';
+import { proposeInShard } from '../../../src/keyspace/layers/fence.ts';
 import { ShardedKeyspace } from '../../../src/keyspace/layers/sharded.ts';
 import { unknownFloor } from '../../../src/keyspace/layers/side-shard.ts';
 import { SHARDABLE, shardsFault } from '../../../src/keyspace/shared/shards.ts';
@@ -8,6 +9,8 @@ import type { TenantUid } from '../../../src/machinery/api/identity.ts';
 import { builtins } from '../../../src/machinery/api/resource.ts';
 import { forbidden, StatusError } from '../../../src/machinery/status/status.ts';
 import type { Batch, Operation, WorkItem } from '../../../src/protocol/keyspace.ts';
+import { OPERATION_KEY } from '../../../src/protocol/operation-record.ts';
+import { DeadlineExceededError } from '../../../src/protocol/write-deadline.ts';
 import { usualChain } from '../../support/authorizers.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 import { viewOf } from '../../support/view.ts';
@@ -176,6 +179,43 @@ describe('namespaces', () => {
     const done = await keyspace.propose(other);
     expect(done).toMatchObject({ ok: true, previous: [undefined, { key: '/registry/resourcequotas/a/q' }] });
     expect(await value()).toBe('used 1');
+  });
+
+  it('undoes the charge of a write whose deadline passes between its shards', async () => {
+    const { main, volatile, isolate } = tenant();
+    const [keyspace, quota] = [isolate(), '/registry/resourcequotas/a/q'];
+    await keyspace.propose(plain(namespace('a', 'u1'), put(quota, {}, 'used 0')));
+    const proposals = vi.spyOn(main, 'propose');
+    const batch = inNamespace('a', put('/registry/leases/a/l'), put(quota, {}, 'used 1'));
+    const deadlines = [() => proposals.mock.calls.length > 0];
+    await expect(keyspace.propose({ ...batch, deadlines })).rejects.toThrow(DeadlineExceededError);
+    expect(proposals.mock.calls.map(([sent]) => sent.deadlines)).toEqual([deadlines, undefined]);
+    expect(new TextDecoder().decode((await main.get([quota], fresh)).records[0]!.value)).toBe('used 0');
+    expect(await keysOf(volatile)).toEqual([]);
+  });
+
+  it('gives up on a live namespace whose fence keeps returning', async () => {
+    const { volatile, isolate } = tenant();
+    const keyspace = isolate();
+    await keyspace.propose(plain(namespace('a', 'u1')));
+    const propose = volatile.propose.bind(volatile);
+    let attempts = 0;
+    volatile.propose = async (batch) => {
+      if (batch.operations[0]!.type === 'put' && ++attempts < 20)
+        await propose(plain(put('/shard/closed-namespaces/u1')));
+      return propose(batch);
+    };
+    await expect(keyspace.propose(inNamespace('a', put('/registry/leases/a/l')))).rejects.toThrow('is being replaced');
+    expect(attempts).toBe(10);
+  });
+
+  it('gives up on a shard in which earlier runs keep storing their numbers', async () => {
+    const batch: Batch = { conditions: [{ type: 'revision', key: OPERATION_KEY, revision: 5 }], operations: [] };
+    const propose = vi.fn(async ({ conditions }) =>
+      propose.mock.calls.length > 40 ? { ok: true } : { ok: false, failed: conditions[0] },
+    );
+    await expect(proposeInShard(memoryKeyspace(), batch, propose as never)).rejects.toThrow('other runs keep writing');
+    expect(propose).toHaveBeenCalledTimes(20);
   });
 });
 
