@@ -13,6 +13,7 @@ import { clusterAdmission, definitionProtection } from './lifecycle/admission.ts
 import { installManagement } from './lifecycle/install.ts';
 import { isServer, limitToOwned } from './lifecycle/owners.ts';
 import { clusterRestraint } from './lifecycle/restraint.ts';
+import { statusIdentity } from './lifecycle/status-identity.ts';
 import { liftUnusedFence } from './lifecycle/version.ts';
 import { writePriority } from './lifecycle/write-priority.ts';
 import { quotaAdmission, quotaDefinitionProtection } from './quotas/definition.ts';
@@ -42,6 +43,7 @@ export async function serveManagement(
   // Last, so that no webhook or policy can undo what they set.
   const own = [
     originalUidAdmission,
+    statusIdentity,
     clusterRestraint(deployment),
     writePriority(deployment),
     clusterAdmission(deployment),
