@@ -1,0 +1,141 @@
+import type { Guard } from '../guards.ts';
+
+const ISOLATES = 'test/unit/deployment/isolates.test.ts';
+const ISOLATE_GATE = 'test/unit/deployment/isolate-gate.guards.test.ts';
+const ISOLATE_GATEWAY = 'test/unit/deployment/isolate-gateway.guards.test.ts';
+
+export const guards: Guard[] = [
+  {
+    guard: "the shared Worker does not call a stopped cluster's isolate",
+    file: 'src/deployment/deployment.ts',
+    find: '    await this.#requireServing(runtime);\n',
+    replace: '',
+    test: `${ISOLATE_GATE} > a suspension holds within 10 s`,
+  },
+  {
+    guard: 'the gateway learns that a cluster is stopped',
+    file: 'src/deployment/deployment.ts',
+    find: '(await this.#gate?.stopped(cluster)) !== undefined',
+    replace: 'false',
+    test: `${ISOLATE_GATE} > a suspension holds within 10 s`,
+  },
+  {
+    guard: 'a suspension in system stops the isolate',
+    file: 'src/deployment/isolates/gate.ts',
+    find: 'object?.spec.suspended === true',
+    replace: 'false',
+    test: `${ISOLATE_GATE} > a suspension holds within 10 s`,
+  },
+  {
+    guard: "the gate's state is 10 s old at most",
+    file: 'src/deployment/isolates/gate.ts',
+    find: ' || now >= entry.expiresAt',
+    replace: '',
+    test: `${ISOLATE_GATE} > a suspension holds within 10 s`,
+  },
+  {
+    guard: "a deleted cluster's isolate does not serve its successor",
+    file: 'src/deployment/isolates/gate.ts',
+    find: ' || initialRef(object).uid !== uid',
+    replace: '',
+    test: `${ISOLATE_GATE} > the isolate of a deleted cluster is stopped, also if another has its name`,
+  },
+  {
+    guard: "an isolate's response to a client is sandboxed",
+    file: 'src/deployment/isolates/loader.ts',
+    find: 'restrictClientHeaders(passed.headers, request, ref.name);',
+    replace: '{}',
+    test: `${ISOLATE_GATE} > an isolate's page is sandboxed for a client, and plain text for system`,
+  },
+  {
+    guard: "an isolate's response to system is no page",
+    file: 'src/deployment/isolates/loader.ts',
+    find: 'restrictManagementHeaders(passed.headers);',
+    replace: '{}',
+    test: `${ISOLATE_GATE} > an isolate's page is sandboxed for a client, and plain text for system`,
+  },
+  {
+    guard: "an isolate's open response can be stopped",
+    file: 'src/deployment/isolates/loader.ts',
+    find: 'stoppableBody(response, info, stop, isStopped)',
+    replace: 'response.body',
+    test: `${ISOLATE_GATE} > an open response ends once its cluster is stopped`,
+  },
+  {
+    guard: 'an open response is checked again',
+    file: 'src/deployment/isolates/streams.ts',
+    find: 'else if (isOpen)',
+    replace: 'else if (false)',
+    test: `${ISOLATE_GATE} > an open response ends once its cluster is stopped`,
+  },
+  {
+    guard: 'the shared Worker applies the sandbox',
+    file: 'src/deployment/isolates/response-headers.ts',
+    find: 'applySandbox(headers);',
+    replace: '',
+    test: `${ISOLATE_GATE} > an isolate's page is sandboxed for a client, and plain text for system`,
+  },
+  {
+    guard: 'an isolate cannot allow more than an origin',
+    file: 'src/deployment/isolates/response-headers.ts',
+    find: "name.startsWith('access-control-')",
+    replace: 'false',
+    test: `${ISOLATES} > the headers of an isolate's response > can allow an origin, but no header with which it could pose as kubectl proxy`,
+  },
+  {
+    guard: 'an isolate sets no cookie through an upgrade',
+    file: 'src/deployment/isolates/response-headers.ts',
+    find: 'if (lines !== null)',
+    replace: 'if (false)',
+    test: `${ISOLATES} > the headers of an isolate's response > set no cookie through a wrapped upgrade`,
+  },
+  {
+    guard: 'an isolate only reads the statistics of its ControlLoops object',
+    file: 'src/deployment/isolates/gateway.ts',
+    find: "target.binding === 'LOOPS' && ",
+    replace: 'false && ',
+    test: `${ISOLATE_GATEWAY} > an isolate can only read the statistics of its ControlLoops object`,
+  },
+  {
+    guard: "an isolate reaches no other cluster's object",
+    file: 'src/deployment/isolates/gateway.ts',
+    find: ' || tenantOfName(target.name) !== this.ctx.props.uid',
+    replace: '',
+    test: `${ISOLATE_GATEWAY} > an isolate reaches no other cluster's objects, and none of the deployment's`,
+  },
+  {
+    guard: 'an isolate reaches only some namespaces',
+    file: 'src/deployment/isolates/gateway.ts',
+    find: '!NAMESPACES.includes(target.binding) || ',
+    replace: '',
+    test: `${ISOLATE_GATEWAY} > an isolate reaches no other cluster's objects, and none of the deployment's`,
+  },
+  {
+    guard: "an isolate reaches no other cluster's replica",
+    file: 'src/deployment/isolates/gateway.ts',
+    find: 'tenant !== uid',
+    replace: 'false',
+    test: `${ISOLATE_GATEWAY} > an isolate reaches no other cluster's objects, and none of the deployment's`,
+  },
+  {
+    guard: "only a trusted isolate reads the process's statistics",
+    file: 'src/deployment/isolates/gateway.ts',
+    find: '!traitsOf(uid).trusted',
+    replace: 'false',
+    test: `${ISOLATE_GATEWAY} > an isolate reaches no other cluster's objects, and none of the deployment's`,
+  },
+  {
+    guard: 'a stopped isolate reaches no object',
+    file: 'src/deployment/isolates/gateway.ts',
+    find: '!RECORDING.includes(target.binding)',
+    replace: 'false',
+    test: `${ISOLATE_GATEWAY} > the isolate of a stopped cluster reaches nothing`,
+  },
+  {
+    guard: 'a stopped isolate calls no replica',
+    file: 'src/deployment/isolates/gateway.ts',
+    find: '    await this.#requireServing();\n    return',
+    replace: '    return',
+    test: `${ISOLATE_GATEWAY} > the isolate of a stopped cluster reaches nothing`,
+  },
+];

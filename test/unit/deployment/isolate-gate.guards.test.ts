@@ -1,0 +1,73 @@
+/** The shared Worker enforces suspension and deletion, whatever a cluster's own isolate does. */
+import { afterEach, expect, test, vi } from 'vitest';
+import { CLUSTERS_PATH } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import type { TenantRef } from '../../../src/apiserver/tenants/tenant.ts';
+import type { Call } from '../../../src/deployment/call.ts';
+import { ClusterIsolates } from '../../../src/deployment/isolates/loader.ts';
+import { callSystem, clusterKey, initialRef } from '../../../src/management/lifecycle/objects.ts';
+import { memoryDeployment } from '../../support/memory-deployment.ts';
+import { manifest } from '../management/lifecycle/support.ts';
+
+const serve = async (): Promise<Response> => new Response('served');
+const deployment = await memoryDeployment({}, undefined, { serve, reportMetrics: vi.fn(), shutDown: vi.fn() });
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.useRealTimers();
+});
+
+const create = async (name: string): Promise<TenantRef> =>
+  initialRef(await callSystem(deployment, 'POST', CLUSTERS_PATH, manifest(name, {})));
+const pass = (ms: number): unknown => vi.spyOn(Date, 'now').mockReturnValue(Date.now() + ms);
+
+test('a suspension holds within 10 s', async () => {
+  const status = async (): Promise<number> => (await deployment.fetch(new Request('https://test/api/v1/pods'))).status;
+  expect(await status()).toBe(200);
+  await callSystem(deployment, 'PATCH', `${CLUSTERS_PATH}/default`, { spec: { suspended: true } });
+  pass(10_000);
+  expect([await status(), await deployment.isIsolateStopped(deployment.defaultRuntime.ref)]).toEqual([503, true]);
+});
+
+test('the isolate of a deleted cluster is stopped, also if another has its name', async () => {
+  const first = await create('team');
+  expect(await deployment.isIsolateStopped(first)).toBe(false);
+  const operations = [{ type: 'delete' as const, key: clusterKey('team') }];
+  await deployment.system.keyspace().propose({ conditions: [], operations });
+  const next = await create('team');
+  pass(10_000);
+  expect([await deployment.isIsolateStopped(first), await deployment.isIsolateStopped(next)]).toEqual([true, false]);
+});
+
+/** The response of an isolate that sends `response`, and the signal of the isolate's request. */
+async function fromIsolate(
+  access: Call['access'],
+  response: Response,
+  isStopped = async (): Promise<boolean> => false,
+): Promise<[Response, AbortSignal]> {
+  const fetch = vi.fn(async (_url: string, _init: RequestInit) => response);
+  const loader = { get: () => ({ getEntrypoint: () => ({ fetch }) }) };
+  const isolates = new ClusterIsolates({ env: {}, loader, script: '', gateway: vi.fn() } as never);
+  const call = { access, request: new Request('https://test/api') } as Call;
+  const passed = await isolates.serve(deployment.defaultRuntime, deployment.environment, call, isStopped);
+  return [passed, fetch.mock.calls[0]![1].signal!];
+}
+
+test("an isolate's page is sandboxed for a client, and plain text for system", async () => {
+  const page = (): Response => new Response(null, { headers: { 'content-type': 'text/html', 'set-cookie': 'a=b' } });
+  const [[client], [system]] = [await fromIsolate('client', page()), await fromIsolate('management', page())];
+  expect(client.headers.get('content-security-policy') ?? '').toContain('sandbox');
+  expect(client.headers.has('set-cookie')).toBe(false);
+  expect(system.headers.get('content-type')).toBe('text/plain; charset=utf-8');
+});
+
+test('an open response ends once its cluster is stopped', async () => {
+  vi.useFakeTimers();
+  vi.stubGlobal('IdentityTransformStream', TransformStream);
+  let isStopped = false;
+  const [, signal] = await fromIsolate('client', new Response(new ReadableStream()), async () => isStopped);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(signal.aborted).toBe(false);
+  isStopped = true;
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(signal.aborted).toBe(true);
+});
