@@ -53,10 +53,13 @@ async function fromIsolate(
 }
 
 test("an isolate's page is sandboxed for a client, and plain text for system", async () => {
-  const page = (): Response => new Response(null, { headers: { 'content-type': 'text/html', 'set-cookie': 'a=b' } });
+  const page = (): Response =>
+    new Response(null, {
+      headers: { 'content-type': 'text/html', 'set-cookie': 'a=b', 'access-control-allow-origin': '*' },
+    });
   const [[client], [system]] = [await fromIsolate('client', page()), await fromIsolate('management', page())];
   expect(client.headers.get('content-security-policy') ?? '').toContain('sandbox');
-  expect(client.headers.has('set-cookie')).toBe(false);
+  expect([client.headers.get('set-cookie'), client.headers.get('access-control-allow-origin')]).toEqual([null, null]);
   expect(system.headers.get('content-type')).toBe('text/plain; charset=utf-8');
 });
 

@@ -25,7 +25,7 @@ export const guards: Guard[] = [
     test: `${CLONES} > the controller > copies nothing after the permission has ended, and goes on once it is back`,
   },
   {
-    guard: 'a suspended clone is not copied',
+    guard: 'a suspended clone is not reported as copied',
     file: 'src/management/lifecycle/provision.ts',
     find: '  if (cluster.spec.suspended)\n',
     replace: '  if (cluster.spec.suspended && cluster.spec.from === undefined)\n',

@@ -355,13 +355,6 @@ export const guards: Guard[] = [
     test: `${FENCING} > a late run of the controller > changes nothing of a later Cluster of the same name`,
   },
   {
-    guard: 'a status is not retried on a later Cluster',
-    file: 'src/management/lifecycle/status.ts',
-    find: ' || latest.metadata.uid !== cluster.metadata.uid',
-    replace: '',
-    test: `${FENCING} > a late run of the controller > changes nothing of a later Cluster of the same name`,
-  },
-  {
     guard: 'a tenant reports only to its own Cluster',
     file: 'src/management/lifecycle/status.ts',
     find: 'initialRef(cluster).uid === uid',

@@ -80,7 +80,7 @@ export const guards: Guard[] = [
     file: 'src/deployment/isolates/response-headers.ts',
     find: "name.startsWith('access-control-')",
     replace: 'false',
-    test: `${ISOLATES} > the headers of an isolate's response > can allow an origin, but no header with which it could pose as kubectl proxy`,
+    test: `${ISOLATE_GATE} > an isolate's page is sandboxed for a client, and plain text for system`,
   },
   {
     guard: 'an isolate sets no cookie through an upgrade',

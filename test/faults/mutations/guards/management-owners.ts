@@ -127,7 +127,7 @@ export const guards: Guard[] = [
     file: 'src/management/lifecycle/owners.ts',
     find: "if ('current' in result) check(result.current);",
     replace: '',
-    test: `${ACCESS} > ownership > a write fails if the cluster is transferred meanwhile`,
+    test: `${ACCESS} > ownership > a conflict does not return another's cluster`,
   },
   {
     guard: "the server sets a Cluster's metadata",

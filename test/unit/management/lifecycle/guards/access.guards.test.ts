@@ -14,7 +14,7 @@ import {
   TENANCY_GROUP,
 } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { callSystem, clusterKey } from '../../../../../src/management/lifecycle/objects.ts';
-import { ownerId } from '../../../../../src/management/lifecycle/owners.ts';
+import { limitToOwned, ownerId } from '../../../../../src/management/lifecycle/owners.ts';
 import { ledgerClient } from '../../../../../src/protocol/usage.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
 import { MemoryTelemetry } from '../../usage/support.ts';
@@ -56,6 +56,16 @@ describe('ownership', () => {
     expect((await d.read('live')).spec.ttl).toBeUndefined();
   });
 
+  test("a conflict does not return another's cluster", async () => {
+    const conflictFor = async (name: string): Promise<unknown> => {
+      const ctx = { keyspace: m.deployment.system.keyspace(), user: { name }, info: { verb: 'patch', name: 'live' } };
+      const { keyspace } = await limitToOwned(ctx as never);
+      return keyspace.propose({ conditions: [{ type: 'absent', key: clusterKey('live') }], operations: [] });
+    };
+    expect(await conflictFor('ann')).toMatchObject({ current: { key: clusterKey('live') } });
+    await expect(conflictFor('bob')).rejects.toThrow('does not own');
+  });
+
   test('it ends with the permission to create clusters', async () => {
     await d.allowed(d.create('eves', {}, operator, ownedBy('eve')));
     await d.refused(d.call('GET', 'eves', undefined, 'eve'), 403, 'cannot get resource');
@@ -83,7 +93,7 @@ describe('metadata', () => {
     const rule = { apiGroups: [TENANCY_GROUP], apiVersions: ['v1'], operations: ['CREATE'], resources: ['clusters'] };
     const spec = {
       matchConstraints: { resourceRules: [rule] },
-      reinvocationPolicy: 'Never',
+      reinvocationPolicy: 'IfNeeded',
       mutations: [{ patchType: 'ApplyConfiguration', applyConfiguration: { expression } }],
     };
     await d.allowed(m.call('POST', `${path}ies`, { metadata: { name: 'p' }, spec }));

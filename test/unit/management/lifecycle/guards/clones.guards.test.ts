@@ -59,6 +59,7 @@ describe('the controller', () => {
     await d.run('copy');
     const request = { prefix: REGISTRY_PREFIX, limit: 1, consistency: { type: 'linearizable' as const } };
     expect((await (await d.tenant('copy')).keyspace().list(request)).records).toEqual([]);
+    expect(await m.condition('copy', 'Ready')).toMatchObject({ status: 'False', reason: 'Suspended' });
   });
 
   test("removes the requester's groups from a finished clone", async () => {

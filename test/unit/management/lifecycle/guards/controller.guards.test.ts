@@ -203,7 +203,7 @@ test('an earlier release does not undo the definitions of a later one', async ()
   const operations = [version, { type: 'delete' as const, key: '/gunwale/management-digest' }];
   await deployment.system.keyspace().propose({ conditions: [], operations });
   await installManagement(new MemoryDeployment(deployment.env, deployment.storage));
-  expect([...(await d.records('/gunwale/management')).keys()]).toEqual(['/gunwale/management']);
+  expect(new TextDecoder().decode((await d.records()).get('/gunwale/management')?.value)).toBe('1000');
 });
 
 test("an owner's first request in an isolate installs the current definitions", async () => {
@@ -211,7 +211,7 @@ test("an owner's first request in an isolate installs the current definitions", 
   await deployment.system.keyspace().propose({ conditions: [], operations: [{ type: 'delete', key }] });
   const request = new Request(`https://test${CLUSTERS}/live`, { headers: { authorization: 'Bearer ann' } });
   expect((await new MemoryDeployment(deployment.env, deployment.storage).fetch(request)).status).toBe(200);
-  expect((await d.records(key)).size).toBe(1);
+  expect((await d.records()).has(key)).toBe(true);
 });
 
 describe('usage', () => {

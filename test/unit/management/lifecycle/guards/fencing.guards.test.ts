@@ -107,9 +107,13 @@ describe('a run', () => {
   test("cannot write to another shard after its successor's write there", async () => {
     const tenant = await d.provision('a', { shards: ['leases'] });
     const key = '/registry/leases/default/a';
-    const [first, second] = [new Run(tenant), new Run(tenant)];
+    const first = new Run(tenant);
     await write(first.tenant, 'first', key);
-    await write(second.tenant, 'second', key);
+    const other = new MemoryDeployment(deployment.env, deployment.storage).open(tenant.ref);
+    // The late write has passed the check in `main` by then.
+    d.beforeWriteOf(key, async () =>
+      write(new Run(other.withShards((await other.config()).tenant.shards)).tenant, 'second', key),
+    );
     await expect(write(first.tenant, 'late', key)).rejects.toThrow(SupersededError);
     expect(await writerOf(tenant, key)).toBe('second');
   });

@@ -253,8 +253,8 @@ describe('snapshotsPerDay', () => {
 
   test("bounds each user's downloads, also concurrent ones", async () => {
     await limit({ snapshotsPerDay: 1 });
-    const outcomes = await Promise.all([count('ann', 'download'), count('ann', 'download')]);
-    expect(outcomes.sort()).toEqual(['allowed', expect.stringContaining('allows 1 snapshot downloads a day')]);
+    d.beforeWriteOf('/gunwale/quotas/operations/', async () => expect(await count('ann', 'download')).toBe('allowed'));
+    expect(await count('ann', 'download')).toContain('allows 1 snapshot downloads a day');
     expect(await count('cleo', 'download')).toBe('allowed');
     const response = await m.fetch('GET', `${CLUSTERS}/live/snapshot`, undefined, 'ann');
     await response.body?.cancel();
