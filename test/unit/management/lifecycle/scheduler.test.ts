@@ -65,6 +65,11 @@ class Dispatcher {
     return this.started.splice(0);
   }
 
+  endOldest(): Promise<string[]> {
+    this.#ends.shift()!();
+    return this.poll();
+  }
+
   async finish(): Promise<string[]> {
     const started: string[] = [];
     do {
@@ -117,4 +122,16 @@ test.each(['a-0', 'a-9'])('a suspension, a deletion and an expiry of %s wait for
   expect(await d.poll()).toEqual([`deletion ${name}`]);
   d.now = d.scheduler.nextDue;
   expect([d.now, await d.poll()]).toEqual([3_600_000, [`deletion ${expiring}`]]);
+});
+
+test("a superseded run leaves the cluster's rows and timers to its successor", async () => {
+  const d = new Dispatcher();
+  await d.write('a-0');
+  await d.poll();
+  await d.write('a-0', { suspended: true });
+  await d.poll();
+  await d.endOldest();
+  expect(await d.keyspace.work(10)).toHaveLength(2);
+  await d.finish();
+  expect(await d.keyspace.work(10)).toEqual([]);
 });
