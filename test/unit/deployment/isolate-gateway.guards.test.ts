@@ -39,7 +39,7 @@ const call = (binding: string, name: string, path = '/'): Promise<Response> =>
     new Request(`http://object${path}`, { headers: { [TARGET_HEADER]: JSON.stringify({ binding, name }) } }),
   );
 const callReplica = (uid: string): Promise<Uint8Array> =>
-  gateway.callReplica({ binding: 'REPLICA', name: `${uid}/main/1` }, 'get', new Uint8Array());
+  gateway.callReplica({ binding: 'REPLICA', name: `${uid}/main/1`, location: undefined }, 'get', new Uint8Array());
 
 beforeEach(() => {
   reached.length = 0;
