@@ -1,7 +1,9 @@
-import { symlinkSync } from 'node:fs';
+import { rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { applyEdits, type Edit, editsOfPatch } from '../../faults/edits/edit.ts';
+import { copiedCheckout } from '../../faults/edits/index.ts';
+import { tryAlone, tryTogether } from '../../faults/mutations/trials.ts';
 import { CHECKOUT, execute } from '../../runner/execute.ts';
 import { parseClosingLines } from '../../runner/result.ts';
 import { node } from '../../runner/suite.ts';
@@ -93,4 +95,37 @@ test('the check fails for each stale edit, patch and name of a test', async () =
   expect(stdout).toContain('failed: resettable-slots: src/keyspace/shared/bounded-get.ts has 0 matches');
   expect(stdout).toContain('failed: test/elsewhere/stale.patch: src/a.ts has 0 matches');
   expect(stdout).toContain('failed: test/upstream/workloads/mutations/unknown.patch: nothing says what notices it');
+});
+
+test('a mutation is proven only if its own test fails with it and passes without it', async () => {
+  const copy = copiedCheckout(['test', 'vitest.config.ts']);
+  onTestFinished(() => rmSync(copy, { recursive: true }));
+  writeFileSync(
+    join(copy, 'src/a.ts'),
+    `const LIMIT = 3;
+    export function allows(n: number) { const isSmall = () => n < LIMIT; return n > 0 && isSmall(); }`,
+  );
+  writeFileSync(
+    join(copy, 'test/unit/a.test.ts'),
+    `import { expect, test } from 'vitest';
+    import { allows } from '../../src/a.ts';
+    test('small', () => expect(allows(0)).toBe(false));
+    test('large', () => expect(allows(3)).toBe(false));
+    test('broken', () => expect(allows(1)).toBe(false));`,
+  );
+  const guard = (find: string, replace: string, title: string) => ({
+    guard: title,
+    file: 'src/a.ts',
+    find,
+    replace,
+    test: `test/unit/a.test.ts > ${title}`,
+  });
+  const caught = [guard('n > 0 && ', '', 'small'), guard('n < LIMIT', 'true', 'large')];
+  const [survives, alwaysFails] = [guard('n > 0 && ', '', 'large'), guard('n > 0 && ', '', 'broken')];
+  const [constant, unloadable] = [guard('= 3', '= 4', 'large'), guard('n > 0', 'n > >', 'small')];
+  expect(await tryTogether(copy, [survives, ...caught, alwaysFails, constant, unloadable])).toEqual(caught);
+  expect(await tryAlone(copy, constant)).toEqual([]);
+  expect(await tryAlone(copy, survives)).toEqual(['test/unit/a.test.ts > large: passed without the guard']);
+  expect((await tryAlone(copy, alwaysFails))[0]).toContain('failed with the guard');
+  expect((await tryAlone(copy, unloadable))[0]).toContain('did not run without the guard');
 });
