@@ -1,6 +1,7 @@
 /**
  * Publishes the host names and the problems of the Ingresses that the edge serves. Routing does not depend on it. Items are
- * `NAMESPACE/NAME`, `NAMESPACE/` after a change of a Service, or empty for the class and all Ingresses.
+ * `NAMESPACE/NAME`, `NAMESPACE/` after a change of a Service, `NAMESPACE/*` for the problems between Ingresses, or empty for
+ * the class and all Ingresses.
  */
 
 import { builtinRow, namedAs } from '../apiserver/admission/lookup.ts';
@@ -8,8 +9,14 @@ import { servedDomain, servedLabelOf } from '../apiserver/config/ingress-names.t
 import { originalUidOf } from '../apiserver/config/original-uid.ts';
 import { isServed } from '../apiserver/config/served-apis.ts';
 import { reviewIngress } from '../apiserver/ingress/review.ts';
+import { NamespaceReview } from '../apiserver/ingress/shared-review.ts';
 import { endpointSlicesOf } from '../apiserver/outbound/service.ts';
-import { hasEdgeNames, ingressWork } from '../apiserver/resources/workload-triggers/ingresses.ts';
+import {
+  ALL_INGRESSES,
+  hasEdgeNames,
+  ingressWork,
+  sharedIngressWork,
+} from '../apiserver/resources/workload-triggers/ingresses.ts';
 import { mapOf } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import {
@@ -19,6 +26,7 @@ import {
   isEdgeClass,
   ruleHostsOf,
 } from '../machinery/meta/ingress.ts';
+import type { WorkItem } from '../protocol/keyspace.ts';
 import type { ControllerClient } from './runtime/client.ts';
 import { pathOf } from './runtime/connection.ts';
 import { warn } from './runtime/events.ts';
@@ -36,12 +44,16 @@ export const isServedAtEdge = async (cluster: ControllerClient, ingress: KubeObj
   servedDomain(cluster.connection.config) !== undefined &&
   isEdgeClass(ingressClassOf(ingress), await installedClassOf(cluster, ingress));
 
+const allWorkFor = (ingress: KubeObject): WorkItem[] => [ingressWork(ingress), sharedIngressWork(ingress)];
+
 async function syncAll(cluster: ControllerClient): Promise<void> {
   const { config } = cluster.connection;
   if (!isServed(config, ingresses.groupVersion, ingresses.resource)) return;
   const isOn = config.ingress !== 'off';
   if (isOn && isServed(config, classes.groupVersion, classes.resource)) await createClass(cluster);
-  await cluster.enqueueFor(ingresses, {}, (each) => (isOn || hasEdgeNames(each) ? [ingressWork(each)] : []));
+  await cluster.enqueueFor(ingresses, {}, (each) =>
+    isOn ? allWorkFor(each) : hasEdgeNames(each) ? [ingressWork(each)] : [],
+  );
 }
 
 async function createClass(cluster: ControllerClient): Promise<void> {
@@ -76,10 +88,31 @@ async function reportProblems(
   for (const problem of problems) await warn(cluster, ingress, { ...problem, component: COMPONENT, once: true });
 }
 
+async function reportSharedProblems(cluster: ControllerClient, namespace: string): Promise<void> {
+  const { config } = cluster.connection;
+  if (config.ingress === 'off') return;
+  const installed = new Map<string | undefined, KubeObject>();
+  await cluster.each(classes, {}, (one) => installed.set(one.metadata.name, one));
+  const review = new NamespaceReview((one, host) => servedLabelOf(originalUidOf(config), one, host));
+  const subjects: KubeObject[] = [];
+  await cluster.each(ingresses, { namespace }, (one) => {
+    if (review.isTooLarge || !isEdgeClass(ingressClassOf(one), installed.get(ingressClassOf(one)))) return;
+    review.add(one);
+    const { name, uid, resourceVersion } = one.metadata;
+    subjects.push({ apiVersion: one.apiVersion, kind: one.kind, metadata: { namespace, name, uid, resourceVersion } });
+  });
+  const problemsOf = await review.problems((names, visit) =>
+    cluster.each(services, { namespace, selector: namedAs(names) }, visit),
+  );
+  for (const subject of subjects)
+    for (const problem of problemsOf(subject.metadata.name!))
+      await warn(cluster, subject, { ...problem, component: COMPONENT, once: true });
+}
+
 export async function publishIngress(cluster: ControllerClient, item: string): Promise<void> {
   if (item === '') return syncAll(cluster);
-  if (item.endsWith('/'))
-    return cluster.enqueueFor(ingresses, { namespace: item.slice(0, -1) }, (one) => [ingressWork(one)]);
+  if (item.endsWith('/')) return cluster.enqueueFor(ingresses, { namespace: item.slice(0, -1) }, allWorkFor);
+  if (item.endsWith(`/${ALL_INGRESSES}`)) return reportSharedProblems(cluster, item.split('/')[0]!);
   const { config } = cluster.connection;
   const ingress = await cluster.getItem(ingresses, item);
   if (ingress === undefined) return;

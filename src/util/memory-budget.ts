@@ -11,9 +11,10 @@ import { settledElsewhere } from './settled-elsewhere.ts';
 /**
  * How full the budget may be for each kind of work. An upload becomes a request, a request waits for pages, work on a page
  * for point reads, and those for a replica, which may share the isolate, so each kind leaves room for those it depends on.
+ * Visits of Ingresses never queue, and have their own kind so that they do not count as running requests.
  * Never queue for a kind while holding memory of that kind.
  */
-const CEILINGS = { storage: 1, read: 0.85, page: 0.8, request: 0.6, upload: 0.4 } as const;
+const CEILINGS = { storage: 1, read: 0.85, page: 0.8, request: 0.6, visit: 0.5, upload: 0.4 } as const;
 export type WorkKind = keyof typeof CEILINGS;
 const KINDS = Object.keys(CEILINGS) as WorkKind[];
 
@@ -93,12 +94,13 @@ interface Cache {
 export class MemoryBudget {
   readonly limit: number;
   readonly #entries = new Set<Entry>();
-  readonly #active: Record<WorkKind, number> = { storage: 0, read: 0, page: 0, request: 0, upload: 0 };
+  readonly #active: Record<WorkKind, number> = { storage: 0, read: 0, page: 0, request: 0, visit: 0, upload: 0 };
   readonly #queues: Record<WorkKind, Set<Waiter>> = {
     storage: new Set(),
     read: new Set(),
     page: new Set(),
     request: new Set(),
+    visit: new Set(),
     upload: new Set(),
   };
   /** Those that hold anything, least recently updated first. */

@@ -88,6 +88,15 @@ test('a protection closes its paths under every name, and a warning, an event, t
   expect((await echo(`${admin}/admin`)).url).toBe('/admin');
 });
 
+test('a rewrite that would expand to 15 MB is refused, also many times at once', async () => {
+  const rules = [{ http: { paths: [{ path: '/(.*)', pathType: 'ImplementationSpecific', backend: backend('web') }] } }];
+  const [url] = await createIngress(shop, 'large', { rules }, { 'rewrite-target': '$1'.repeat(1_023) });
+  const pages = await Promise.all(Array.from({ length: 20 }, () => visitor.page(url + '%ff'.repeat(5_000))));
+  expect([...new Set(pages)]).toEqual([expect.stringMatching(/^414 The annotation "rewrite-target"/)]);
+  expect((await echo(`${url}a`)).url).toBe(`/${'a'.repeat(1_023)}`);
+  await shop.json(`${INGRESSES}/large`, { method: 'DELETE' });
+});
+
 test('the report names a missing Service and port, and another class', async () => {
   await createIngress(shop, 'typo', {
     defaultBackend: backend('wbe'),

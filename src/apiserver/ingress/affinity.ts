@@ -1,12 +1,16 @@
 /** Keeps a visitor's requests on one pod. It stores nothing, so every isolate makes the same choice. */
 import { crc32 } from 'node:zlib';
+import { spend } from '../../util/work-meter.ts';
 import { cookieValues } from './cookies.ts';
 import type { Route } from './plan.ts';
-import type { Endpoint, Services } from './services.ts';
-import { expand, type Variables } from './variables.ts';
+import type { PodRequest } from './pod-request.ts';
+import { type Endpoint, portFor, type Services } from './services.ts';
+import { expand } from './variables.ts';
 
 /** Services behind one host may share a cookie, so it lists several pods, the latest first. */
 const MAX_PODS_IN_COOKIE = 8;
+/** To rank an endpoint and sort it among the others. */
+const RANK_STEPS = 50;
 
 export interface Affinity {
   /** The endpoint with the highest rank is tried first. */
@@ -23,8 +27,8 @@ function mixed(value: number): number {
   return Math.imul(spread ^ (spread >>> 13), 0xc2b2ae35) >>> 0;
 }
 
-function byCookie({ name, attributes }: { name: string; attributes: string }, { headers }: Variables): Affinity {
-  const ids = cookieValues(headers, name)
+function byCookie({ name, attributes }: { name: string; attributes: string }, { headers }: PodRequest): Affinity {
+  const ids = cookieValues(headers.cookie, name)
     .flatMap((value) => value.split('.'))
     .filter((id) => /^[a-z0-9]{1,7}$/.test(id))
     .slice(0, MAX_PODS_IN_COOKIE);
@@ -41,15 +45,16 @@ function byCookie({ name, attributes }: { name: string; attributes: string }, { 
   };
 }
 
-export function affinityOf(
-  { options, backend }: Route,
-  services: Services,
-  variables: Variables,
-): Affinity | undefined {
-  if (options.affinityCookie !== undefined) return byCookie(options.affinityCookie, variables);
-  const template = options.hashBy ?? (services.get(backend.service)?.hasClientAffinity ? '$remote_addr' : undefined);
-  if (template === undefined) return undefined;
+function byHash(template: string, request: PodRequest): Affinity {
   // Rendezvous hashing: a change of the endpoints moves only the keys of those that came or went.
-  const key = crc32(expand(template, variables));
+  const key = crc32(expand('upstream-hash-by', template, request));
   return { rank: ({ pod }) => mixed(crc32(pod, key)) };
+}
+
+export function affinityOf({ options, backend }: Route, services: Services, request: PodRequest): Affinity | undefined {
+  const template = options.hashBy ?? (services.get(backend.service)?.hasClientAffinity ? '$remote_addr' : undefined);
+  if (options.affinityCookie === undefined && template === undefined) return undefined;
+  const port = portFor(services, backend);
+  if ('endpoints' in port) spend(RANK_STEPS * port.endpoints.length);
+  return options.affinityCookie ? byCookie(options.affinityCookie, request) : byHash(template!, request);
 }

@@ -1,18 +1,25 @@
 /** The annotations of ingress-nginx that the edge honors, with the meaning that its manual gives them. */
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { ownValue } from '../../util/own.ts';
-import { addUnhonored, isForController, SERVE_UNPROTECTED, type Unhonored } from './protections.ts';
-import { isKnownVariable, variablesIn } from './variables.ts';
+import { spend } from '../../util/work-meter.ts';
+import { isApplicationCookie } from './cookies.ts';
+import { addUnhonored, isForController, NGINX, SERVE_UNPROTECTED, trimmed, type Unhonored } from './protections.ts';
+import { MAX_TARGET_LENGTH } from './target.ts';
+import { isKnownVariable, mostRepeatedIn, variablesIn } from './variables.ts';
 
-const NGINX = 'nginx.ingress.kubernetes.io/';
 const MAX_VALUE_LENGTH = 2_048;
+/** With these, the affinity cookie stays within the 4,096 bytes that browsers keep. */
+const [MAX_COOKIE_NAME, MAX_COOKIE_PATH] = [256, 1_024];
+/** A value as long as nginx's default request line fits this often. */
+const UNREMARKABLE_REPEATS = 4;
+const CHARACTER_STEPS = 50;
 
 export interface Options {
   usesRegex: boolean;
   rewriteTarget: string | undefined;
   forwardedPrefix: string | undefined;
   appRoot: string | undefined;
-  redirect: { status: number; location: string } | undefined;
+  redirect: { status: number; location: string; annotation: string } | undefined;
   /** Replaces the start of a response's `Location`. */
   proxyRedirect: { from: string; to: string } | undefined;
   /** Overrides the `appProtocol` of the Service. */
@@ -31,6 +38,11 @@ const matching =
   (value) =>
     pattern.test(value) ? undefined : `it must be ${expected}`;
 
+const atMost =
+  (length: number, check: Check): Check =>
+  (value) =>
+    value.length > length ? `it exceeds ${length} characters` : check(value);
+
 const template =
   (start: RegExp, expected: string): Check =>
   (value) => {
@@ -47,6 +59,10 @@ const isSeconds = matching(/^\d{1,9}$/, 'a number of seconds');
 const isPath = matching(/^\/[\x21-\x3a\x3c-\x7e]*$/, 'a path');
 const isStatus = matching(/^30[0-8]$/, 'a status from 300 to 308');
 const isLocation = template(/^(?:\/|https?:\/\/|\$)/, 'a URL or a path');
+
+const isToken = matching(/^[\w!#$%&'*+.^`|~-]+$/, 'the name of a cookie');
+const isCookieName: Check = (name) =>
+  isToken(name) ?? (isApplicationCookie(`${name}=`) ? undefined : 'that name is reserved');
 
 const ANY = /^/;
 const HTTPS_ONLY = 'the edge always redirects HTTP to HTTPS';
@@ -89,13 +105,25 @@ class Reader {
   /** Undefined if it is absent, empty or invalid. */
   read(name: string, check: Check): string | undefined {
     const key = name.includes('/') ? name : NGINX + name;
-    const value = this.#unread.get(key)?.trim();
+    const value = trimmed(this.#unread.get(key) ?? '');
     this.#unread.delete(key);
     if (!value) return undefined;
-    const fault = value.length > MAX_VALUE_LENGTH ? `it exceeds ${MAX_VALUE_LENGTH} characters` : check(value);
+    spend(CHARACTER_STEPS * Math.min(value.length, MAX_VALUE_LENGTH));
+    const fault = atMost(MAX_VALUE_LENGTH, check)(value);
     if (fault === undefined) return value;
     this.found.problems.push({ reason: 'InvalidAnnotation', message: `annotation "${key}" is ignored: ${fault}` });
     return undefined;
+  }
+
+  /** As {@link read}. It also reports a template that ordinary requests would expand beyond the limit. */
+  readTemplate(name: string, check: Check): string | undefined {
+    const value = this.read(name, check);
+    const { name: variable, count = 0 } = mostRepeatedIn(value ?? '') ?? {};
+    if (count <= UNREMARKABLE_REPEATS) return value;
+    const outcome = `so a request gets 414 if that is longer than about ${Math.floor(MAX_TARGET_LENGTH / count)} characters`;
+    const message = `annotation "${NGINX}${name}" has $${variable} ${count} times, ${outcome}`;
+    this.found.problems.push({ reason: 'LargeExpansion', message });
+    return value;
   }
 
   isOn(name: string): boolean {
@@ -112,14 +140,14 @@ class Reader {
 
 function affinityCookieOf(reader: Reader): Options['affinityCookie'] {
   if (reader.read('affinity', matching(/^cookie$/, '"cookie"')) === undefined) return undefined;
-  const name = reader.read('session-cookie-name', matching(/^[\w!#$%&'*+.^`|~-]+$/, 'the name of a cookie'));
+  const name = reader.read('session-cookie-name', atMost(MAX_COOKIE_NAME, isCookieName));
   const [maxAge, expires] = ['max-age', 'expires'].map((one) => reader.read(`session-cookie-${one}`, isSeconds));
   const sameSite = reader.read('session-cookie-samesite', matching(/^(?:None|Lax|Strict)$/i, 'None, Lax or Strict'));
   // Every response goes over HTTPS.
   reader.read('session-cookie-secure', isBoolean);
   const attributes = [
     (maxAge ?? expires) && `Max-Age=${maxAge ?? expires}`,
-    `Path=${reader.read('session-cookie-path', isPath) ?? '/'}`,
+    `Path=${reader.read('session-cookie-path', atMost(MAX_COOKIE_PATH, isPath)) ?? '/'}`,
     'Secure; HttpOnly',
     sameSite && `SameSite=${sameSite}`,
   ];
@@ -128,16 +156,20 @@ function affinityCookieOf(reader: Reader): Options['affinityCookie'] {
 
 function redirectOf(reader: Reader): Options['redirect'] {
   for (const [name, status] of Object.entries({ 'temporal-redirect': 302, 'permanent-redirect': 301 })) {
-    const location = reader.read(name, isLocation);
-    if (location !== undefined) return { location, status: Number(reader.read(`${name}-code`, isStatus) ?? status) };
+    const location = reader.readTemplate(name, isLocation);
+    if (location !== undefined)
+      return { location, annotation: name, status: Number(reader.read(`${name}-code`, isStatus) ?? status) };
   }
   return undefined;
 }
 
 function proxyRedirectOf(reader: Reader): Options['proxyRedirect'] {
-  const from = reader.read('proxy-redirect-from', template(/^[^~]/, 'the start of a URL, not a regular expression'));
+  const from = reader.readTemplate(
+    'proxy-redirect-from',
+    template(/^[^~]/, 'the start of a URL, not a regular expression'),
+  );
   if (from === undefined || from === 'off' || from === 'default') return undefined;
-  const to = reader.read('proxy-redirect-to', isLocation);
+  const to = reader.readTemplate('proxy-redirect-to', isLocation);
   if (to !== undefined) return { from, to };
   addUnhonored(reader.found, [`${NGINX}proxy-redirect-from`, from], 'it needs a valid proxy-redirect-to');
   return undefined;
@@ -150,18 +182,27 @@ function schemeOf(reader: Reader, { metadata }: KubeObject): Options['scheme'] {
   return protocol === 'http' ? 'http' : undefined;
 }
 
+/** A canary gets the protections of the Ingress that has its path, and a minion those of its master. */
+export function roleOf({ metadata: { annotations = {} } }: KubeObject): 'canary' | 'master' | 'minion' | undefined {
+  const isCanary = ([key, value]: [string, string]): boolean =>
+    key.endsWith('/canary') && isForController(key) && TRUE.test(trimmed(value));
+  if (Object.entries(annotations).some(isCanary)) return 'canary';
+  const type = trimmed(annotations['nginx.org/mergeable-ingress-type'] ?? '');
+  return type === 'master' || type === 'minion' ? type : undefined;
+}
+
 export function readAnnotations(ingress: KubeObject): Unhonored & { options: Options } {
   const reader = new Reader(ingress);
   const options: Options = {
     usesRegex: reader.isOn('use-regex'),
-    rewriteTarget: reader.read('rewrite-target', isLocation),
-    forwardedPrefix: reader.read('x-forwarded-prefix', template(/^[/$]/, 'a path')),
+    rewriteTarget: reader.readTemplate('rewrite-target', isLocation),
+    forwardedPrefix: reader.readTemplate('x-forwarded-prefix', template(/^[/$]/, 'a path')),
     appRoot: reader.read('app-root', isPath),
     redirect: redirectOf(reader),
     proxyRedirect: proxyRedirectOf(reader),
     scheme: schemeOf(reader, ingress),
     affinityCookie: affinityCookieOf(reader),
-    hashBy: reader.read('upstream-hash-by', template(ANY, 'text without spaces')),
+    hashBy: reader.readTemplate('upstream-hash-by', template(ANY, 'text without spaces')),
     servesUnprotected: reader.isOn(SERVE_UNPROTECTED),
   };
   reader.reportRest();

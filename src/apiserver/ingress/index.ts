@@ -3,6 +3,8 @@ import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { labelBelow } from '../../machinery/meta/ingress.ts';
 import { isIdempotent } from '../../protocol/tunnel.ts';
+import { sum } from '../../util/counts.ts';
+import { spend } from '../../util/work-meter.ts';
 import type { Config } from '../config/index.ts';
 import { servedDomain } from '../config/ingress-names.ts';
 import type { Metrics } from '../metrics/metrics.ts';
@@ -11,24 +13,41 @@ import type { Tunnels } from '../nodes/tunnel.ts';
 import { type PolicyBundle, passivePolicy, policyFor } from '../policy/bundle.ts';
 import { dropUnacceptedEncoding } from '../proxy/headers.ts';
 import { type ClientRequest, isWebSocket } from '../request/client-request.ts';
-import { affinityOf } from './affinity.ts';
+import { type Affinity, affinityOf } from './affinity.ts';
 import { balance } from './balancer.ts';
-import { ANONYMOUS_HEADER, dropLinkCookies, requestHeaders } from './headers.ts';
+import { Budget } from './budgets.ts';
+import { ANONYMOUS_HEADER, dropForeignCookies } from './headers.ts';
 import { openLink, requireLink, type Visit } from './links.ts';
 import { overloaded, Page, unknownHost } from './page.ts';
+import { newPatternMeter } from './patterns.ts';
+import type { Route } from './plan.ts';
+import { type PodRequest, podRequestOf } from './pod-request.ts';
 import { answerPreflight, markPrivate, requireWelcomeSender, revealOrigin } from './private.ts';
 import { SERVE_UNPROTECTED } from './protections.ts';
 import { RateLimit } from './rate-limit.ts';
-import { appRootOf, destinationOf, keepRedirects, type Redirect, withCaptures } from './rewrites.ts';
+import {
+  appRootOf,
+  destinationOf,
+  headersFor,
+  keepRedirects,
+  type Place,
+  type Redirect,
+  replacementOf,
+} from './rewrites.ts';
 import { type Found, Routes } from './routes.ts';
 import { type Match, protectionOf, routeFor } from './rules.ts';
 import { senderOf, withBody } from './sender.ts';
 import { answerAnonymously, WORKER_TARGET, workerScript } from './service-worker.ts';
-import { mergeSlashes, parseTarget, printable, type Target, unescaped } from './target.ts';
-import { expand, type Variables } from './variables.ts';
+import { mergeSlashes, type Target, unescaped } from './target.ts';
 
 /** For each WebSocket the agent makes a request of the API, so they get only a part of that limit. */
 const WEBSOCKET_SHARE = 0.1;
+/** The URL and headers of a request. Cloudflare allows 16 KB and 128 KB. */
+const MAX_HEAD_LENGTH = 160 << 10;
+/** A visit holds its head as it arrived, as the pod gets it, and encoded for the tunnel. */
+const [VISIT_BYTES, HEAD_COPIES] = [4 << 10, 3];
+/** For each character of a head beyond the ordinary length. It is parsed and searched several times. */
+const [HEAD_STEPS, ORDINARY_HEAD] = [40, 8 << 10];
 
 export interface IngressDeps extends Reporters {
   config: Config;
@@ -38,13 +57,27 @@ export interface IngressDeps extends Reporters {
   keep(work: Promise<unknown>): void;
 }
 
-/** A request that has a route. */
-interface Routed extends Found {
+/** What the rules make of a request. */
+interface Decision {
+  route: Route | undefined;
+  /** The path and query for the pod, or a redirect. */
+  destination: string | Redirect;
+  headers: PodRequest['headers'];
+  affinity?: Affinity | undefined;
+  replacement?: Place['replacement'];
+}
+
+interface Admitted extends Found {
   request: ClientRequest;
   url: URL;
-  match: Match;
-  variables: Variables;
+  bundle: PolicyBundle;
+  budget: Budget;
 }
+
+const lengthOf = (headers: Iterable<[string, string]>): number =>
+  sum([...headers].map(([name, value]) => name.length + value.length));
+
+const tooCostly = (): Page => new Page(503, 'The rules of this Ingress are too costly for this request.');
 
 const limitOf = (perSecond = Infinity): RateLimit | undefined =>
   perSecond === Infinity ? undefined : new RateLimit(perSecond);
@@ -59,10 +92,25 @@ function matchFor({ routes, site }: Found, { hostname }: URL, target: Target): [
   return [match, isSame ? target : { ...target, path: mergeSlashes(target.path) }];
 }
 
-function requireNoProtection(protection: string | undefined): void {
-  if (protection === undefined) return;
-  const cause = `This Ingress is not served, because the ${protection} restricts access and is not enforced here.`;
-  throw new Page(403, `${cause} Make the cluster private, or annotate the Ingress with "${SERVE_UNPROTECTED}: true".`);
+function requireNoProtection(cause: string | undefined): void {
+  if (cause === undefined) return;
+  const remedy = `Make the cluster private, or annotate that Ingress with "${SERVE_UNPROTECTED}: true".`;
+  throw new Page(403, `This Ingress is not served, because ${cause}. ${remedy}`);
+}
+
+/** Does all work that rules and annotations program, without waiting, so that one meter bounds it. */
+function decide(found: Found, url: URL, given: PodRequest, isPublic: boolean): Decision {
+  const { routes, site } = found;
+  const [match, target] = matchFor(found, url, given.target);
+  if (isPublic) requireNoProtection(protectionOf(routes, site, target.matched, match, url.hostname));
+  const root = target.matched === '/' ? appRootOf(routes, site) : undefined;
+  if (root !== undefined)
+    return { route: undefined, headers: {}, destination: { status: 302, location: `https://${url.host}${root}` } };
+  if (match === undefined) throw new Page(404, 'No rule of the Ingress matches this path.');
+  const [{ route }, request] = [match, { ...given, target }];
+  const decision = { route, destination: destinationOf(match, request), replacement: replacementOf(route, request) };
+  if (typeof decision.destination !== 'string') return { ...decision, headers: {} };
+  return { ...decision, headers: headersFor(match, request), affinity: affinityOf(route, routes.services, request) };
 }
 
 export class IngressProxy {
@@ -83,29 +131,46 @@ export class IngressProxy {
 
   /** Throws what `errorPage` turns into a page. */
   async serve(request: ClientRequest): Promise<Response> {
-    const { config, keyspace } = this.#deps;
+    const { config } = this.#deps;
     const [url, isPrivate] = [new URL(request.url), config.ingress === 'private'];
     const label = labelBelow(url.host, servedDomain(config));
     if (config.offline && config.ingress !== 'off') throw new Page(503, 'The cluster of this application is offline.');
     if (label === undefined) throw unknownHost();
     if (url.pathname + url.search === WORKER_TARGET) return workerScript(isPrivate);
+    const headLength = request.url.length + lengthOf(request.headers);
+    if (headLength > MAX_HEAD_LENGTH)
+      throw new Page(431, `The URL and headers of this request exceed ${MAX_HEAD_LENGTH >> 10} KiB.`);
+    // Until a visit is admitted it counts for no Ingress, so that strangers cannot use up the share of a private one.
+    const release = new Budget(config, 'arriving').reserve(VISIT_BYTES + headLength, request.signal);
+    const admitted = await this.#receive(request, url, label).finally(release);
+    if (admitted instanceof Response) return admitted;
+    const given = await this.#respond(admitted, headLength);
+    const response = request.headers.get(ANONYMOUS_HEADER) === null ? given : answerAnonymously(given, request);
+    if (isPrivate) markPrivate(response.headers, request);
+    if (isPrivate && admitted.routes.hasSeveralNames) revealOrigin(response.headers);
+    return response;
+  }
+
+  /** Finds the Ingress and checks the visitor's access. The edge responds by itself to links and private preflights. */
+  async #receive(request: ClientRequest, url: URL, label: string): Promise<Admitted | Response> {
+    const { config, keyspace } = this.#deps;
+    const isPrivate = config.ingress === 'private';
     const bundle = await policyFor(this.#uid, keyspace(this.#uid));
     let finding: Promise<Found | undefined> | undefined;
-    const find: Visit['find'] = () => (finding ??= this.#routes.find(label));
+    const findOwn = (): Promise<Found | undefined> => (finding ??= this.#routes.find(label));
+    const find: Visit['find'] = (other) => (other ? this.#routes.find(other) : findOwn());
     const currentCredentials: Visit['currentCredentials'] = async () =>
       (await passivePolicy(this.#uid, keyspace(this.#uid))).credentials;
     const visit: Visit = { config, credentials: bundle.credentials, currentCredentials, request, url, label, find };
-    const own = (await openLink(visit)) ?? (isPrivate ? answerPreflight(visit) : undefined);
+    const own = (await openLink(visit)) ?? (isPrivate ? await answerPreflight(visit) : undefined);
     if (own !== undefined) return own;
-    if (isPrivate) await requireLink(visit).then(() => requireWelcomeSender(visit));
+    if (isPrivate) await requireLink(visit);
+    if (isPrivate) await requireWelcomeSender(visit);
     const found = await find();
     if (found === undefined) throw unknownHost();
     this.#admit(request, found);
-    const given = await this.#respond(request, url, found, bundle);
-    const response = request.headers.get(ANONYMOUS_HEADER) === null ? given : answerAnonymously(given, request);
-    if (isPrivate) markPrivate(response.headers, request);
-    if (isPrivate && found.routes.hasSeveralNames) revealOrigin(response.headers);
-    return response;
+    const budget = new Budget(config, `ingress/${found.routes.namespace}/${found.site.ingress}`);
+    return { ...found, request, url, bundle, budget };
   }
 
   /** Only now, so that strangers use up neither the limit nor the money of a private cluster. */
@@ -118,41 +183,37 @@ export class IngressProxy {
       throw overloaded();
   }
 
-  async #respond(request: ClientRequest, url: URL, found: Found, bundle: PolicyBundle): Promise<Response> {
-    const [{ config }, { routes, site }] = [this.#deps, found];
-    const [match, target] = matchFor(found, url, parseTarget(request.url));
-    if (config.ingress === 'public') requireNoProtection(protectionOf(routes, site, target.matched, match));
-    const variables = { host: url.host, target, headers: request.headers };
-    const root = target.matched === '/' ? appRootOf(routes, site) : undefined;
-    if (root !== undefined) return redirectTo({ status: 302, location: `https://${url.host}${root}` });
-    if (match === undefined) throw new Page(404, 'No rule of the Ingress matches this path.');
-    const destination = destinationOf(match, variables);
+  async #respond(admitted: Admitted, headLength: number): Promise<Response> {
+    const [{ config }, { request, url, routes, site, budget }] = [this.#deps, admitted];
+    const work = (): Decision => {
+      spend(HEAD_STEPS * Math.max(0, headLength - ORDINARY_HEAD));
+      return decide(admitted, url, podRequestOf(request, url), config.ingress === 'public');
+    };
+    budget.requireNoDebt();
+    const decision = budget.compute(newPatternMeter(), work, tooCostly);
+    const { route, destination, replacement } = decision;
     const response =
       typeof destination === 'string'
-        ? await this.#forward({ ...found, request, url, match, variables }, destination, bundle)
+        ? await this.#forward(admitted, decision, destination, headLength)
         : redirectTo(destination);
-    keepRedirects(response.headers, {
-      rules: routes,
-      site,
-      route: match.route,
-      domain: config.ingressDomain!,
-      variables,
-    });
+    const domain = config.ingressDomain!;
+    if (route) keepRedirects(response.headers, { rules: routes, site, route, domain, host: url.host, replacement });
     return response;
   }
 
   async #forward(
-    { request, url, routes, match, variables }: Routed,
+    { request, url, routes, bundle, budget }: Admitted,
+    { route, headers, affinity, replacement }: Decision,
     path: string,
-    bundle: PolicyBundle,
+    headLength: number,
   ): Promise<Response> {
     const { config, tunnels } = this.#deps;
-    const { ingress, backend, options } = match.route;
-    const headers = requestHeaders(request, url);
-    if (options.forwardedPrefix !== undefined)
-      headers['x-forwarded-prefix'] = printable(expand(options.forwardedPrefix, withCaptures(variables, match)));
-    const affinity = affinityOf(match.route, routes.services, variables);
-    const { response, endpoint } = await withBody(request, config, (body) => {
+    const { ingress, backend, options } = route!;
+    const expanded = sum(
+      [path, headers['x-forwarded-prefix'], replacement?.from, replacement?.to].map((one) => one?.length ?? 0),
+    );
+    const releaseHead = budget.reserve(VISIT_BYTES + HEAD_COPIES * (headLength + expanded), request.signal);
+    const { response, endpoint } = await withBody(request, config, budget, (body) => {
       const outgoing = {
         host: url.host,
         path,
@@ -164,13 +225,13 @@ export class IngressProxy {
       const isRepeatable = isIdempotent(request.method) && !(body instanceof ReadableStream);
       const send = senderOf(tunnels, request, outgoing);
       return balance({ config, bundle, routes: this.#routes, backend, affinity, isRepeatable, send }, routes);
-    });
+    }).finally(releaseHead);
     // A body that is passed on unread stays compressed.
     const passed = new Response(response.body, response);
     dropUnacceptedEncoding(passed.headers, request);
     const cookie = affinity?.cookieFor?.(endpoint);
     if (cookie !== undefined) passed.headers.append('set-cookie', cookie);
-    dropLinkCookies(passed.headers);
+    dropForeignCookies(passed.headers);
     return passed;
   }
 }

@@ -67,8 +67,8 @@ export interface Visit {
   request: ClientRequest;
   url: URL;
   label: string;
-  /** Reads storage, so a private cluster calls it only for a token that it has signed. */
-  find(): Promise<Found | undefined>;
+  /** Reads storage, so a private cluster calls it only for a token that it has signed, or for a plausible preflight. */
+  find(label?: string): Promise<Found | undefined>;
 }
 
 async function isRevoked({ credentials, currentCredentials }: Visit, { credential, iat = 0 }: Grant): Promise<boolean> {
@@ -141,7 +141,7 @@ export async function openLink(visit: Visit): Promise<Response | undefined> {
 export async function requireLink(visit: Visit): Promise<void> {
   const { headers } = visit.request;
   const names = isTopLevel(headers) ? [LINK_COOKIE, RETURN_COOKIE] : [LINK_COOKIE];
-  const [token] = names.flatMap((name) => cookieValues(headers, name));
+  const [token] = names.flatMap((name) => cookieValues(headers.get('cookie'), name));
   if (token === undefined || (await grantOf(visit, token)) === undefined)
     throw new Page(403, 'This application is private. Open it with a link from "gunwale cluster link" or the console.');
 }

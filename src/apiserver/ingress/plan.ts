@@ -5,17 +5,26 @@
 
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../machinery/api/object.ts';
+import { ruleHostsOf } from '../../machinery/meta/ingress.ts';
 import { repeatedIndexes } from '../../util/lists.ts';
 import { utf8Bytes, utf8Text } from '../../util/utf8-bytes.ts';
-import type { WorkMeter } from '../../util/work-meter.ts';
+import { spend, type WorkMeter } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
-import { type Options, readAnnotations } from './annotations.ts';
+import { type Options, readAnnotations, roleOf } from './annotations.ts';
 import { hasOperators, meterPatterns, patternOf } from './patterns.ts';
 import { coversHost, SERVE_UNPROTECTED } from './protections.ts';
 import { type Backend, portFor, type Services } from './services.ts';
 
 const MAX_PROBLEMS = 16;
 const MAX_SHOWN_LENGTH = 120;
+const [ROUTE_STEPS, PROBLEM_STEPS] = [500, 50];
+
+/** The hosts and paths of a namespace's Ingresses. */
+export const MAX_RULES = 5_000;
+/** The stored size of a namespace's Ingresses, with their classes, Services and EndpointSlices. */
+export const MAX_ROUTE_BYTES: number = 6 << 20;
+
+export const TOO_LARGE: string = `the Ingresses of this namespace are not served, because they exceed ${MAX_RULES} hosts and paths, or ${MAX_ROUTE_BYTES >> 20} MiB with their Services and EndpointSlices, or have too many endpoints or annotations`;
 
 export interface Route {
   ingress: string;
@@ -31,9 +40,11 @@ export interface Route {
   options: Options;
   /** An annotation that restricts access. A public cluster does not serve the route. */
   protection: string | undefined;
+  role: ReturnType<typeof roleOf>;
 }
 
 export interface Plan {
+  role: Route['role'];
   routes: Route[];
   defaultRoute: Route | undefined;
   protection: string | undefined;
@@ -64,6 +75,13 @@ function defaultBackendOf(ingress: KubeObject): Backend | undefined {
   return backend === undefined ? undefined : backendOf(backend);
 }
 
+/** What an Ingress counts against {@link MAX_RULES}. */
+export const ruleCountOf = (ingress: KubeObject): number =>
+  objects(at(ingress, 'spec', 'rules')).reduce(
+    (count, rule) => count + objects(at(rule, 'http', 'paths')).length,
+    ruleHostsOf(ingress).length,
+  );
+
 /** The Services that {@link planIngress} needs. */
 export function serviceNamesOf(ingress: KubeObject): string[] {
   const backends = [...pathsOf(ingress).map(({ backend }) => backend), defaultBackendOf(ingress)];
@@ -74,9 +92,11 @@ export function serviceNamesOf(ingress: KubeObject): string[] {
 export const isRewritten = (path: string, { rewriteTarget }: Options): boolean =>
   rewriteTarget !== undefined && path !== '' && path !== utf8Bytes(rewriteTarget);
 
-const pathProblem = ({ path }: Route, why: string): Problem => ({
+export const shownPath = ({ path }: Route): string => JSON.stringify(utf8Text(path.slice(0, MAX_SHOWN_LENGTH)));
+
+const pathProblem = (route: Route, why: string): Problem => ({
   reason: 'InvalidPath',
-  message: `path ${JSON.stringify(utf8Text(path.slice(0, MAX_SHOWN_LENGTH)))} ${why}`,
+  message: `path ${shownPath(route)} ${why}`,
 });
 
 function regexProblems(routes: readonly Route[], meter: WorkMeter | undefined): Problem[] {
@@ -122,10 +142,13 @@ function protectionProblem(subject: string, isWaived: boolean): Problem {
   const outcome = isWaived
     ? `Because of "${SERVE_UNPROTECTED}", the Ingress is served without it`
     : `A public cluster does not serve this Ingress, unless it has the annotation "${SERVE_UNPROTECTED}: true"`;
-  return { reason: 'ProtectionNotEnforced', message: `${subject} restricts access, but is not enforced. ${outcome}` };
+  return {
+    reason: 'ProtectionNotEnforced',
+    message: `${subject} restricts access or may do so, but is not enforced. ${outcome}`,
+  };
 }
 
-function bounded(problems: Problem[]): Problem[] {
+export function bounded(problems: Problem[]): Problem[] {
   const unique = [...new Map(problems.map((one) => [one.message, one])).values()];
   if (unique.length <= MAX_PROBLEMS) return unique;
   const message = `${unique.length - MAX_PROBLEMS} further problems are not listed`;
@@ -136,9 +159,12 @@ function bounded(problems: Problem[]): Problem[] {
 export function planIngress(object: KubeObject, services: Services, meter?: WorkMeter): Plan {
   const { options, ...own } = readAnnotations(object);
   const unhonored = [own, ...serviceNamesOf(object).flatMap((name) => services.get(name)?.unhonored ?? [])];
+  spend(ROUTE_STEPS * ruleCountOf(object));
+  for (const one of unhonored) spend(PROBLEM_STEPS * (one.problems.length + one.protections.length));
   const protections = unhonored.flatMap((one) => one.protections);
   const protection = options.servesUnprotected ? undefined : protections[0];
-  const shared = { ingress: object.metadata.name!, options, protection };
+  const role = roleOf(object);
+  const shared = { ingress: object.metadata.name!, options, protection, role };
   const routes = pathsOf(object).map((one) => ({
     ...one,
     ...shared,
@@ -156,6 +182,7 @@ export function planIngress(object: KubeObject, services: Services, meter?: Work
     ...tlsProblems(object),
   ];
   // Without its pattern, it is unknown which paths are protected.
-  const protectsHosts = protection !== undefined && (invalid.length > 0 || protections.some(coversHost));
-  return { routes, defaultRoute, protection, protectsHosts, problems: bounded(problems) };
+  const protectsHosts =
+    protection !== undefined && (role === 'master' || invalid.length > 0 || protections.some(coversHost));
+  return { role, routes, defaultRoute, protection, protectsHosts, problems: bounded(problems) };
 }

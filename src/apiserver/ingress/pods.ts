@@ -5,6 +5,9 @@ import type { Revision } from '../../protocol/keyspace.ts';
 import { isDeleting, isSandboxGone } from '../resources/controlled.ts';
 import type { Endpoint } from './services.ts';
 
+/** Bounds what is kept of a pod. Later ports get no requests. */
+const MAX_HOST_PORTS = 256;
+
 export interface PodSummary {
   revision: Revision;
   uid: string | undefined;
@@ -29,7 +32,7 @@ export const summarizePod = (pod: KubeObject, revision: Revision): PodSummary =>
   node: text(at(pod, 'spec', 'nodeName')),
   addresses:
     isDeleting(pod) || isSandboxGone(pod) ? [] : objects(at(pod, 'status', 'podIPs')).map(({ ip }) => text(ip)),
-  hostPorts: at(pod, 'spec', 'hostNetwork') === true ? declaredPorts(pod) : undefined,
+  hostPorts: at(pod, 'spec', 'hostNetwork') === true ? declaredPorts(pod).slice(0, MAX_HOST_PORTS) : undefined,
 });
 
 /** Undefined unless the pod that the endpoint names has its address now. */

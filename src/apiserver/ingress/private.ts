@@ -1,11 +1,12 @@
 /**
  * Keeps other pages from using a visitor's link. All applications are one site to a browser, so it sends the link's cookie
- * with the requests of another cluster's page too.
+ * with the requests of another namespace's or cluster's page too.
  */
 import { labelBelow } from '../../machinery/meta/ingress.ts';
 import { clusterIdIn, namespaceHashIn } from '../config/ingress-names.ts';
 import type { ClientHeaders, ClientRequest } from '../request/client-request.ts';
 import { Page } from './page.ts';
+import type { Found } from './routes.ts';
 
 const PREFLIGHT_SECONDS = 600;
 /** They make a CDN keep a response whatever `Cache-Control` says. */
@@ -13,32 +14,50 @@ const SHARED_CACHING = ['cdn-cache-control', 'cloudflare-cdn-cache-control', 'su
 
 interface Addressed {
   request: ClientRequest;
+  url: URL;
   label: string;
   config: { ingressDomain?: string | undefined };
+  find(label?: string): Promise<Found | undefined>;
 }
 
 /** A navigation that the visitor sees, unlike that of a frame. */
 export const isTopLevel = (headers: ClientHeaders): boolean => headers.get('sec-fetch-dest') === 'document';
 
-const hostOf = (address: string | null): string | undefined => URL.parse(address ?? '')?.host;
+/** The label of a page that the edge may have served. Another scheme or port is another server. */
+function labelOfPage({ url, config }: Addressed, page: URL | null): string | undefined {
+  return page?.protocol === 'https:' && page.port === url.port
+    ? labelBelow(page.host, config.ingressDomain)
+    : undefined;
+}
 
-function isWelcome({ request: { method, headers }, label, config }: Addressed): boolean {
+/** Anyone can find a namespace with another's hash, so the hash only saves reads. The routes decide. */
+async function isOfSameNamespace({ label, find }: Addressed, sender: string): Promise<boolean> {
+  if (clusterIdIn(sender) === undefined || clusterIdIn(sender) !== clusterIdIn(label)) return false;
+  if (namespaceHashIn(sender) !== namespaceHashIn(label)) return false;
+  const own = await find();
+  return own !== undefined && (await find(sender))?.routes.namespace === own.routes.namespace;
+}
+
+async function isWelcome(visit: Addressed): Promise<boolean> {
+  const { method, headers } = visit.request;
   const site = headers.get('sec-fetch-site');
   if (site === 'same-origin' || site === 'none') return true;
   if (isTopLevel(headers) && method === 'GET') return true;
-  const host = hostOf(headers.get('origin')) ?? hostOf(headers.get('referer'));
-  const sender = labelBelow(host ?? '', config.ingressDomain);
-  if (sender !== undefined) return clusterIdIn(sender) === clusterIdIn(label);
-  // An identity provider returns by a form, and may hide its origin. A page of the same site that hides it is unknown.
-  if (isTopLevel(headers)) return site === 'cross-site' || host !== undefined;
+  const page = URL.parse(headers.get('origin') ?? '') ?? URL.parse(headers.get('referer') ?? '');
+  const sender = labelOfPage(visit, page);
+  if (sender === visit.label) return true;
+  // An identity provider returns by a form. It may run in another namespace, or be another site and hide its origin.
+  if (sender !== undefined)
+    return isTopLevel(headers) ? clusterIdIn(sender) === clusterIdIn(visit.label) : isOfSameNamespace(visit, sender);
+  if (isTopLevel(headers)) return site === 'cross-site' || page !== null;
   return site === null && headers.get('origin') === null;
 }
 
-export function requireWelcomeSender(visit: Addressed): void {
-  if (isWelcome(visit)) return;
+export async function requireWelcomeSender(visit: Addressed): Promise<void> {
+  if (await isWelcome(visit)) return;
   throw new Page(
     403,
-    'This application is private, and refuses requests of other sites, or of pages that send no referrer.',
+    'This application is private, and refuses requests of other sites and namespaces, or of pages that send no referrer.',
   );
 }
 
@@ -46,12 +65,13 @@ export function requireWelcomeSender(visit: Addressed): void {
  * A preflight never has cookies, and anyone can forge one, so no pod may see it. The edge allows the request that follows,
  * which must have the link. Undefined for other requests, and for the pages of other namespaces.
  */
-export function answerPreflight({ request: { method, headers }, label, config }: Addressed): Response | undefined {
+export async function answerPreflight(visit: Addressed): Promise<Response | undefined> {
+  const { method, headers } = visit.request;
   const [origin, wanted] = [headers.get('origin'), headers.get('access-control-request-method')];
   if (method !== 'OPTIONS' || origin === null || wanted === null) return undefined;
-  const sender = labelBelow(hostOf(origin) ?? '', config.ingressDomain) ?? '';
-  if (clusterIdIn(sender) !== clusterIdIn(label) || namespaceHashIn(sender) !== namespaceHashIn(label))
-    return undefined;
+  const sender = labelOfPage(visit, URL.parse(origin)) ?? '';
+  // No browser sends one to its own origin, and a response would tell a stranger that the name is in use.
+  if (sender === visit.label || !(await isOfSameNamespace(visit, sender))) return undefined;
   const allowed = {
     'access-control-allow-origin': origin,
     'access-control-allow-credentials': 'true',

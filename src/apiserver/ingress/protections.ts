@@ -1,7 +1,14 @@
 /** Recognizes the annotations that are meant for an Ingress controller, and those among them that restrict access. */
+import { trim } from '../../util/go-strings.ts';
+import { spend } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
+import { isHarmlessHaproxy, isHarmlessNginx } from './snippets.ts';
 
 export const SERVE_UNPROTECTED = 'gunwale.dev/serve-unprotected';
+export const NGINX = 'nginx.ingress.kubernetes.io/';
+
+/** To classify an annotation, and for each of its characters. */
+const [ANNOTATION_STEPS, CHARACTER_STEPS] = [500, 10];
 
 /** With their subdomains. So is any domain that has the word `ingress`. */
 const CONTROLLER_DOMAINS = [
@@ -28,15 +35,20 @@ const OTHER_KEYS =
 
 /** The last words name objects or code that may hold anything, and often hold a password or an address range. */
 const RESTRICTS =
-  /auth|oidc|jwt|(?:white|black|allow|deny|block)-?list|allowed_|source-ranges?|inbound-cidrs|security-group|private-ip|tls\.options|waf|modsecurity|owasp|app-protect|polic(?:y|ies)$|middlewares|plugin|skipper-filter|backend-config/;
+  /auth|oidc|jwt|saml|mtls|client-c(?:a|ert)|verify-client|satisfy|restrict|deny|(?:^|-)block-|(?:white|black|allow|deny|block)-?list|allowed_|source-ranges?|inbound-cidrs|security-group|private-ip|tls\.options|waf|modsecurity|owasp|app-protect|polic(?:y|ies)$|middlewares|plugin|skipper-filter|backend-config/;
 /** Annotations whose value is configuration of nginx or HAProxy. */
-const IS_CODE = /snippet|^config-/;
-const RESTRICTING_DIRECTIVE =
-  /^(?:deny |auth_|satisfy |internal$|limit_except |access_by_lua|ssl_verify_client |return 4|(?:http|tcp)-request .*(?:deny|auth|reject))/;
+const NGINX_CODE = /^(?:configuration|server|location)-snippets?$/;
+const HAPROXY_CODE = /^(?:config-(?:backend|frontend)|(?:backend|frontend)-config-snippet)$/;
+/** The subjects of other controllers' annotations that do not decide who may send a request. */
+const HARMLESS =
+  /^(?:ingress\.|router\.|service\.)?(?:(?:force-|https?-|ssl-|app-|permanent-|temporal-)*redirect|rewrite|app-root|strip-path|preserve-host|path-(?:handling|type|regex)|pathmatcher|use-regex|regex-priority|priority|tls(?:$|\.certresolver|\.domains|-acme|-minimum)|ssl-(?:policy|ciphers|services|certificate|passthrough|proxy-headers)|hsts|cors|enable-cors|frame-|content-(?:type-nosniff|security)|browser-xss|referrer-|custom-response|response-|affinity|session-cookie|sticky|cookie-|lb-method|load-?balanc|balance|(?:proxy-|client-|connect-|read-|write-|send-|request-|server-|idle-)*(?:timeout|buffer|body-size|max-body-size|hide-headers|pass-headers)|keepalive|max-(?:conn|fails|requests|pending)|fail-timeout|(?:num-)?retr(?:y|ies)|(?:rate-?)?limit|health|success-codes|(?:un)?healthy-|(?:backend-|upstream-|app-|server-)?protocol|serversscheme|server-(?:ssl|proto|tokens|alias)|secure-backends|passhostheader|nativelb|(?:websocket|grpc)-|target-(?:type|group-attributes)|listen-ports|certificate-arn|group\.|tags|subnets|ip-address-type|allow-http|(?:global|regional)-static-ip|managed-certificates|pre-shared-cert|backends$|(?:https-)?(?:forwarding-rule|target-proxy)|url-map|ssl-cert$|static-ip|backend-(?:hostname|path-prefix)|connection-draining|canary|mergeable-ingress-type|service-upstream)/;
+const PUBLIC_ENTRY_POINTS = /^(?:web|websecure|https?)$/;
 /** Rate limits, retries and balancing share words with protections. */
 const LOOKS_ALIKE =
   /(?:rate-)?limit-(?:white|allow)list|(?:retry|balancer?|ssl|restart|traffic|content-security|referrer|permissions|feature)-policy/;
-const OFF = /^(?:|false|off|none)$/i;
+const OFF = /^(?:false|off|none)$/i;
+/** Turning these off restricts access. */
+const GRANTS = /allow(?!-http$)|white|public|anonymous|external/;
 
 export function isForController(key: string): boolean {
   const domain = `.${key.slice(0, Math.max(0, key.indexOf('/')))}`;
@@ -45,26 +57,27 @@ export function isForController(key: string): boolean {
   );
 }
 
-/** A `return` under a condition may lead to a sign-in. */
-function codeRestricts(code: string): boolean {
-  const statements = code.split(/[;{}\n]/).map((one) => one.replace(/\s+/g, ' ').trim());
-  const has = (start: string): boolean => statements.some((one) => one.startsWith(start));
-  return statements.some((one) => RESTRICTING_DIRECTIVE.test(one)) || (has('if') && has('return '));
+/** Removes only ASCII white space. */
+export const trimmed = (value: string): string => trim(value, ' \t\r\n');
+
+function restrictsAccess(key: string, given: string): boolean {
+  const [name, value] = [key.slice(key.indexOf('/') + 1), trimmed(given)];
+  if (value === '' || LOOKS_ALIKE.test(name)) return false;
+  if (NGINX_CODE.test(name)) return !isHarmlessNginx(value);
+  if (HAPROXY_CODE.test(name)) return !isHarmlessHaproxy(value);
+  if (OFF.test(value) && !GRANTS.test(name)) return false;
+  if (name === 'scheme') return value !== 'internet-facing';
+  const items = value.split(',').map(trimmed);
+  if (name === 'router.entrypoints') return !items.some((one) => PUBLIC_ENTRY_POINTS.test(one));
+  if (/(?:white|allow)-?list|inbound/.test(name) && items.includes('0.0.0.0/0')) return false;
+  if (RESTRICTS.test(name) || name.includes('snippet')) return true;
+  // The protections of ingress-nginx are all named above, and it ignores names that it does not know.
+  return !key.startsWith(NGINX) && !key.startsWith('gunwale.dev/') && !HARMLESS.test(name);
 }
 
-function restrictsAccess(key: string, value: string): boolean {
-  const name = key.slice(key.indexOf('/') + 1);
-  if (OFF.test(value.trim()) || LOOKS_ALIKE.test(name)) return false;
-  if (IS_CODE.test(name) && codeRestricts(value)) return true;
-  if (name.startsWith('conditions.')) return value.includes('source-ip');
-  if (name === 'scheme') return value === 'internal';
-  const allowsAll =
-    /(?:white|allow)-?list|inbound/.test(name) && value.split(',').some((one) => one.trim() === '0.0.0.0/0');
-  return RESTRICTS.test(name) && !allowsAll;
-}
-
-/** nginx applies these to every path of a host, whichever Ingress has it. */
-export const coversHost = (key: string): boolean => /\/(?:auth-tls-|server-snippet)/.test(key);
+/** A controller applies these to every path of a host, whichever Ingress has it. */
+export const coversHost = (key: string): boolean =>
+  /\/(?:auth-tls-|server-snippet|client-ca|config-frontend|frontend-config|router\.tls\.options)/.test(key);
 
 /** What the annotations of an object ask for in vain. Values are never shown, because they can be secrets. */
 export interface Unhonored {
@@ -75,6 +88,7 @@ export interface Unhonored {
 
 /** `reason` replaces the general one. `owner`: empty for the Ingress, or ` of the Service "web"`. */
 export function addUnhonored(found: Unhonored, [key, value]: [string, string], reason?: string, owner = ''): void {
+  spend(ANNOTATION_STEPS + CHARACTER_STEPS * value.length);
   const subject = `annotation "${key}"${owner}`;
   if (restrictsAccess(key, value)) found.protections.push(subject);
   else

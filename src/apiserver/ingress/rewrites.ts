@@ -1,10 +1,16 @@
 /** What a route does to a request's path, and to the places that its responses lead to. */
+import { asciiLowerCase } from '../../machinery/meta/ingress.ts';
+import { spend } from '../../util/work-meter.ts';
 import { isRewritten, type Route } from './plan.ts';
+import type { PodRequest } from './pod-request.ts';
 import type { Match, Rules, Site } from './rules.ts';
-import { escapeArgument, escapePath, printable, requireOneReading } from './target.ts';
-import { expand, type Variables } from './variables.ts';
+import { escapeArgument, escapePath, requireOneReading } from './target.ts';
+import { expand, requireWithinLimit } from './variables.ts';
 
 const AUTHORITY = /^(?:https?:)?\/\/([^/?#\\@:]*)(?::\d*)?(?=[/?#]|$)/i;
+
+/** For each character of a capture that is escaped. */
+const ESCAPE_STEPS = 20;
 
 /** The edge responds by itself. */
 export interface Redirect {
@@ -12,34 +18,58 @@ export interface Redirect {
   location: string;
 }
 
-export const withCaptures = (variables: Variables, { captures }: Match): Variables => ({
-  ...variables,
-  captures: captures.map(escapePath),
-});
+function escaped({ captures }: Match, escapeBytes: (bytes: string) => string): string[] {
+  return captures.map((capture) => {
+    spend(ESCAPE_STEPS * capture.length);
+    return escapeBytes(capture);
+  });
+}
 
 /** As nginx's `rewrite`: the target replaces the whole path, and the visitor's query follows unless it ends in `?`. */
-function rewritten(template: string, match: Match, variables: Variables): string {
-  const [path = '', ...rest] = template.split('?');
-  const own = expand(rest.filter(Boolean).join('?'), { ...variables, captures: match.captures.map(escapeArgument) });
-  const query = [own, template.endsWith('?') ? '' : variables.target.query.slice(1)].filter(Boolean).join('&');
-  return printable(expand(path, withCaptures(variables, match)) + (query && `?${query}`));
+function rewritten(template: string, match: Match, request: PodRequest): string {
+  const [pathTemplate = '', ...rest] = template.split('?');
+  const path = expand('rewrite-target', pathTemplate, request, escaped(match, escapePath));
+  const queryTemplate = rest.filter(Boolean).join('?');
+  const own = queryTemplate && expand('rewrite-target', queryTemplate, request, escaped(match, escapeArgument));
+  const query = [own, template.endsWith('?') ? '' : request.target.query.slice(1)].filter(Boolean).join('&');
+  return path + (query && `?${query}`);
 }
 
 /** The path and query that the pod gets, or a redirect. */
-export function destinationOf(match: Match, variables: Variables): string | Redirect {
+export function destinationOf(match: Match, request: PodRequest): string | Redirect {
   const { path, options } = match.route;
-  if (options.redirect !== undefined)
-    return {
-      ...options.redirect,
-      location: printable(expand(options.redirect.location, withCaptures(variables, match))),
-    };
-  if (!isRewritten(path, options)) return variables.target.path + variables.target.query;
-  const result = rewritten(options.rewriteTarget!, match, variables);
-  if (/^(?:https?|\$scheme):\/\//.test(options.rewriteTarget!)) return { status: 302, location: result };
-  const target = result.startsWith('/') ? result : `/${result}`;
+  if (options.redirect !== undefined) {
+    const { status, annotation, location } = options.redirect;
+    return { status, location: expand(annotation, location, request, escaped(match, escapePath)) };
+  }
+  if (!isRewritten(path, options)) return request.target.path + request.target.query;
+  const result = rewritten(options.rewriteTarget!, match, request);
+  const isRedirect = /^(?:https?|\$scheme):\/\//.test(options.rewriteTarget!);
+  // A header or cookie may hold a `#`, at which a server would end the path.
+  const target = isRedirect ? result : (result.startsWith('/') ? result : `/${result}`).replaceAll('#', '%23');
+  requireWithinLimit('rewrite-target', target.length);
+  if (isRedirect) return { status: 302, location: target };
   // A capture can be part of a segment.
   requireOneReading(target.split('?', 1)[0]!);
   return target;
+}
+
+/** The headers that the pod gets. */
+export function headersFor(match: Match, request: PodRequest): PodRequest['headers'] {
+  const template = match.route.options.forwardedPrefix;
+  if (template === undefined) return request.headers;
+  const prefix = expand('x-forwarded-prefix', template, request, escaped(match, escapePath));
+  return { ...request.headers, 'x-forwarded-prefix': prefix };
+}
+
+/** What replaces the start of a response's `Location`. */
+export function replacementOf({ options: { proxyRedirect } }: Route, request: PodRequest): Place['replacement'] {
+  return (
+    proxyRedirect && {
+      from: expand('proxy-redirect-from', proxyRedirect.from, request),
+      to: expand('proxy-redirect-to', proxyRedirect.to, request),
+    }
+  );
 }
 
 /** `app-root` holds for its host, also where no rule matches the root. */
@@ -55,12 +85,14 @@ export interface Place {
   route: Route;
   /** With the port. */
   domain: string;
-  variables: Variables;
+  /** The visited name, with the port. */
+  host: string;
+  replacement: { from: string; to: string } | undefined;
 }
 
 /** The generated name that stands for a host of the visitor's or the route's Ingress, or that is such a name. */
-function authorityFor({ rules, site, route, domain, variables }: Place, hostname: string): string | undefined {
-  if (hostname === site.host || hostname === variables.host.split(':')[0]) return variables.host;
+function authorityFor({ rules, site, route, domain, host }: Place, hostname: string): string | undefined {
+  if (hostname === site.host || hostname === host.split(':')[0]) return host;
   const [first = ''] = hostname.split('.');
   const isGenerated = hostname === `${first}.${domain.split(':')[0]}` && rules.sites.has(first);
   const ofRule = [site, route].map((one) => rules.labels.get(one.ingress)?.get(hostname)).find(Boolean);
@@ -69,11 +101,10 @@ function authorityFor({ rules, site, route, domain, variables }: Place, hostname
 }
 
 function keptLocation(place: Place, given: string): string {
-  const { from, to = '' } = place.route.options.proxyRedirect ?? {};
-  const start = from && expand(from, place.variables);
-  const location = start && given.startsWith(start) ? expand(to, place.variables) + given.slice(start.length) : given;
+  const { from, to = '' } = place.replacement ?? {};
+  const location = from && given.startsWith(from) ? to + given.slice(from.length) : given;
   const [origin = '', hostname = ''] = AUTHORITY.exec(location) ?? [];
-  const authority = hostname && authorityFor(place, hostname.toLowerCase());
+  const authority = hostname && authorityFor(place, asciiLowerCase(hostname));
   const rest = location.slice(origin.length);
   return authority ? `https://${authority}${rest.startsWith('/') ? '' : '/'}${rest}` : location;
 }

@@ -3,28 +3,35 @@
 import { recordsOf } from '../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { ingressClassOf, isEdgeClass, SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
+import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
-import type { Keyspace, ListRequest, Revision, Selector, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Keyspace, ListRequest, Revision, StoredRecord } from '../../protocol/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { sum } from '../../util/counts.ts';
+import { newMeter, spend } from '../../util/work-meter.ts';
 import { namedAs } from '../admission/lookup.ts';
 import type { Config } from '../config/index.ts';
 import { namespaceHashIn, namespaceHashOf } from '../config/ingress-names.ts';
 import { originalUidOf } from '../config/original-uid.ts';
 import { RecentValue } from '../tenants/recent-value.ts';
+import { Budget } from './budgets.ts';
 import { Page } from './page.ts';
 import { newPatternMeter } from './patterns.ts';
 import { planIngress, serviceNamesOf } from './plan.ts';
 import { type PodSummary, summarizePod } from './pods.ts';
+import { RecordHolder, servedIngresses, servicesOf, TooLarge, versionOf } from './route-records.ts';
 import { addIngress, emptyRules, type Rules, type Site } from './rules.ts';
-import { type ServicePort, type Services, summarizeService } from './services.ts';
+import { ITEM_BYTES, type ServicePort, type Services } from './services.ts';
 
 const INGRESSES = '/registry/ingress/';
+const NAMESPACES = '/registry/namespaces/';
 const PODS = '/registry/pods/';
 const CACHE_BYTES = 8 << 20;
-/** Estimated memory of an entry, and of each site, path, port, endpoint, pod or namespace in it. */
-const [ENTRY_BYTES, ITEM_BYTES] = [2_000, 250];
+const ENTRY_BYTES = 2_000;
+/** The sites, paths, ports and endpoints of a namespace, which then fit in the cache. */
+const MAX_ITEMS = 30_000;
+/** A read that ends at the limit on bytes counts as this much work. */
+const OVERSIZED_STEPS = 20_000_000;
 
 export interface NamespaceRoutes extends Rules {
   namespace: string;
@@ -36,7 +43,15 @@ export interface NamespaceRoutes extends Rules {
   services: Services;
   /** Those that the endpoints name. */
   pods: Map<string, PodSummary>;
+  /** Of the records that it was made of, apart from pods. */
+  version: string;
+  /** Estimated memory of the paths' and annotations' text. */
+  textBytes: number;
+  /** Set if the namespace exceeds a limit. It then has no rules. */
+  refusal?: Page;
 }
+
+type Planned = Omit<NamespaceRoutes, 'uid' | 'pods'>;
 
 export interface Found {
   routes: NamespaceRoutes;
@@ -50,23 +65,39 @@ export interface RouteDeps {
   keep(work: Promise<unknown>): void;
 }
 
-/** The namespaces that have Ingresses, by their hash. */
+/** All namespaces, by their hash. */
 type Namespaces = Map<string, string[]>;
 
 const portsIn = (services: Services): ServicePort[] => [...services.values()].flatMap(({ ports }) => ports);
 
-function itemsIn(value: NamespaceRoutes | Namespaces | undefined): number {
-  if (value === undefined || value instanceof Map) return value?.size ?? 0;
-  const ports = portsIn(value.services);
-  const paths = sum(value.paths.values().map(({ length }) => length));
-  return sum(ports.map(({ endpoints }) => 1 + endpoints.length)) + value.sites.size + paths + value.pods.size;
+function itemsIn({ services, paths, sites }: Planned): number {
+  const endpoints = sum(portsIn(services).map((port) => 1 + port.endpoints.length));
+  return endpoints + sites.size + sum(paths.values().map(({ length }) => length));
 }
 
-const cache = new BudgetedCache<string, { last: NamespaceRoutes | Namespaces | undefined }>(
-  CACHE_BYTES,
-  // An entry that the cache refused would be read for every request.
-  ({ last }) => Math.min(CACHE_BYTES, ENTRY_BYTES + ITEM_BYTES * itemsIn(last)),
+function bytesOf(value: NamespaceRoutes | Namespaces | undefined): number {
+  if (value === undefined || value instanceof Map) return ITEM_BYTES * (value?.size ?? 0);
+  const hostPorts = sum(value.pods.values().map((pod) => pod.hostPorts?.length ?? 0));
+  return ITEM_BYTES * (itemsIn(value) + value.pods.size) + 8 * hostPorts + value.textBytes;
+}
+
+/** An entry that the cache refused would be read for every request. */
+const cache = new BudgetedCache<string, { last: NamespaceRoutes | Namespaces | undefined }>(CACHE_BYTES, ({ last }) =>
+  Math.min(CACHE_BYTES, ENTRY_BYTES + bytesOf(last)),
 );
+
+const refused = (namespace: string, refusal: Page): NamespaceRoutes => ({
+  ...emptyRules(),
+  namespace,
+  uid: undefined,
+  hasSeveralNames: false,
+  named: [],
+  services: new Map(),
+  pods: new Map(),
+  version: '',
+  textBytes: 0,
+  refusal,
+});
 
 export class Routes {
   readonly #deps: RouteDeps;
@@ -80,15 +111,24 @@ export class Routes {
     const hash = namespaceHashIn(label);
     const known = (cache.get(this.#keyOf(''))?.last as Namespaces | undefined)?.get(hash) ?? [];
     const found = await this.#findIn(known, label);
-    if (found?.site.isClaimed === false) return found;
-    // A claim counts only after every namespace with this hash has been seen.
-    const freshness = found ? undefined : 'fresh';
-    const all = await this.#recent('', () => this.#readNamespaces(), freshness);
-    return this.#findIn(all.get(hash) ?? [], label, freshness);
+    if (found.length === 1 && found[0]!.site.isClaimed === false) return found[0];
+    const freshness = found.length > 0 ? undefined : 'fresh';
+    const all = await this.#recent<Namespaces>('', (previous) => this.#readNamespaces(previous), freshness);
+    const namespaces = all.get(hash) ?? [];
+    const [first, ...others] = await this.#findIn(namespaces, label, freshness);
+    // Only the hash ties a claim to its namespace, and anyone can find a name with another's hash.
+    if (others.length > 0 || (first?.site.isClaimed && namespaces.length > 1))
+      throw new Page(
+        409,
+        'This name could belong to either of two namespaces, so it is not served. Give the rule another host.',
+      );
+    return first;
   }
 
-  of(namespace: string, freshness?: 'fresh'): Promise<NamespaceRoutes> {
-    return this.#recent(namespace, (previous) => this.#readRoutes(namespace, previous), freshness);
+  async of(namespace: string, freshness?: 'fresh'): Promise<NamespaceRoutes> {
+    const budget = new Budget(this.#deps.config, `namespace/${namespace}`);
+    budget.requireNoDebt();
+    return this.#recent(namespace, (previous) => this.#readRoutes(namespace, previous, budget), freshness);
   }
 
   async isSimulatedNode(name: string): Promise<boolean> {
@@ -96,18 +136,21 @@ export class Routes {
     return node !== undefined && isSimulated(node);
   }
 
-  /** Anyone can find a namespace's name with another's hash. So a derived name beats a claim, and two claims void each other. */
-  async #findIn(namespaces: string[], label: string, freshness?: 'fresh'): Promise<Found | undefined> {
-    const claims: Found[] = [];
+  /** The sites whose name is derived, or else those that claim it. One namespace's limits do not hide another's site. */
+  async #findIn(namespaces: string[], label: string, freshness?: 'fresh'): Promise<Found[]> {
+    const [found, refusals] = [[] as Found[], [] as Page[]];
     for (const namespace of namespaces) {
-      const routes = await this.of(namespace, freshness);
+      const routes = await this.of(namespace, freshness).catch((error: unknown) => {
+        if (error instanceof Page) return refused(namespace, error);
+        throw error;
+      });
       const site = routes.sites.get(label);
-      if (site?.isClaimed === false) return { routes, site };
-      if (site !== undefined) claims.push({ routes, site });
+      if (site !== undefined) found.push({ routes, site });
+      if (routes.refusal !== undefined) refusals.push(routes.refusal);
     }
-    if (claims.length > 1)
-      throw new Page(409, 'Ingresses of two namespaces have this name as their host, so neither is served.');
-    return claims[0];
+    const derived = found.filter(({ site }) => !site.isClaimed);
+    if (derived.length === 0 && refusals.length > 0) throw refusals[0];
+    return derived.length > 0 ? derived : found;
   }
 
   #keyOf(name: string): string {
@@ -129,38 +172,99 @@ export class Routes {
     return entry.last === undefined ? entry.get(source).finally(measure) : entry.get(source, freshness);
   }
 
-  async #readNamespaces(): Promise<Namespaces> {
-    const names = new Set<string>();
-    for await (const { key } of this.#records(INGRESSES, { keysOnly: true })) names.add(key.split('/')[3]!);
-    return Map.groupBy(names, (name) => namespaceHashOf(originalUidOf(this.#deps.config), name));
+  async #readNamespaces(previous: Namespaces | undefined): Promise<Namespaces> {
+    const hashes = new Map(
+      [...(previous ?? [])].flatMap(([hash, names]) => names.map((name) => [name, hash] as const)),
+    );
+    const names = await Array.fromAsync(this.#records(NAMESPACES, { keysOnly: true }), ({ key }) =>
+      key.slice(NAMESPACES.length),
+    );
+    return Map.groupBy(names, (name) => hashes.get(name) ?? namespaceHashOf(originalUidOf(this.#deps.config), name));
+  }
+
+  async #readRoutes(
+    namespace: string,
+    previous: NamespaceRoutes | undefined,
+    budget: Budget,
+  ): Promise<NamespaceRoutes> {
+    const holder = new RecordHolder(budget);
+    try {
+      const [planned, uid, revisions] = await Promise.all([
+        this.#readPlanned(namespace, previous, holder, budget),
+        this.#uidOf(namespace),
+        previous?.pods.size ? this.#podRevisions(namespace) : undefined,
+      ]);
+      const unchanged = [...(previous?.pods ?? [])].filter(([name, { revision }]) => revisions?.get(name) === revision);
+      return { ...planned, uid, pods: await this.#readPods(namespace, planned.services, new Map(unchanged)) };
+    } catch (error) {
+      if (!(error instanceof TooLarge)) throw error;
+      budget.compute(
+        newMeter(),
+        () => spend(OVERSIZED_STEPS),
+        () => error,
+      );
+      return refused(namespace, error);
+    } finally {
+      holder.release();
+    }
   }
 
   /** The Services of the previous read are read beside the rules, so that all lists share one call. */
-  async #readRoutes(namespace: string, previous: NamespaceRoutes | undefined): Promise<NamespaceRoutes> {
+  async #readPlanned(
+    namespace: string,
+    previous: NamespaceRoutes | undefined,
+    holder: RecordHolder,
+    budget: Budget,
+  ): Promise<Planned> {
     const expected = new Set(previous?.named);
-    const [ingresses, [own], early, revisions] = await Promise.all([
-      this.#readIngresses(namespace),
-      // As a list of one key, which shares that call.
-      this.#objects(`/registry/namespaces/${namespace}`),
-      this.#readServices(namespace, [...expected]),
-      previous?.pods.size ? this.#podRevisions(namespace) : undefined,
+    const [records, classes, early] = await Promise.all([
+      holder.collect(this.#records(`${INGRESSES}${namespace}/`)),
+      holder.collect(this.#records('/registry/ingressclasses/')),
+      this.#readServices(namespace, [...expected], holder),
     ]);
-    const named = [...new Set(ingresses.flatMap(serviceNamesOf))];
-    const services = named.every((name) => expected.has(name)) ? early : await this.#readServices(namespace, named);
-    const [rules, meter] = [emptyRules(), newPatternMeter()];
-    for (const one of ingresses)
-      addIngress(rules, originalUidOf(this.#deps.config), one, planIngress(one, services, meter));
-    const unchanged = [...(previous?.pods ?? [])].filter(([name, { revision }]) => revisions?.get(name) === revision);
-    const pods = await this.#readPods(namespace, services, new Map(unchanged));
-    return {
-      ...rules,
+    const versionWith = (read: StoredRecord[][]): string => versionOf([records, classes, ...read].flat());
+    if (previous?.refusal === undefined && previous?.version === versionWith(early)) return previous;
+    const meter = newMeter();
+    const compute = <T>(work: () => T): T => budget.compute(meter, work, () => new TooLarge());
+    // Decoded objects are not held while the Services are read.
+    const named = compute(() => [...new Set(servedIngresses(records, classes).flatMap(serviceNamesOf))]);
+    const late = await this.#readServices(
       namespace,
-      uid: own?.metadata.uid,
-      hasSeveralNames: sum(rules.labels.values().map(({ size }) => size)) > 1,
-      named,
-      services,
-      pods,
-    };
+      named.filter((name) => !expected.has(name)),
+      holder,
+    );
+    const [services, slices] = [
+      [...early[0], ...late[0]],
+      [...early[1], ...late[1]],
+    ];
+    const planned = compute(() => {
+      const summaries = servicesOf(services, slices, this.#deps.config.serviceClusterIPRange);
+      return { ...this.#plan(servedIngresses(records, classes), summaries), services: summaries };
+    });
+    const result = { ...planned, namespace, named, version: versionWith([services, slices]) };
+    if (itemsIn(result) > MAX_ITEMS) throw new TooLarge();
+    return result;
+  }
+
+  #plan(ingresses: KubeObject[], services: Services): Rules & Pick<Planned, 'hasSeveralNames' | 'textBytes'> {
+    const [rules, meter] = [emptyRules(), newPatternMeter()];
+    const steps = meter.steps;
+    let textBytes = 0;
+    for (const one of ingresses) {
+      const plan = planIngress(one, services, meter);
+      addIngress(rules, originalUidOf(this.#deps.config), one, plan);
+      const options = (plan.defaultRoute ?? plan.routes[0])?.options;
+      textBytes += JSON.stringify(options ?? '').length + sum(plan.routes.map(({ path }) => path.length));
+    }
+    spend(steps - Math.max(0, meter.steps));
+    return { ...rules, textBytes, hasSeveralNames: sum(rules.labels.values().map(({ size }) => size)) > 1 };
+  }
+
+  /** As a list, which shares the call of the others. Its prefix also matches longer names. */
+  async #uidOf(namespace: string): Promise<string | undefined> {
+    const key = NAMESPACES + namespace;
+    const [record] = await Array.fromAsync(this.#records(key, { limit: 1 }));
+    return record?.key === key ? decodeStored(record).metadata.uid : undefined;
   }
 
   async #podRevisions(namespace: string): Promise<Map<string, Revision>> {
@@ -187,50 +291,26 @@ export class Routes {
     return pods;
   }
 
-  /** Those of the edge's classes, with only the parts that routes depend on. */
-  async #readIngresses(namespace: string): Promise<KubeObject[]> {
-    const trimmed = (record: StoredRecord): KubeObject => {
-      const { metadata, spec } = decodeStored(record);
-      const annotations = Object.entries(metadata.annotations ?? {}).filter(([key]) => !key.startsWith('kubectl.'));
-      return {
-        metadata: { namespace, name: metadata.name!, annotations: Object.fromEntries(annotations) },
-        spec: spec!,
-      };
-    };
-    const [classes, ingresses] = await Promise.all([
-      this.#objects('/registry/ingressclasses/'),
-      Array.fromAsync(this.#records(`${INGRESSES}${namespace}/`), trimmed),
+  /** The Services and their EndpointSlices. */
+  async #readServices(
+    namespace: string,
+    values: string[],
+    holder: RecordHolder,
+  ): Promise<[StoredRecord[], StoredRecord[]]> {
+    if (values.length === 0) return [[], []];
+    const selector: ListRequest['selector'] = { labels: [{ op: 'in', key: SERVICE_LABEL, values }], fields: [] };
+    return Promise.all([
+      holder.collect(this.#records(`/registry/services/specs/${namespace}/`, { selector: namedAs(values) })),
+      holder.collect(this.#records(`/registry/endpointslices/${namespace}/`, { selector })),
     ]);
-    const byName = new Map(classes.map((each) => [each.metadata.name, each]));
-    return ingresses.filter((one) => isEdgeClass(ingressClassOf(one), byName.get(ingressClassOf(one))));
   }
 
-  async #readServices(namespace: string, values: string[]): Promise<Services> {
-    if (values.length === 0) return new Map();
-    const [services, slices] = await Promise.all([
-      this.#objects(`/registry/services/specs/${namespace}/`, namedAs(values)),
-      this.#objects(`/registry/endpointslices/${namespace}/`, {
-        labels: [{ op: 'in', key: SERVICE_LABEL, values }],
-        fields: [],
-      }),
-    ]);
-    const slicesOf = Map.groupBy(slices, ({ metadata }) => metadata.labels?.[SERVICE_LABEL]);
-    const range = this.#deps.config.serviceClusterIPRange;
-    return new Map(
-      services.map((each) => [
-        each.metadata.name!,
-        summarizeService(each, slicesOf.get(each.metadata.name) ?? [], range),
-      ]),
-    );
-  }
-
-  #records(prefix: string, options: Pick<ListRequest, 'keysOnly' | 'selector'> = {}): AsyncIterable<StoredRecord> {
+  #records(
+    prefix: string,
+    options: Partial<Pick<ListRequest, 'keysOnly' | 'selector' | 'limit'>> = {},
+  ): AsyncIterable<StoredRecord> {
     const request: ListRequest = { prefix, limit: 0, consistency: { type: 'linearizable' }, ...options };
     return recordsOf(this.#deps.keyspace(), request, { snapshot: false });
-  }
-
-  #objects(prefix: string, selector?: Selector): Promise<KubeObject[]> {
-    return Array.fromAsync(this.#records(prefix, selector && { selector }), (record) => decodeStored(record));
   }
 
   async #get(key: string): Promise<KubeObject | undefined> {

@@ -2,11 +2,15 @@
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { ruleHostsOf } from '../../machinery/meta/ingress.ts';
 import { trimRight } from '../../util/go-strings.ts';
+import { spend } from '../../util/work-meter.ts';
 import { labelOf, servedLabelOf } from '../config/ingress-names.ts';
-import { Page } from './page.ts';
+import { addGuards, emptyGuards, type Guards, guardOf, isOrphan, wildcardOf } from './guarded-paths.ts';
 import { capturesOf, exampleOf, meterPatterns } from './patterns.ts';
 import type { Plan, Route } from './plan.ts';
 import { escapePath } from './target.ts';
+
+/** To hash the names of a host, and to compare a path with a route. */
+const [HOST_STEPS, COMPARE_STEPS] = [4_000, 10];
 
 /** What one generated name stands for. */
 export interface Site extends Pick<Plan, 'defaultRoute' | 'protection'> {
@@ -25,8 +29,7 @@ export interface Rules {
   paths: Map<string, Route[]>;
   /** By the name of an Ingress and the host of a rule. */
   labels: Map<string, Map<string, string>>;
-  /** By host: a protection that holds for all its paths. */
-  protections: Map<string, string>;
+  guards: Guards;
 }
 
 export interface Match {
@@ -38,11 +41,12 @@ export const emptyRules = (): Rules => ({
   sites: new Map(),
   paths: new Map(),
   labels: new Map(),
-  protections: new Map(),
+  guards: emptyGuards(),
 });
 
 export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: Plan): void {
   const [ingress, { defaultRoute, protection }] = [object.metadata.name!, plan];
+  spend(HOST_STEPS * ruleHostsOf(object).length);
   const labels = new Map(ruleHostsOf(object).map((host) => [host, servedLabelOf(uid, object, host)]));
   rules.labels.set(ingress, labels);
   const hostless = labelOf(uid, object, '');
@@ -52,8 +56,8 @@ export function addIngress(rules: Rules, uid: string, object: KubeObject, plan: 
     if (!isClaimed || !rules.sites.has(label)) rules.sites.set(label, { ...site, isClaimed });
     // Replaces a claim, and keeps the name that a rule with a generated host had in 0.3.0.
     rules.sites.set(labelOf(uid, object, host), site);
-    if (plan.protectsHosts && host !== '') rules.protections.set(host, protection!);
   }
+  addGuards(rules.guards, ingress, plan, labels);
   for (const route of plan.routes) {
     if (!rules.paths.has(route.host)) rules.paths.set(route.host, []);
     rules.paths.get(route.host)!.push(route);
@@ -72,6 +76,7 @@ function bestMatch(routes: readonly Route[], { ingress }: Site, requested: strin
   const usesRegex = routes.some((route) => route.usesRegex);
   let [best, bestRank] = [undefined as Match | undefined, -1];
   for (const route of routes) {
+    spend(COMPARE_STEPS + (route.path.length >> 3));
     const { length } = usesRegex ? route.path : literalOf(route);
     const rank = 4 * length + 2 * Number(route.type === 'Exact') + Number(route.ingress === ingress);
     if (rank <= bestRank) continue;
@@ -81,39 +86,31 @@ function bestMatch(routes: readonly Route[], { ingress }: Site, requested: strin
   return best;
 }
 
-function tooCostly(): never {
-  throw new Page(503, 'The regular expressions of this Ingress are too costly for this path.');
-}
-
 /**
  * Charts split one host's paths over several Ingresses, so those of a namespace are merged by host. Rules without a host
  * belong to their Ingress alone. `path`: as `Target.matched`. `hostname`: the generated name, which rules may have too.
  */
 export function routeFor({ paths }: Rules, site: Site, path: string, hostname = site.host): Match | undefined {
   const named = [...new Set([site.host, hostname])].flatMap((host) => (host ? (paths.get(host) ?? []) : []));
-  const wildcard = site.host ? (paths.get(site.host.replace(/^[^.]*/, '*')) ?? []) : [];
+  const wildcard = site.host ? (paths.get(wildcardOf(site.host)) ?? []) : [];
   const anyHost = (paths.get('') ?? []).filter(({ ingress }) => ingress === site.ingress);
-  const match = (): Match | undefined =>
-    bestMatch(named, site, path) ?? bestMatch(wildcard, site, path) ?? bestMatch(anyHost, site, path);
-  return meterPatterns(match, tooCostly) ?? (site.defaultRoute && { route: site.defaultRoute, captures: [] });
+  const match = bestMatch(named, site, path) ?? bestMatch(wildcard, site, path) ?? bestMatch(anyHost, site, path);
+  return match ?? (site.defaultRoute && { route: site.defaultRoute, captures: [] });
 }
 
-/** Generous, as nginx's locations and some servers are: `/admin` also covers `/admin;x`, and `/admin.php` unless it is a `Prefix`. */
-function covers(route: Route, requested: string): boolean {
-  if (route.usesRegex) return capturesOf(route.path, requested) !== undefined;
-  if (route.type === 'ImplementationSpecific' && requested.startsWith(route.path)) return true;
-  return literalCaptures(route, requested.replace(/[;\\]/g, '/')) !== undefined;
-}
-
-/** The protection that ingress-nginx would apply to this request, where rules without a host share one server too. */
-export function protectionOf(rules: Rules, site: Site, path: string, match: Match | undefined): string | undefined {
-  const own = site.protection ?? rules.protections.get(site.host) ?? match?.route.protection;
-  if (own !== undefined || match === undefined) return own;
-  const { length } = literalOf(match.route);
-  const longer = [...new Set([site.host, match.route.host])]
-    .flatMap((host) => rules.paths.get(host) ?? [])
-    .filter((route) => route.protection !== undefined && literalOf(route).length > length);
-  return meterPatterns(() => longer.find((route) => covers(route, path))?.protection, tooCostly);
+/** Why a public cluster does not serve a request, as the end of a sentence. The arguments are those of {@link routeFor}. */
+export function protectionOf(
+  { guards }: Rules,
+  site: Site,
+  path: string,
+  match: Match | undefined,
+  hostname = site.host,
+): string | undefined {
+  const own = site.protection ?? match?.route.protection;
+  const protection = own ?? (match && guardOf(guards, [site.host, hostname], path, match.route)?.protection);
+  if (protection !== undefined) return `the ${protection} restricts access or may do so, and is not enforced here`;
+  if (match === undefined || !isOrphan(guards, match.route)) return undefined;
+  return `it is a ${match.route.role}, and the Ingress whose protections it would get is not in its namespace`;
 }
 
 function entryPathAmong(routes: readonly Route[]): string | undefined {

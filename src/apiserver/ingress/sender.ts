@@ -7,6 +7,7 @@ import type { OutboundRequest } from '../outbound/types.ts';
 import { type ClientRequest, isWebSocket } from '../request/client-request.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import type { Exchange } from './balancer.ts';
+import type { Budget } from './budgets.ts';
 import { deliver } from './delivery.ts';
 import { Page } from './page.ts';
 
@@ -31,7 +32,12 @@ export interface Outgoing {
   ingress: string;
 }
 
-export async function withBody<T>(request: ClientRequest, config: Config, use: (body: Body) => Promise<T>): Promise<T> {
+export async function withBody<T>(
+  request: ClientRequest,
+  config: Config,
+  budget: Budget,
+  use: (body: Body) => Promise<T>,
+): Promise<T> {
   const length = contentLength(request.headers);
   if (request.method === 'GET' || request.method === 'HEAD') {
     // `fetch` cannot send a body with these, so it goes as an upload.
@@ -42,9 +48,12 @@ export async function withBody<T>(request: ClientRequest, config: Config, use: (
   const [holder, group] = [config.tenant.uid, config.owner];
   if (!((length ?? Infinity) <= BUFFERED_BYTES && buffers.take(holder, group))) return use(request.body ?? undefined);
   const release = endsOnce(request.signal, () => buffers.release(holder, group));
+  let releaseMemory: (() => void) | undefined;
   try {
+    releaseMemory = budget.reserve(length!, request.signal);
     return await use(new Uint8Array(await request.arrayBuffer()));
   } finally {
+    releaseMemory?.();
     release();
   }
 }

@@ -11,7 +11,10 @@ import { ANONYMOUS_HEADER } from './headers.ts';
 export const WORKER_TARGET = '/?gunwale-service-worker';
 const INSTALL_MS = 3_000;
 
-/** It changes only requests to hosts with the same hash of the namespace, and the same cluster. */
+/**
+ * It changes only requests to hosts with the same hash of the namespace, and the same cluster. That grants
+ * nothing: the mark makes the browser send a preflight, for which the edge compares the namespaces themselves.
+ */
 const WORKER = String.raw`const scopeOf = (url) => /-(\w{4})\w{8}(-\w+\..*)$/.exec(new URL(url).origin)?.slice(1).join();
 addEventListener('fetch', (event) => {
   const { request } = event;

@@ -1,6 +1,8 @@
 /** The ready endpoints of the Services that Ingresses name. */
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { sum } from '../../util/counts.ts';
+import { allocate, spend } from '../../util/work-meter.ts';
 import { readyBackends } from '../proxy/ready-backends.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
 import { addUnhonored, isForController, type Unhonored } from './protections.ts';
@@ -9,6 +11,11 @@ import { addUnhonored, isForController, type Unhonored } from './protections.ts'
 const HTTP2 = /^(?:kubernetes\.io\/h2c|h2c?|http2|grpcs?)$/i;
 
 const DEFAULT_AFFINITY_SECONDS = 10_800;
+/** To search one port of a slice, and to read one endpoint. */
+const [PORT_STEPS, ENDPOINT_STEPS] = [10, 100];
+
+/** Estimated memory of a site, path, port, endpoint, pod or namespace in the routes. */
+export const ITEM_BYTES = 250;
 
 export interface Backend {
   /** Empty for a resource backend. */
@@ -47,12 +54,16 @@ const unsupported = (message: string): Problem => ({ reason: 'UnsupportedBackend
 
 /** As in the Service proxy, only pods of the Service's namespace count. */
 export function portsOf(service: KubeObject, slices: readonly KubeObject[], serviceRange: string): ServicePort[] {
+  const searched = sum(slices.map(({ ports }) => 10 + objects(ports).length));
   return objects(at(service, 'spec', 'ports'))
     .filter(({ protocol = 'TCP' }) => protocol === 'TCP')
     .map((one) => {
       const [protocol, { name, namespace }] = [text(one.appProtocol), service.metadata];
       const scheme = /^(?:https|kubernetes\.io\/wss)$/i.test(protocol) ? 'https' : 'http';
       const all = readyBackends(slices, text(one.name), serviceRange);
+      // Each port has its own list, so the endpoints multiply.
+      spend(PORT_STEPS * searched + ENDPOINT_STEPS * all.length);
+      allocate(ITEM_BYTES * (1 + all.length));
       const ready = all.filter(({ target }) => target.kind === 'Pod' && target.namespace === namespace);
       const problems = [
         ready.length < all.length &&

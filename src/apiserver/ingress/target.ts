@@ -12,6 +12,9 @@ export interface Target {
   matched: string;
 }
 
+/** For a request's path and query, and for each text that an annotation makes of a request. Twice Cloudflare's limit for a URL. */
+export const MAX_TARGET_LENGTH = 32_768;
+
 /** Some servers also split a path at a backslash, or ignore what follows a semicolon. */
 const DOT_SEGMENT = /[/\\]\.\.?(?:[/\\;]|$)/;
 
@@ -27,6 +30,10 @@ export const unescaped = (path: string): string =>
 /** Escapes only what a request line cannot hold. */
 export const printable = (text: string): string =>
   text.replace(/[^\x21-\x7e]+/g, (run) => utf8Bytes(run).replace(/./gs, escapeByte));
+
+/** Whether the text has the parameter or a cookie of a link, also in a spelling that the edge would not accept. */
+export const hasLink = (text: string): boolean =>
+  /gunwale[-_]link(?:[-_]return)?[^a-z0-9=]{0,16}=/i.test(unescaped(text));
 
 export const mergeSlashes = (path: string): string => path.replace(/\/{2,}/g, '/');
 
@@ -47,11 +54,19 @@ export function requireOneReading(path: string): void {
     throw new Page(400, 'This path has a "." or ".." segment that servers read in different ways.');
 }
 
-export function parseTarget(url: string): Target {
-  const path = resolveDots(printable(writtenPath(url)));
-  requireOneReading(path);
+function queryOf(url: string): string {
   const [beforeFragment = ''] = url.split('#', 1);
   const queryAt = beforeFragment.indexOf('?');
-  const query = queryAt < 0 ? '' : printable(beforeFragment.slice(queryAt));
+  if (queryAt < 0) return '';
+  const pairs = beforeFragment.slice(queryAt + 1).split('&');
+  const kept = pairs.filter((pair) => !hasLink(pair));
+  return kept.length > 0 ? `?${printable(kept.join('&'))}` : '';
+}
+
+export function parseTarget(url: string): Target {
+  const [path, query] = [resolveDots(printable(writtenPath(url))), queryOf(url)];
+  if (path.length + query.length > MAX_TARGET_LENGTH)
+    throw new Page(414, `The path and query of this request exceed ${MAX_TARGET_LENGTH} characters.`);
+  requireOneReading(path);
   return { path, query, matched: mergeSlashes(unescaped(path)) };
 }

@@ -50,7 +50,10 @@ const GENERATED = /^[a-z0-9-]{1,24}-[a-z0-9]{12}-(?:[a-z0-9]{25}|default)\.[a-z0
 
 export const isGeneratedHost = (host: string): boolean => GENERATED.test(host);
 
-const withoutPort = (authority: string): string => authority.toLowerCase().replace(/\.?(:\d*)?$/, '');
+/** `toLowerCase` also turns other characters into letters, such as the Kelvin sign into `k`. */
+export const asciiLowerCase = (text: string): string => text.replace(/[A-Z]+/g, (run) => run.toLowerCase());
+
+const withoutPort = (authority: string): string => asciiLowerCase(authority).replace(/\.?(:\d*)?$/, '');
 
 /** What precedes the domain in a host. Undefined unless the host is below the domain. Both may have a port. */
 export function labelBelow(host: string, domain: string | undefined): string | undefined {

@@ -6,6 +6,7 @@ import {
   otherClassProblem,
   servingProblems,
 } from '../../apiserver/ingress/review.ts';
+import { NamespaceReview } from '../../apiserver/ingress/shared-review.ts';
 import { nameOf } from '../../apiserver/resources/change.ts';
 import { isDeleting } from '../../apiserver/resources/controlled.ts';
 import type { Problem } from '../../apiserver/resources/pod-warnings.ts';
@@ -70,11 +71,32 @@ async function readServices(get: Get, namespace: string): Promise<KubeObject[] |
   return isReadable ? found : undefined;
 }
 
-async function problemsOfServed(context: Context, ingress: KubeObject): Promise<Problem[]> {
-  const { namespace } = namedOf(ingress);
+async function servicesIn(context: Context, namespace: string): Promise<KubeObject[] | undefined> {
   if (context.latest?.namespace !== namespace)
     context.latest = { namespace, services: await readServices(context.get, namespace) };
-  const { services } = context.latest;
+  return context.latest.services;
+}
+
+/** The problems that the served Ingresses of one namespace cause for each other. */
+async function sharedWarnings(context: Context, served: KubeObject[]): Promise<IngressReport['warnings']> {
+  const labelOf = ({ metadata }: KubeObject, host: string): string => {
+    const ingress = served.find((one) => nameOf(one) === metadata.name)!;
+    const url = ingressUrls(ingress)[ruleHostsOf(ingress).indexOf(host)];
+    return url ? new URL(url).hostname.split('.')[0]! : '';
+  };
+  const review = new NamespaceReview(labelOf);
+  for (const ingress of served) review.add(ingress);
+  const problemsOf = await review.problems(async (_, visit) => {
+    for (const service of (await servicesIn(context, namedOf(served[0]!).namespace)) ?? []) visit(service);
+  });
+  return served.flatMap((one) =>
+    problemsOf(nameOf(one)).map((problem) => ({ kind: 'Ingress', ...namedOf(one), ...problem })),
+  );
+}
+
+async function problemsOfServed(context: Context, ingress: KubeObject): Promise<Problem[]> {
+  const { namespace } = namedOf(ingress);
+  const services = await servicesIn(context, namespace);
   const source: IngressSource = {
     services: async () => services ?? [],
     slices: (_, name) =>
@@ -131,9 +153,16 @@ async function readContext(get: Get): Promise<Context> {
 export async function readIngresses(get: Get): Promise<IngressReport> {
   const { ingresses, warnings }: IngressReport = { ingresses: [], warnings: [] };
   let context: Context | undefined;
+  /** Of the latest namespace. The edge serves an Ingress until it is gone. */
+  const served: KubeObject[] = [];
+  const compareServed = async (): Promise<void> => {
+    if (served.length > 0) warnings.push(...(await sharedWarnings(context!, served.splice(0))));
+  };
   for await (const ingress of listAll(get, INGRESSES_PATH)) {
-    if (isDeleting(ingress)) continue;
     context ??= await readContext(get);
+    if (served[0]?.metadata.namespace !== ingress.metadata.namespace) await compareServed();
+    if (isEdgeClass(ingressClassOf(ingress), context.classes.get(ingressClassOf(ingress)))) served.push(ingress);
+    if (isDeleting(ingress)) continue;
     const [named, hosts, urls] = [namedOf(ingress), ruleHostsOf(ingress), ingressUrls(ingress)];
     // Otherwise the status is behind the rules, and would pair a host with another's URL.
     const isListed = urls.length === hosts.length;
@@ -141,5 +170,6 @@ export async function readIngresses(get: Get): Promise<IngressReport> {
     for (const problem of await problemsOf(context, ingress, isListed))
       warnings.push({ kind: 'Ingress', ...named, ...problem });
   }
+  await compareServed();
   return { ingresses, warnings: [...warnings, ...(await unservedRoutes(get))] };
 }

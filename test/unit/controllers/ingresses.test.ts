@@ -86,6 +86,18 @@ test('a problem is an event once, also if a Service causes it later', async () =
   ]);
 });
 
+test('a canary gets an event when the Ingress of its path asks for a password later', async () => {
+  const cluster = await servingCluster();
+  await create(cluster, 'main');
+  await create(cluster, 'twin', undefined, { annotations: { 'nginx.ingress.kubernetes.io/canary': 'true' } });
+  const shared = async () => (await cluster.events()).filter((event) => event.includes('also holds'));
+  expect(await shared()).toEqual([]);
+  const annotations = { 'nginx.ingress.kubernetes.io/auth-type': 'basic' };
+  await cluster.api.mergePatch(`${INGRESSES}/main`, { metadata: { annotations } });
+  await cluster.settle();
+  expect(await shared()).toEqual([expect.stringMatching(/of the Ingress "main" also holds for the default backend/)]);
+});
+
 test('while it is off, an Ingress makes no work and there is no class', async () => {
   const cluster = await Cluster.make();
   await cluster.restart({ ingressDomain: 'example.net' });

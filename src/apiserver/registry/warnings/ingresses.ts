@@ -2,16 +2,38 @@
 
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { ingressClassOf } from '../../../machinery/meta/ingress.ts';
-import { builtinRow, lookUp, lookUpEach, namedAs } from '../../admission/lookup.ts';
+import { ingressClassOf, isEdgeClass } from '../../../machinery/meta/ingress.ts';
+import { builtinRow, lookUp, lookUpAll, lookUpEach, namedAs } from '../../admission/lookup.ts';
+import { servedLabelOf } from '../../config/ingress-names.ts';
+import { originalUidOf } from '../../config/original-uid.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { endpointSlicesOf } from '../../outbound/service.ts';
+import type { Problem } from '../../resources/pod-warnings.ts';
 
+const ingresses = builtinRow('networking.k8s.io/v1', 'ingresses');
 const classes = builtinRow('networking.k8s.io/v1', 'ingressclasses');
 const services = builtinRow('v1', 'services');
 
 export const isReviewed = ({ config }: RequestContext, { group, resource }: Resource): boolean =>
   config.ingress !== 'off' && group === 'networking.k8s.io' && resource === 'ingresses';
+
+/** What the other Ingresses of the namespace do to this one. */
+async function sharedProblems(ctx: RequestContext, ingress: KubeObject): Promise<Problem[]> {
+  const { NamespaceReview } = await import('../../ingress/shared-review.ts');
+  const { namespace = '', name = '' } = ingress.metadata;
+  const installed = new Map((await lookUpAll(ctx, classes)).map((one) => [one.metadata.name, one]));
+  const review = new NamespaceReview((one, host) => servedLabelOf(originalUidOf(ctx.config), one, host));
+  review.add(ingress);
+  for await (const other of lookUpEach(ctx, ingresses, namespace)) {
+    const className = ingressClassOf(other);
+    if (other.metadata.name !== name && isEdgeClass(className, installed.get(className))) review.add(other);
+    if (review.isTooLarge) break;
+  }
+  const problemsOf = await review.problems(async (names, visit) => {
+    for await (const service of lookUpEach(ctx, services, namespace, namedAs(names))) visit(service);
+  });
+  return problemsOf(name);
+}
 
 export async function ingressWarnings(ctx: RequestContext, ingress: KubeObject): Promise<string[]> {
   const { reviewIngress } = await import('../../ingress/review.ts');
@@ -20,5 +42,6 @@ export async function ingressWarnings(ctx: RequestContext, ingress: KubeObject):
     services: (namespace, names) => Array.fromAsync(lookUpEach(ctx, services, namespace, namedAs(names))),
     slices: (namespace, name) => endpointSlicesOf(ctx.keyspace, { namespace, name }, { type: 'leader' }),
   });
-  return problems.map(({ message }) => message);
+  const shared = isEdgeClass(ingressClassOf(ingress), installed) ? await sharedProblems(ctx, ingress) : [];
+  return [...shared, ...problems].map(({ message }) => message);
 }

@@ -8,6 +8,12 @@ import { type Change, edited, groupKindOf, inNamespace, isNew } from '../change.
 
 export const ingressWork = (ingress: KubeObject): WorkItem => controllerWork('ingress', inNamespace(ingress));
 
+/** In place of a name: the problems that the namespace's Ingresses cause for each other. */
+export const ALL_INGRESSES = '*';
+
+export const sharedIngressWork = (object: KubeObject): WorkItem =>
+  controllerWork('ingress', inNamespace(object, ALL_INGRESSES));
+
 export const hasEdgeNames = (ingress: KubeObject): boolean => ingressUrls(ingress).length > 0;
 
 const isEdited = (change: Change): boolean => edited(change, 'spec') || edited(change, 'metadata', 'annotations');
@@ -29,5 +35,6 @@ export function ingressTrigger(change: Change, { ingress }: Config): WorkItem[] 
   // A restored object may have the names of another cluster.
   if (ingress === 'off') return isNew(change) && hasEdgeNames(object) ? [ingressWork(object)] : [];
   const lostNames = old !== undefined && hasEdgeNames(old) && edited(change, 'status');
-  return isNew(change) || isEdited(change) || lostNames ? [ingressWork(object)] : [];
+  const own = isNew(change) || isEdited(change) || lostNames ? [ingressWork(object)] : [];
+  return old === undefined || isEdited(change) ? [...own, sharedIngressWork(object)] : own;
 }

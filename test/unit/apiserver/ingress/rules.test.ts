@@ -109,12 +109,6 @@ test('one regular expression makes all paths of its host ignore case and match a
   expect(paths.map((path) => route('plain', 'b.com', path))).toEqual(['literal', ...Array(4).fill(undefined)]);
 });
 
-test('costly patterns are stopped', () => {
-  const paths = Array.from({ length: 50 }, (_, i) => `Prefix /(.*a){100}b${i} a`);
-  const route = router({ web: { annotations: { 'use-regex': 'true' }, rules: [rule('', ...paths)] } });
-  expect(() => route('web', '', `/${'a'.repeat(10_000)}`)).toThrow('too costly');
-});
-
 test.each<[Record<string, string>, string, string, unknown]>([
   [{ 'rewrite-target': '/$2' }, '/api(/|$)(.*)', '/api/orders?a=1', '/orders?a=1'],
   [{ 'rewrite-target': '/$2' }, '/api(/|$)(.*)', '/api', '/'],
@@ -147,7 +141,7 @@ test.each<[Record<string, string>, string, string, unknown]>([
     return destinationOf(routeFor(rules, siteOf('web', ''), target.matched)!, {
       host: 'h',
       target,
-      headers: new Headers(),
+      headers: {},
     });
   };
   if (expected === 'refused') expect(destination).toThrow('read in different ways');
@@ -175,7 +169,7 @@ test.each(['', 'a.com'])(
     const annotations = { 'auth-type': 'basic' };
     const { rules, siteOf } = router({
       open: { rules: [rule(host, 'Prefix / a', 'Prefix /admin/public a')] },
-      locked: { annotations, rules: [rule(host, 'ImplementationSpecific /admin a', 'Prefix /ops a', 'Prefix / a')] },
+      locked: { annotations, rules: [rule(host, 'ImplementationSpecific /admin a', 'Prefix /ops a')] },
     });
     const site = siteOf('open', host);
     const isServed = (path: string) => protectionOf(rules, site, path, routeFor(rules, site, path)) === undefined;

@@ -19,9 +19,9 @@ test('a flooded Ingress gets the whole rate and burst, and its neighbor loses no
 });
 
 test('hashing spreads visitors evenly, and a new pod takes only its share of them', () => {
-  const route = { options: { hashBy: '$arg_user' } } as Route;
+  const route = { options: { hashBy: '$arg_user' }, backend: { service: 'web' } } as Route;
   const podFor = (user: number, count: number) => {
-    const variables = { host: 'h', target: parseTarget(`https://h/?user=${user}`), headers: new Headers() };
+    const variables = { host: 'h', target: parseTarget(`https://h/?user=${user}`), headers: {} };
     const { rank } = affinityOf(route, new Map(), variables)!;
     const ranks = Array.from({ length: count }, (_, i) => rank({ pod: `web-${i}` } as Endpoint));
     return ranks.indexOf(Math.max(...ranks));
