@@ -1,5 +1,10 @@
 import { expect, test, vi } from 'vitest';
+import { Budget } from '../../../../src/apiserver/ingress/budgets.ts';
+import { overloaded } from '../../../../src/apiserver/ingress/page.ts';
+import { planIngress } from '../../../../src/apiserver/ingress/plan.ts';
+import { summarizeService } from '../../../../src/apiserver/ingress/services.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
+import { MAX_STEPS, metered, newMeter, spend } from '../../../../src/util/work-meter.ts';
 import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts';
 
 useHeldClock();
@@ -262,4 +267,38 @@ test('routes are planned again only after a change', async () => {
   vi.advanceTimersByTime(5_000);
   await edge.delivered(url);
   expect([first > 0, count()]).toEqual([true, first]);
+});
+
+test('planning stops when its meter runs out', () => {
+  const metadata = { namespace: 'default', name: 'web' };
+  const within = (steps: number, work: () => unknown) => () => metered({ steps }, work);
+  const plan = (annotations: Record<string, string>, count: number) => () =>
+    planIngress(
+      { metadata: { ...metadata, annotations }, spec: { rules: [rule('', ...Array(count).fill('/'))] } },
+      new Map(),
+    );
+  const ports = Array.from({ length: 110 }, (_, i) => ({ name: `p${i}`, port: 1 + i }));
+  const slices = [{ metadata, ports, endpoints: Array(1_000).fill({}) }];
+  expect(within(100_000, plan({}, 100))).not.toThrow();
+  expect(within(100_000, plan({}, 1_000))).toThrow('steps');
+  expect(within(100_000, plan({ 'nginx.org/server-snippets': ' '.repeat(20_000) }, 1))).toThrow('steps');
+  expect(within(MAX_STEPS, () => summarizeService({ metadata, spec: { ports } }, slices))).toThrow('memory');
+});
+
+test('a namespace whose routes are costly to read is read at a limited rate', async () => {
+  const edge = await MemoryEdge.start();
+  const { url } = await edge.ingress('web');
+  await edge.delivered(url);
+  new Budget(edge.config, 'namespace/default').compute(newMeter(), () => spend(50_000_000), overloaded);
+  expect((await edge.visit(url)).status).toBe(429);
+  vi.advanceTimersByTime(2_000);
+  await edge.delivered(url);
+});
+
+test('variables count the text that they search', async () => {
+  const edge = await MemoryEdge.start();
+  const template = Array.from({ length: 100 }, (_, i) => `$cookie_${i}`).join('');
+  const { url } = await edge.ingress('web', { annotations: { 'upstream-hash-by': template } });
+  await edge.delivered(url, { headers: { cookie: `a=${'b'.repeat(4_000)}` } });
+  expect(await edge.page(url, { headers: { cookie: `a=${'b'.repeat(20_000)}` } })).toMatch(/^503 .*too costly/);
 });

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { labelOf, namespaceHashOf } from '../../../../src/apiserver/config/ingress-names.ts';
 import { signLink } from '../../../../src/apiserver/ingress/links.ts';
 import { credentialKey } from '../../../../src/apiserver/policy/issued-credentials.ts';
-import { labelBelow } from '../../../../src/machinery/meta/ingress.ts';
+import { INGRESS_LINKS_PATH, INGRESS_NAMES_PATH, labelBelow } from '../../../../src/machinery/meta/ingress.ts';
 import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts';
 
 useHeldClock();
@@ -221,4 +221,34 @@ test("a call without credentials neither sends nor sets the application's cookie
   ]).toEqual([undefined, null, null, 200]);
   edge.respond = () => new Response(null, { headers: { 'access-control-allow-origin': '*' } });
   expect((await edge.visit(url, { headers })).headers.get('access-control-allow-origin')).toBe(sibling);
+});
+
+test('a link and a name take a permission in their namespace', async () => {
+  const { edge } = await started();
+  const grant = (name: string, rules: object[]) =>
+    edge.call('PUT', `/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles/${name}`, {
+      metadata: { name },
+      rules,
+    });
+  await edge.call('POST', '/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings', {
+    metadata: { name: 'ann' },
+    roleRef: { kind: 'Role', name: 'ann' },
+    subjects: [{ kind: 'User', name: 'ann' }],
+  });
+  const ann = { 'impersonate-user': 'ann' };
+  const statuses = async () => [
+    (await edge.app.call('POST', INGRESS_LINKS_PATH, { namespace: 'default', name: 'web' }, ann)).status,
+    (await edge.app.call('GET', `${INGRESS_NAMES_PATH}?namespace=default&name=web`, undefined, ann)).status,
+  ];
+  await grant('ann', [{ apiGroups: [''], resources: ['services'], verbs: ['get'] }]);
+  expect(await statuses()).toEqual([403, 403]);
+  await grant('ann', [{ apiGroups: ['*'], resources: ['services/proxy', 'ingresses'], verbs: ['get', 'create'] }]);
+  expect(await statuses()).toEqual([201, 200]);
+});
+
+test('a link lasts 30 days at most', async () => {
+  const { edge } = await started();
+  const statusFor = async (expirationSeconds: number) =>
+    (await edge.app.call('POST', INGRESS_LINKS_PATH, { namespace: 'default', name: 'web', expirationSeconds })).status;
+  expect([await statusFor(2_592_000), await statusFor(2_592_001)]).toEqual([201, 400]);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { readAnnotations } from '../../../../src/apiserver/ingress/annotations.ts';
 import { pathInNamespace } from '../../../../src/management/check/read.ts';
-import { readIngressReport } from '../../../../src/management/check/report.ts';
+import { readIngressReport, readReport } from '../../../../src/management/check/report.ts';
 import { backend, nginxAnnotations } from '../../../support/ingress.ts';
 import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts';
 
@@ -232,4 +232,45 @@ test("other controllers' annotations are protections unless they are known to be
   };
   const protecting = (all: object) => Object.entries(all).filter(([key, value]) => protects({ [key]: value }));
   expect([protecting(harmless), protecting(others)]).toEqual([[], Object.entries(others)]);
+});
+
+test('a warning shows no value of an annotation', async () => {
+  const edge = await MemoryEdge.start();
+  const { warnings } = await edge.ingress('web', { annotations: { 'auth-url': 'https://SECRET', other: 'SECRET' } });
+  expect([warnings.match(/annotation \\"nginx/g)!.length, warnings.includes('SECRET')]).toEqual([2, false]);
+});
+
+test('the report lists every page, and few causes for each workload', async () => {
+  const limits = new Set<string | null>();
+  const podOf = (i: number) => ({
+    metadata: {
+      namespace: 'default',
+      name: `p${i}`,
+      ownerReferences: [{ kind: 'Set', name: 'web', controller: true }],
+    },
+    status: {
+      phase: 'Pending',
+      conditions: [{ type: 'PodScheduled', status: 'False', reason: 'Unschedulable', message: `cause ${i}` }],
+    },
+  });
+  const { notReady } = await readReport(async (path) => {
+    if (!path.startsWith('/api/v1/pods')) return undefined;
+    const query = new URLSearchParams(path.split('?')[1]);
+    const page = Number(query.get('continue'));
+    limits.add(query.get('limit'));
+    return { metadata: { continue: page < 9 ? `${page + 1}` : '' }, items: [podOf(page)] };
+  });
+  expect([[...limits], notReady.map(({ causes }) => causes.length)]).toEqual([['250'], [5]]);
+});
+
+test("the report pairs no host with another's URL while the status is behind", async () => {
+  const edge = await MemoryEdge.start();
+  const { url } = await edge.ingress('web', on(HOST, {}, '/'));
+  const path = '/apis/networking.k8s.io/v1/namespaces/default/ingresses/web';
+  await edge.call('PATCH', `${path}/status`, {
+    status: { loadBalancer: { ingress: [{ hostname: new URL(url).host }] } },
+  });
+  expect((await reportOf(edge)).ingresses).toMatchObject([{ host: HOST, url: `${url}/` }]);
+  await edge.call('PATCH', path, { spec: { rules: [rule('b.example', '/'), rule(HOST, '/')] } });
+  expect((await reportOf(edge)).ingresses).toEqual([]);
 });
