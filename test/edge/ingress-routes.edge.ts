@@ -25,6 +25,7 @@ import {
   urlsOf,
   Visitor,
 } from '../support/ingress.ts';
+import { MEMORY_BOUND, peakLiveMemory } from './memory-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { clusterClient, createCluster, type RigCluster } from './tenant-support.ts';
 
@@ -91,7 +92,9 @@ test('a protection closes its paths under every name, and a warning, an event, t
 test('a rewrite that would expand to 15 MB is refused, also many times at once', async () => {
   const rules = [{ http: { paths: [{ path: '/(.*)', pathType: 'ImplementationSpecific', backend: backend('web') }] } }];
   const [url] = await createIngress(shop, 'large', { rules }, { 'rewrite-target': '$1'.repeat(1_023) });
-  const pages = await Promise.all(Array.from({ length: 20 }, () => visitor.page(url + '%ff'.repeat(5_000))));
+  const visitAll = () => Promise.all(Array.from({ length: 20 }, () => visitor.page(url + '%ff'.repeat(5_000))));
+  const { result: pages, peak } = await peakLiveMemory(rig, visitAll, 20);
+  expect(peak).toBeLessThan(MEMORY_BOUND);
   expect([...new Set(pages)]).toEqual([expect.stringMatching(/^414 The annotation "rewrite-target"/)]);
   expect((await echo(`${url}a`)).url).toBe(`/${'a'.repeat(1_023)}`);
   await shop.json(`${INGRESSES}/large`, { method: 'DELETE' });

@@ -95,7 +95,7 @@ export class MemoryEdge {
     const config = {
       ...parseConfig(JSON.stringify({ ...settings, ingress })),
       ingressDomain: DOMAIN,
-      serviceAccountSigningKey: { privateJwk: { d: 'the same in every cluster' } },
+      serviceAccountSigningKey: { kid: 'test', privateJwk: { d: 'the same in every cluster' } },
       ...overrides,
     } as Config;
     const edge = new MemoryEdge(config, await testApp([], undefined, {}, { config }));

@@ -141,7 +141,9 @@ export class IngressProxy {
     if (headLength > MAX_HEAD_LENGTH)
       throw new Page(431, `The URL and headers of this request exceed ${MAX_HEAD_LENGTH >> 10} KiB.`);
     // Until a visit is admitted it counts for no Ingress, so that strangers cannot use up the share of a private one.
-    const release = new Budget(config, 'arriving').reserve(VISIT_BYTES + headLength, request.signal);
+    // The routes limit how many visits wait, which bounds ordinary heads.
+    const isLarge = headLength > ORDINARY_HEAD;
+    const release = isLarge ? new Budget(config, 'arriving').reserve(headLength, request.signal) : undefined;
     const admitted = await this.#receive(request, url, label).finally(release);
     if (admitted instanceof Response) return admitted;
     const given = await this.#respond(admitted, headLength);

@@ -8,8 +8,10 @@ import {
   ingressUrls,
   isEdgeClass,
 } from '../../machinery/meta/ingress.ts';
+import { newMeter } from '../../util/work-meter.ts';
 import type { Problem } from '../resources/pod-warnings.ts';
-import { planIngress, serviceNamesOf } from './plan.ts';
+import { meterPatterns } from './patterns.ts';
+import { planIngress, serviceNamesOf, TOO_LARGE } from './plan.ts';
 import { type Services, summarizeService } from './services.ts';
 
 /** On simulated nodes, Ingresses of other classes get an address in this range. */
@@ -36,13 +38,19 @@ export function otherClassProblem(ingress: KubeObject): Problem {
 /** Of an Ingress that the edge serves. */
 export async function servingProblems(ingress: KubeObject, source: IngressSource): Promise<Problem[]> {
   const [namespace, names] = [ingress.metadata.namespace!, new Set(serviceNamesOf(ingress))];
-  const services: Services = new Map();
+  const [services, meter] = [new Map() as Services, newMeter()];
   for (const service of names.size > 0 ? await source.services(namespace, [...names]) : []) {
     const name = service.metadata.name!;
     if (!names.has(name)) continue;
     // A selector gives only pods.
     const slices = size(at(service, 'spec', 'selector')) > 0 ? [] : await source.slices(namespace, name);
-    services.set(name, summarizeService(service, slices));
+    const summary = meterPatterns(
+      () => summarizeService(service, slices),
+      () => undefined,
+      meter,
+    );
+    if (summary === undefined) return [{ reason: 'TooManyRules', message: TOO_LARGE }];
+    services.set(name, { ...summary, ports: summary.ports.map((port) => ({ ...port, endpoints: [] })) });
   }
   return planIngress(ingress, services).problems;
 }

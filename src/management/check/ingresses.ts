@@ -79,8 +79,9 @@ async function servicesIn(context: Context, namespace: string): Promise<KubeObje
 
 /** The problems that the served Ingresses of one namespace cause for each other. */
 async function sharedWarnings(context: Context, served: KubeObject[]): Promise<IngressReport['warnings']> {
+  const byName = new Map(served.map((one) => [nameOf(one), one]));
   const labelOf = ({ metadata }: KubeObject, host: string): string => {
-    const ingress = served.find((one) => nameOf(one) === metadata.name)!;
+    const ingress = byName.get(metadata.name!)!;
     const url = ingressUrls(ingress)[ruleHostsOf(ingress).indexOf(host)];
     return url ? new URL(url).hostname.split('.')[0]! : '';
   };

@@ -146,10 +146,10 @@ export const guards: Guard[] = [
     test: `${BUDGETS} > the visitors of all clusters together hold a quarter of the budget at most`,
   },
   {
-    guard: 'a visit reserves memory before its routes are read',
+    guard: 'a large head is reserved before its routes are read',
     file: 'src/apiserver/ingress/index.ts',
-    find: "new Budget(config, 'arriving').reserve(VISIT_BYTES + headLength, request.signal)",
-    replace: '() => undefined',
+    find: 'headLength > ORDINARY_HEAD;',
+    replace: 'false;',
     test: `${BUDGETS} > a visit holds memory while it waits for the routes, for its body and for the pod, and not after its client has left`,
   },
   {
@@ -269,6 +269,13 @@ export const guards: Guard[] = [
     file: 'src/apiserver/ingress/services.ts',
     find: '      allocate(ITEM_BYTES * (1 + all.length));\n',
     replace: '',
+    test: `${BUDGETS} > planning stops when its meter runs out`,
+  },
+  {
+    guard: 'the review of an Ingress is metered',
+    file: 'src/apiserver/ingress/review.ts',
+    find: 'meterPatterns(',
+    replace: '((work: () => ReturnType<typeof summarizeService>, ..._: unknown[]) => work())(',
     test: `${BUDGETS} > planning stops when its meter runs out`,
   },
   {

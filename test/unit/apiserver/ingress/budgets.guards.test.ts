@@ -2,6 +2,7 @@ import { expect, test, vi } from 'vitest';
 import { Budget } from '../../../../src/apiserver/ingress/budgets.ts';
 import { overloaded } from '../../../../src/apiserver/ingress/page.ts';
 import { planIngress } from '../../../../src/apiserver/ingress/plan.ts';
+import { servingProblems } from '../../../../src/apiserver/ingress/review.ts';
 import { summarizeService } from '../../../../src/apiserver/ingress/services.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { MAX_STEPS, metered, newMeter, spend } from '../../../../src/util/work-meter.ts';
@@ -164,9 +165,9 @@ test('a visit holds memory while it waits for the routes, for its body and for t
     return new Response();
   };
   using reservations = vi.spyOn(isolateMemory, 'tryReserve');
-  await edge.visit(url, { method: 'POST', body: 'a'.repeat(30_000), signal: client.signal });
-  expect(reservations.mock.calls[0]!.slice(0, 2)).toEqual([expect.closeTo(4_200, -3), 'visit']);
-  expect(held.map((bytes) => bytes >> 10)).toEqual([33, 0]);
+  await edge.visit(url, { method: 'POST', body: 'a'.repeat(30_000), signal: client.signal, ...padding(10_000) });
+  expect(reservations.mock.calls[0]!.slice(0, 2)).toEqual([expect.closeTo(10_000, -3), 'visit']);
+  expect(held.map((bytes) => bytes >> 10)).toEqual([62, 0]);
 });
 
 test('only a small body is buffered, and a HEAD has none', async () => {
@@ -269,7 +270,7 @@ test('routes are planned again only after a change', async () => {
   expect([first > 0, count()]).toEqual([true, first]);
 });
 
-test('planning stops when its meter runs out', () => {
+test('planning stops when its meter runs out', async () => {
   const metadata = { namespace: 'default', name: 'web' };
   const within = (steps: number, work: () => unknown) => () => metered({ steps }, work);
   const plan = (annotations: Record<string, string>, count: number) => () =>
@@ -282,7 +283,11 @@ test('planning stops when its meter runs out', () => {
   expect(within(100_000, plan({}, 100))).not.toThrow();
   expect(within(100_000, plan({}, 1_000))).toThrow('steps');
   expect(within(100_000, plan({ 'nginx.org/server-snippets': ' '.repeat(20_000) }, 1))).toThrow('steps');
-  expect(within(MAX_STEPS, () => summarizeService({ metadata, spec: { ports } }, slices))).toThrow('memory');
+  const service = { metadata, spec: { ports } };
+  expect(within(MAX_STEPS, () => summarizeService(service, slices))).toThrow('memory');
+  const source = { services: async () => [service], slices: async () => slices };
+  const problems = await servingProblems({ metadata, spec: { rules: [rule('', '/')] } }, source);
+  expect(problems).toMatchObject([{ reason: 'TooManyRules' }]);
 });
 
 test('a namespace whose routes are costly to read is read at a limited rate', async () => {

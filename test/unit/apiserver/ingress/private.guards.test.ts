@@ -141,7 +141,7 @@ test("other pages cannot use the visitor's link", async () => {
   for (const headers of [site, { ...site, referer: other.url, 'sec-fetch-dest': 'iframe' }])
     expect(await from(headers)).toMatch(UNWELCOME);
   for (const origin of [other.url, 'null']) expect(await from({ ...navigation, origin }, 'POST')).toMatch(UNWELCOME);
-  for (const headers of [{ origin: url }, { ...site, origin: sibling }, { ...navigation, referer: other.url }])
+  for (const headers of [{ origin: url }, { ...site, origin: sibling }, { ...navigation, origin: other.url }])
     expect(await from(headers)).toBe('200 served');
 });
 
