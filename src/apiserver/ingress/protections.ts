@@ -40,8 +40,23 @@ const RESTRICTS =
 const NGINX_CODE = /^(?:configuration|server|location)-snippets?$/;
 const HAPROXY_CODE = /^(?:config-(?:backend|frontend)|(?:backend|frontend)-config-snippet)$/;
 /** The subjects of other controllers' annotations that do not decide who may send a request. */
-const HARMLESS =
-  /^(?:ingress\.|router\.|service\.)?(?:(?:force-|https?-|ssl-|app-|permanent-|temporal-)*redirect|rewrite|app-root|strip-path|preserve-host|path-(?:handling|type|regex)|pathmatcher|use-regex|regex-priority|priority|tls(?:$|\.certresolver|\.domains|-acme|-minimum)|ssl-(?:policy|ciphers|services|certificate|passthrough|proxy-headers)|hsts|cors|enable-cors|frame-|content-(?:type-nosniff|security)|browser-xss|referrer-|custom-response|response-|affinity|session-cookie|sticky|cookie-|lb-method|load-?balanc|balance|(?:proxy-|client-|connect-|read-|write-|send-|request-|server-|idle-)*(?:timeout|buffer|body-size|max-body-size|hide-headers|pass-headers)|keepalive|max-(?:conn|fails|requests|pending)|fail-timeout|(?:num-)?retr(?:y|ies)|(?:rate-?)?limit|health|success-codes|(?:un)?healthy-|(?:backend-|upstream-|app-|server-)?protocol|serversscheme|server-(?:ssl|proto|tokens|alias)|secure-backends|passhostheader|nativelb|(?:websocket|grpc)-|target-(?:type|group-attributes)|listen-ports|certificate-arn|group\.|tags|subnets|ip-address-type|allow-http|(?:global|regional)-static-ip|managed-certificates|pre-shared-cert|backends$|(?:https-)?(?:forwarding-rule|target-proxy)|url-map|ssl-cert$|static-ip|backend-(?:hostname|path-prefix)|connection-draining|canary|mergeable-ingress-type|service-upstream)/;
+const HARMLESS = [
+  /^(?:(?:force-|https?-|ssl-|app-|permanent-|temporal-)*redirect|rewrite|app-root|strip-path|preserve-host)/,
+  /^(?:path-(?:handling|type|regex)|pathmatcher|use-regex|regex-priority|priority)/,
+  /^(?:tls(?:$|\.certresolver|\.domains|-acme|-minimum))/,
+  /^(?:ssl-(?:policy|ciphers|services|certificate|passthrough|proxy-headers)|hsts|cors|enable-cors|frame-)/,
+  /^(?:content-(?:type-nosniff|security)|browser-xss|referrer-|custom-response|response-|affinity|session-cookie)/,
+  /^(?:sticky|cookie-|lb-method|load-?balanc|balance)/,
+  /^(?:(?:proxy-|client-|connect-|read-|write-|send-|request-|server-|idle-)*(?:timeout|buffer|body-size|max-body-size|hide-headers|pass-headers))/,
+  /^(?:keepalive|max-(?:conn|fails|requests|pending)|fail-timeout|(?:num-)?retr(?:y|ies)|(?:rate-?)?limit|health)/,
+  /^(?:success-codes|(?:un)?healthy-|(?:backend-|upstream-|app-|server-)?protocol|serversscheme)/,
+  /^(?:server-(?:ssl|proto|tokens|alias)|secure-backends|passhostheader|nativelb|(?:websocket|grpc)-)/,
+  /^(?:target-(?:type|group-attributes)|listen-ports|certificate-arn|group\.|tags|subnets|ip-address-type)/,
+  /^(?:allow-http|(?:global|regional)-static-ip|managed-certificates|pre-shared-cert|backends$)/,
+  /^(?:(?:https-)?(?:forwarding-rule|target-proxy)|url-map|ssl-cert$|static-ip|backend-(?:hostname|path-prefix))/,
+  /^(?:connection-draining|canary|mergeable-ingress-type|service-upstream|path-rewrite|check(?:$|-)|forwarded-for)/,
+  /^(?:pod-maxconn|cookie_name|termination|rule-type|actions\.ssl-redirect$|v1beta1\.FrontendConfig)/,
+];
 const PUBLIC_ENTRY_POINTS = /^(?:web|websecure|https?)$/;
 /** Rate limits, retries and balancing share words with protections. */
 const LOOKS_ALIKE =
@@ -60,6 +75,11 @@ export function isForController(key: string): boolean {
 /** Removes only ASCII white space. */
 export const trimmed = (value: string): string => trim(value, ' \t\r\n');
 
+function isKnownHarmless(name: string): boolean {
+  const subject = name.replace(/^(?:ingress|router|service)\./, '');
+  return HARMLESS.some((pattern) => pattern.test(subject));
+}
+
 function restrictsAccess(key: string, given: string): boolean {
   const [name, value] = [key.slice(key.indexOf('/') + 1), trimmed(given)];
   if (value === '' || LOOKS_ALIKE.test(name)) return false;
@@ -72,7 +92,7 @@ function restrictsAccess(key: string, given: string): boolean {
   if (/(?:white|allow)-?list|inbound/.test(name) && items.includes('0.0.0.0/0')) return false;
   if (RESTRICTS.test(name) || name.includes('snippet')) return true;
   // The protections of ingress-nginx are all named above, and it ignores names that it does not know.
-  return !key.startsWith(NGINX) && !key.startsWith('gunwale.dev/') && !HARMLESS.test(name);
+  return !key.startsWith(NGINX) && !key.startsWith('gunwale.dev/') && !isKnownHarmless(name);
 }
 
 /** A controller applies these to every path of a host, whichever Ingress has it. */

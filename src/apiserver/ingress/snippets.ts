@@ -72,13 +72,11 @@ function isHarmlessHeader(name = '', value = ''): boolean {
 const PUBLIC_PATH = /^\^?\/(?:\\?\.well-known\/|(?:robots\\?\.txt|favicon\\?\.ico)\$?$)/;
 
 /** Any other rewrite may hide a path, or confine visitors to a part of the application. */
-function isHarmlessRewrite([pattern = '', target = '']: string[]): boolean {
+function isHarmlessRewrite([pattern = '', target = '', flag = 'last']: string[]): boolean {
   if (pattern === '^/$' || (PUBLIC_PATH.test(pattern) && !pattern.includes('|'))) return true;
-  // It adds a trailing slash, or removes a prefix.
-  return (
-    (target === '$1/' && /^\^\([^()]*\)\$$/.test(pattern)) ||
-    (/^\/\$[1-9]$/.test(target) && /\(\.[*+]\)\$?$/.test(pattern))
-  );
+  if (target === '$1/') return /^\^\([^()]*\)\$$/.test(pattern);
+  // It removes a prefix. As a redirect, that would hide all paths below it.
+  return /^\/\$[1-9]$/.test(target) && /\(\.[*+]\)\$?$/.test(pattern) && /^(?:last|break)$/.test(flag);
 }
 
 /** A test for a CORS preflight, by the method or by a flag such as `$cors = "trueoptions"`. */
@@ -110,7 +108,7 @@ function isHarmless({ name, args, block }: Directive): boolean {
   if (block !== undefined) {
     if (name === 'location') return isHarmlessLocation(args, block);
     const mayEnd = endingsUnder(args);
-    return name === 'if' && block.every((one) => mayEnd(one) || isHarmless(one));
+    return name === 'if' && block.every((one) => mayEnd(one) || (one.name !== 'rewrite' && isHarmless(one)));
   }
   if (name === 'proxy_set_header' || name === 'grpc_set_header') return isHarmlessHeader(...args);
   // The controller's own variables choose the backend.

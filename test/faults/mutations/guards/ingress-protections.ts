@@ -278,6 +278,20 @@ export const guards: Guard[] = [
     test: `${PROTECTIONS} > any other snippet is a protection`,
   },
   {
+    guard: 'a removed prefix is not a redirect',
+    file: 'src/apiserver/ingress/snippets.ts',
+    find: ' && /^(?:last|break)$/.test(flag)',
+    replace: '',
+    test: `${PROTECTIONS} > any other snippet is a protection`,
+  },
+  {
+    guard: 'a rewrite under a condition is a protection',
+    file: 'src/apiserver/ingress/snippets.ts',
+    find: "one.name !== 'rewrite' && ",
+    replace: '',
+    test: `${PROTECTIONS} > any other snippet is a protection`,
+  },
+  {
     guard: 'a snippet overwrites no header of identity',
     file: 'src/apiserver/ingress/snippets.ts',
     find: ' && !IDENTITY.test(name)',
@@ -308,7 +322,7 @@ export const guards: Guard[] = [
   {
     guard: "another controller's unknown annotation is a protection",
     file: 'src/apiserver/ingress/protections.ts',
-    find: '!HARMLESS.test(name)',
+    find: '!isKnownHarmless(name)',
     replace: 'false',
     test: `${PROTECTIONS} > other controllers' annotations are protections unless they are known to be harmless`,
   },

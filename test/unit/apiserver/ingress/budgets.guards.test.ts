@@ -1,9 +1,13 @@
 import { expect, test, vi } from 'vitest';
+import { affinityOf } from '../../../../src/apiserver/ingress/affinity.ts';
 import { Budget } from '../../../../src/apiserver/ingress/budgets.ts';
 import { overloaded } from '../../../../src/apiserver/ingress/page.ts';
 import { planIngress } from '../../../../src/apiserver/ingress/plan.ts';
+import { summarizePod } from '../../../../src/apiserver/ingress/pods.ts';
 import { servingProblems } from '../../../../src/apiserver/ingress/review.ts';
+import { addIngress, emptyRules, protectionOf, routeFor } from '../../../../src/apiserver/ingress/rules.ts';
 import { summarizeService } from '../../../../src/apiserver/ingress/services.ts';
+import { parseTarget } from '../../../../src/apiserver/ingress/target.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { MAX_STEPS, metered, newMeter, spend } from '../../../../src/util/work-meter.ts';
 import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts';
@@ -306,4 +310,45 @@ test('variables count the text that they search', async () => {
   const { url } = await edge.ingress('web', { annotations: { 'upstream-hash-by': template } });
   await edge.delivered(url, { headers: { cookie: `a=${'b'.repeat(4_000)}` } });
   expect(await edge.page(url, { headers: { cookie: `a=${'b'.repeat(20_000)}` } })).toMatch(/^503 .*too costly/);
+});
+
+test('each host, path, protection and endpoint counts as work', () => {
+  const rules = emptyRules();
+  const stepsOf = (work: () => unknown): number => {
+    const meter = newMeter();
+    metered(meter, work);
+    return MAX_STEPS - meter.steps;
+  };
+  const add = (name: string, annotations: Record<string, string>, given: ReturnType<typeof rule>[]) => {
+    const ingress = { metadata: { namespace: 'default', name, annotations }, spec: { rules: given } };
+    const plan = planIngress(ingress, new Map());
+    return stepsOf(() => addIngress(rules, 'default', ingress, plan));
+  };
+  const hundred = Array.from({ length: 100 }, (_, i) => `${i}`);
+  add('open', { 'nginx.ingress.kubernetes.io/affinity': 'cookie' }, [rule('a', '/')]);
+  add('locked', { 'konghq.com/plugins': 'auth' }, [rule('a', ...hundred.map((one) => `/${one}`))]);
+  const site = [...rules.sites.values()][0]!;
+  const match = routeFor(rules, site, '/')!;
+  const endpoints = hundred.map((name) => ({ targetRef: { kind: 'Pod', namespace: 'default', name } }));
+  const [metadata, ports] = [{ namespace: 'default', name: 'web' }, [{ port: 80 }]];
+  const services = new Map([
+    ['web', summarizeService({ metadata, spec: { ports } }, [{ metadata, ports, endpoints }])],
+  ]);
+  expect([
+    add(
+      'hosts',
+      {},
+      hundred.map((host) => rule(host)),
+    ),
+    stepsOf(() => routeFor(rules, site, '/')),
+    stepsOf(() => protectionOf(rules, site, '/', match)),
+    stepsOf(() => affinityOf(match.route, services, { host: 'a', target: parseTarget('https://a/'), headers: {} })),
+  ]).toEqual([400_000, 1_010, 5_000, 5_000]);
+});
+
+test('the routes keep 256 ports of a pod on the host network', () => {
+  const ports = Array.from({ length: 300 }, (_, i) => ({ containerPort: 1 + i }));
+  expect(
+    summarizePod({ metadata: {}, spec: { hostNetwork: true, containers: [{ ports }] } }, 1).hostPorts,
+  ).toHaveLength(256);
 });

@@ -185,6 +185,8 @@ test('any other snippet is a protection', () => {
     'location /.well-known/x { deny all; }',
     'location ~ ^/.well-known/|/admin { return 302 /; }',
     'rewrite ^(.*)$ /public$1 break;',
+    'rewrite ^/admin/(.*) /$1 redirect;',
+    'if ($cookie_session = "") { rewrite ^/$ /login redirect; }',
     'proxy_set_header X-Remote-User nobody;',
     'proxy_set_header X-Debug "";',
     'set $proxy_upstream_name other;',
