@@ -99,7 +99,7 @@ function isSeparate(guard: Guard, matched: Route): boolean {
 
 /** `hosts`: the host of the visited name's rule, and that name. `matched`: the route that would serve the path. */
 export function guardOf(guards: Guards, hosts: readonly string[], path: string, matched: Route): Guard | undefined {
-  const [named, readings] = [hosts.filter(Boolean), readingsOf(path)];
+  const [named, readings] = [[...new Set(hosts)].filter(Boolean), readingsOf(path)];
   // Requests try these in order. A protection on an earlier host holds whatever the rank of the matched path.
   const tiers = [named, hosts[0] ? [wildcardOf(hosts[0])] : [], ['']];
   const usesRegex = (tier: string[]): boolean => tier.some((host) => guards.regexHosts.has(host));
