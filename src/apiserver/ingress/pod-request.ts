@@ -28,10 +28,18 @@ function isWithheldHeader(name: string): boolean {
   return folded !== name && folded.startsWith('cf-');
 }
 
+/** Every token begins like this. An application's own header may mention the name without one. */
+const TOKEN_START = 'eyJ';
+
+const holdsLink = (name: string, value: string): boolean =>
+  hasLink(value) && (name === 'referer' || value.includes(TOKEN_START));
+
 function headersOf(request: ClientRequest, url: URL): Record<string, string> {
   const { headers } = request;
   const ofHop = namedInConnection(request);
-  const passed = [...headers].filter(([name, value]) => !ofHop.has(name) && !isWithheldHeader(name) && !hasLink(value));
+  const passed = [...headers].filter(
+    ([name, value]) => !ofHop.has(name) && !isWithheldHeader(name) && !holdsLink(name, value),
+  );
   const cookie = headers.get(ANONYMOUS_HEADER) === null ? applicationCookies(headers.get('cookie') ?? '') : '';
   const [address, encodings] = [headers.get('cf-connecting-ip'), acceptEncodingOf(request)];
   return {

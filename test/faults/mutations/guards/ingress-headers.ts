@@ -35,7 +35,14 @@ export const guards: Guard[] = [
   {
     guard: 'a header that holds a link is removed',
     file: 'src/apiserver/ingress/pod-request.ts',
-    find: ' && !hasLink(value)',
+    find: ' && !holdsLink(name, value)',
+    replace: '',
+    test: `${HEADERS} > variables see no credential and no forged header`,
+  },
+  {
+    guard: 'a link is removed from other headers than Referer',
+    file: 'src/apiserver/ingress/pod-request.ts',
+    find: ' || value.includes(TOKEN_START)',
     replace: '',
     test: `${HEADERS} > variables see no credential and no forged header`,
   },

@@ -13,6 +13,7 @@ const CREDENTIALS = {
   'cf-access-jwt-assertion': 'SECRET',
   referer: 'https://a.example/?gunwale%2Dlink=SECRET',
   'x-forwarded-host': 'SECRET',
+  'ping-from': 'https://a.example/?gunwale-link=eyJSECRET',
   'x-real-ip': 'SECRET',
   'cf-connecting-ip': '192.0.2.1',
 };
@@ -40,9 +41,11 @@ test('a pod gets no forwarding header of the visitor, in any spelling', async ()
   const names =
     'forwarded proxy x-forwarded-user x_forwarded_for x.forwarded.for x-original-url cf_connecting_ip cf-access-token hop te gunwale_anonymous';
   const forged = Object.fromEntries(names.split(' ').map((name) => [name, 'forged']));
-  const { headers } = await edge.delivered(url, { headers: { ...forged, connection: 'hop', own_header: 'kept' } });
+  const { headers } = await edge.delivered(url, {
+    headers: { ...forged, connection: 'hop', own_header: 'gunwale-link=' },
+  });
   expect(headers).toEqual({
-    own_header: 'kept',
+    own_header: 'gunwale-link=',
     'x-forwarded-host': new URL(url).host,
     'x-forwarded-port': '443',
     'x-forwarded-proto': 'https',
