@@ -93,6 +93,7 @@ test('a link opens no other Ingress, namespace or cluster, and expires', async (
 
 test('a link ends with its namespace, even beside one whose name begins alike', async () => {
   const { edge, url, token } = await started();
+  await edge.delivered(url, { headers: cookieOf(token) });
   await edge.namespace('default-2');
   await edge.ingress('web', { namespace: 'default-2' });
   const ofLonger = await edge.link('web', 'default-2');
