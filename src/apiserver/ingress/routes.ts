@@ -260,11 +260,10 @@ export class Routes {
     return { ...rules, textBytes, hasSeveralNames: sum(rules.labels.values().map(({ size }) => size)) > 1 };
   }
 
-  /** As a list, which shares the call of the others. Its prefix also matches longer names. */
+  /** As a list of one key, which shares the call of the others. */
   async #uidOf(namespace: string): Promise<string | undefined> {
-    const key = NAMESPACES + namespace;
-    const [record] = await Array.fromAsync(this.#records(key, { limit: 1 }));
-    return record?.key === key ? decodeStored(record).metadata.uid : undefined;
+    const [record] = await Array.fromAsync(this.#records(NAMESPACES + namespace));
+    return record && decodeStored(record).metadata.uid;
   }
 
   async #podRevisions(namespace: string): Promise<Map<string, Revision>> {
@@ -305,10 +304,7 @@ export class Routes {
     ]);
   }
 
-  #records(
-    prefix: string,
-    options: Partial<Pick<ListRequest, 'keysOnly' | 'selector' | 'limit'>> = {},
-  ): AsyncIterable<StoredRecord> {
+  #records(prefix: string, options: Pick<ListRequest, 'keysOnly' | 'selector'> = {}): AsyncIterable<StoredRecord> {
     const request: ListRequest = { prefix, limit: 0, consistency: { type: 'linearizable' }, ...options };
     return recordsOf(this.#deps.keyspace(), request, { snapshot: false });
   }

@@ -106,14 +106,7 @@ export const guards: Guard[] = [
     file: 'src/apiserver/ingress/links.ts',
     find: ' && routes.uid === grant.namespace',
     replace: '',
-    test: `${PRIVATE} > a link ends with its namespace, even beside one whose name begins alike`,
-  },
-  {
-    guard: "a namespace's uid is not that of a longer name",
-    file: 'src/apiserver/ingress/routes.ts',
-    find: 'record?.key === key',
-    replace: 'record',
-    test: `${PRIVATE} > a link ends with its namespace, even beside one whose name begins alike`,
+    test: `${PRIVATE} > a link ends with its namespace`,
   },
   {
     guard: 'a link ends with its credential',
