@@ -11,6 +11,7 @@ export const STATE: Readonly<Record<string, readonly string[]>> = {
   'src/apiserver/flowcontrol/limits/shares.ts': ['groupMemory'],
   'src/apiserver/flowcontrol/limits/stage.ts': ['delayedRejections'],
   'src/management/snapshots/jobs.ts': ['paused'],
+  'src/apiserver/ingress/budgets.ts': ['held', 'debts'],
   'src/apiserver/policy/bundle.ts': ['cache', 'loading'],
   'src/apiserver/policy/default-rbac.ts': ['pool', 'characters'],
   'src/apiserver/policy/group-commit.ts': ['queues'],
