@@ -226,8 +226,8 @@ export interface ListPage {
 /** A response body, and its gzip once a client has asked for that. */
 export interface EncodedResponse {
   body: Uint8Array;
-  /** For a body that shows ages: the Unix second for which it was made. */
-  second?: number;
+  /** For a shared body: all that it was made from, besides its format. */
+  inputs?: string;
   gzip?: Uint8Array;
 }
 

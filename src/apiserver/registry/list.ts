@@ -1,6 +1,7 @@
 import { pagesOf, requestAfter } from '../../keyspace/shared/pages.ts';
 import { RecordCursor } from '../../keyspace/shared/record-cursor.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import type { ListMetadata } from '../../machinery/codec/stored.ts';
 import { sortsRows } from '../../machinery/printers/table.ts';
 import { badRequest, expired } from '../../machinery/status/status.ts';
 import {
@@ -11,6 +12,7 @@ import {
   type ListRequest,
   type Revision,
 } from '../../protocol/keyspace.ts';
+import { objectId } from '../../util/object-id.ts';
 import type { RequestContext } from '../context/context.ts';
 import { type ContinueToken, decodeContinue, encodeContinue } from '../request/continue.ts';
 import { type ListOptions, listConsistency, parseListOptions } from '../request/list-options.ts';
@@ -110,8 +112,7 @@ class ListResponder {
     const metadata = metadataOf(request, page, this.#ctx.tenant);
     const bytes = records.reduce((sum, { value }) => sum + value.length, 0);
     this.#ctx.listed({ objects: records.length, bytes }, metadata.remainingItemCount ?? 0);
-    const encoded = this.#shared(page, () => this.#encoding.whole(records, metadata));
-    return respondEncoded(this.#ctx, encoded, this.#form.contentType);
+    return respondEncoded(this.#ctx, this.#shared(page, metadata), this.#form.contentType);
   }
 
   async #streamed(request: ListRequest, cursor: RecordCursor): Promise<Response> {
@@ -134,22 +135,21 @@ class ListResponder {
   /** Sorted rows cannot be streamed. Only FlowSchemas have them, and every isolate holds all of those as policy. */
   async #collected(request: ListRequest): Promise<Response> {
     const pages = await Array.fromAsync(pagesOf(this.#ctx.keyspace, request, { signal: this.#ctx.request.signal }));
-    const { responses: _, ...last } = pages.at(-1)!;
-    return this.whole(request, { ...last, records: pages.flatMap(({ records }) => records) });
+    return this.whole(request, { ...pages.at(-1)!, records: pages.flatMap(({ records }) => records) });
   }
 
-  /** The body that another request encoded from the same page, or else a new one. */
-  #shared({ responses }: ListPage, encode: () => Uint8Array): EncodedResponse {
+  /** The body that another request encoded from the same inputs, or else a new one. */
+  #shared({ records, responses }: ListPage, metadata: ListMetadata): EncodedResponse {
     const { as, mediaType, pretty } = this.#form;
-    const { groupVersion, listKind, custom } = this.#resource;
     const includeObject = as && this.#ctx.url.searchParams.get('includeObject');
-    // How a custom resource is presented depends on its definition.
-    const key = JSON.stringify([groupVersion, listKind, custom?.generation, mediaType, pretty, as, includeObject]);
-    const known = responses?.get(key);
+    const format = JSON.stringify([this.#resource.groupVersion, mediaType, pretty, as, includeObject]);
     const second = as?.kind === 'Table' ? Math.floor(this.#ctx.now().getTime() / 1000) : undefined;
-    if (known !== undefined && known.second === second) return known;
-    const encoded = { body: encode(), ...(second !== undefined && { second }) };
-    responses?.set(key, encoded);
+    // By identity: a layer may have replaced the page's records, and a new definition may reuse a name and generation.
+    const inputs = JSON.stringify([objectId(records), objectId(this.#resource), metadata, second]);
+    const known = responses?.get(format);
+    if (known?.inputs === inputs) return known;
+    const encoded = { body: this.#encoding.whole(records, metadata), inputs };
+    responses?.set(format, encoded);
     return encoded;
   }
 }
