@@ -125,8 +125,10 @@ export class AggregatedDocuments {
     const { cache, now, tenant } = this.#runtime;
     const key = `${tenant} ${version.name} ${path}`;
     const time = now().getTime();
-    const kept = cache.get(key, time);
-    if (kept !== undefined && kept.until > time && kept.version === version) return kept.answer;
+    const cached = cache.get(key, time);
+    // A changed APIService may lead to another server, to which the old entity tag means something else.
+    const kept = cached?.version === version ? cached : undefined;
+    if (kept !== undefined && kept.until > time) return kept.answer;
     const fetched = await this.#fetch(version, path, accept, user, kept?.answer?.etag ?? '');
     const answer = fetched?.status === 304 ? kept?.answer : fetched;
     // A silent server that recovers becomes available, which also ends this entry.

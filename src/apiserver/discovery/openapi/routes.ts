@@ -237,7 +237,8 @@ async function merged(
 ): Promise<OpenApiDocument> {
   const others = await documents.swagger();
   if (others.length === 0) return own;
-  const hash = await hashOf(own.hash, ...others.map(({ document }) => JSON.stringify(document)));
+  const parts = others.map(({ version, document }) => JSON.stringify([version.groupVersion, document]));
+  const hash = await hashOf(own.hash, ...parts);
   const known = catalog.memo.get('openapi v2 merged') as OpenApiDocument | undefined;
   if (known?.hash === hash) return known;
   const made = { hash, specification: () => mergeLazily(own.specification(), others), bodies: evictableBodies() };
