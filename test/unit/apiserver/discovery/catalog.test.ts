@@ -13,7 +13,8 @@ it('a catalog has the group versions of its own bundle, also where the custom re
     );
   const has = (catalog: ReturnType<typeof catalogOf>) =>
     ['a.io', 'b.io'].filter((name) => catalog.groups.some((group) => group.name === name));
-  const [none, one, both] = [new Map(), others('a.io'), others('a.io', 'b.io')];
+  const [none, one] = [new Map(), others('a.io')];
+  const both = new Map([...one, ...others('b.io')]);
   for (const [aggregated, names] of [
     [none, []],
     [one, ['a.io']],

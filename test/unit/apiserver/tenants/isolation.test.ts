@@ -38,9 +38,17 @@ it('a continue token works only in its cluster', async () => {
 });
 
 it('concurrent policy writes commit in their own cluster', async () => {
+  // With both servers built, the writes reach the queue together.
+  await statuses(send(a, '/api'), send(b, '/api'));
   const writes = [a, b, a, b].map((tenant, i) => send(tenant, ROLES, undefined, { metadata: { name: `r${i}` } }));
   expect(await statuses(...writes)).toEqual([201, 201, 201, 201]);
   expect(await statuses(...writes.map((_, i) => send(a, `${ROLES}/r${i}`)))).toEqual([200, 404, 200, 404]);
+});
+
+it('each cluster has its own memory of its shards, which holds the cached records', () => {
+  const memoryOf = ({ ref }: Tenant) => deployment.runtimeOf(ref).shards().memory!.shard('main');
+  expect(memoryOf(a)).toBe(memoryOf(a));
+  expect(memoryOf(a)).not.toBe(memoryOf(b));
 });
 
 it('settings decrypt only as those of their cluster', async () => {
