@@ -1,14 +1,16 @@
-/** Many watches of an isolate get the same events. Each batch is encoded once per form and counted once in the budget. */
+/** Many watches of an isolate get the same events. Each batch is encoded once per format and counted once in the budget. */
 import type { Resource } from '../../machinery/api/resource.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { isolateMemory, type Reservation } from '../../util/memory-budget.ts';
+import { type Change, type EventFormat, encodeChanges } from './watch-format.ts';
 
 const RECENT_BYTES = 512 << 10;
 const ENTRY_BYTES = 1 << 10;
 
-/** Keys are built from the identity of decoded records, which tenants do not share. */
-const recent = new BudgetedCache<string, Encoded>(RECENT_BYTES, ({ bytes }) => bytes.length + ENTRY_BYTES);
+const recent = new BudgetedCache<string, Encoded>(
+  RECENT_BYTES,
+  ({ bytes }, key) => bytes.length + key.length + ENTRY_BYTES,
+);
 const held = new Map<string, Encoded>();
 const identities = new WeakMap<object, number>();
 let lastIdentity = 0;
@@ -46,18 +48,16 @@ export class Encoded {
   }
 }
 
-/** `changes` are consecutive events of a watch, at least one; `form` names everything else that `encode` depends on. */
-export function encodedOnce(
-  changes: readonly { record: StoredRecord }[],
-  resource: Resource,
-  form: string,
-  encode: () => Uint8Array,
-): Encoded {
-  const [first, last] = [changes[0]!.record, changes.at(-1)!.record];
-  const key = `${identityOf(first)} ${last.modRevision} ${changes.length} ${identityOf(resource)} ${form}`;
+/**
+ * {@link encodeChanges}, cached by all of its arguments. Records and resources never change, so their identity stands for
+ * their content, and tenants share no record.
+ */
+export function encodedOnce(changes: readonly Change[], resource: Resource, format: EventFormat): Encoded {
+  const events = changes.map(({ type, record }) => `${type} ${identityOf(record)}`);
+  const key = JSON.stringify([events, identityOf(resource), format]);
   let encoded = held.get(key) ?? recent.get(key);
   if (encoded === undefined) {
-    encoded = new Encoded(encode(), changes.length, key);
+    encoded = new Encoded(encodeChanges(changes, resource, format), changes.length, key);
     recent.set(key, encoded);
   }
   return encoded;

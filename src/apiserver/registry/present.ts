@@ -69,11 +69,11 @@ export interface Presenter {
   list(objects: KubeObject[], metadata: ListMetadata): Uint8Array;
   /** What {@link list} encodes. */
   listTree(objects: KubeObject[], metadata: ListMetadata): [list: JsonObject, groupVersion: string, kind: string];
-  /** A frame of a watch; `object` is the resource's, a bookmark's or a Status. */
-  watchEvent(type: string, object: KubeObject): Uint8Array;
+  /** A frame of a watch; `object` is the resource's, a bookmark's or a Status. `columns`: a Table defines its columns. */
+  watchEvent(type: string, object: KubeObject, columns: boolean): Uint8Array;
 }
 
-/** A presenter for one request. It keeps state: a watched Table names its columns in the first event only. */
+/** A presenter for one request. */
 export function presenterOf(ctx: Pick<RequestContext, 'url' | 'now'>, resource: Resource, form: Negotiated): Presenter {
   const includeObject = form.as?.kind === 'Table' ? parseIncludeObject(ctx.url.searchParams) : 'Metadata';
   const version = form.as?.version === 'v1beta1' ? 'v1beta1' : 'v1';
@@ -109,7 +109,6 @@ export function presenterOf(ctx: Pick<RequestContext, 'url' | 'now'>, resource: 
     if (form.as.kind === 'Table') return [table(objects, listMeta, true, listedAt), metaVersion, 'Table'];
     return [toPartialObjectMetadataList(objects, version, listMeta), metaVersion, 'PartialObjectMetadataList'];
   };
-  let first = true;
   return {
     object: (written) => {
       const isStored = resource.custom === undefined && resource.storage !== undefined;
@@ -123,9 +122,8 @@ export function presenterOf(ctx: Pick<RequestContext, 'url' | 'now'>, resource: 
       const [tree, groupVersion, kind] = listTree(objects, metadata);
       return encodeTree(tree, form, groupVersion, kind);
     },
-    watchEvent: (type, object) => {
-      const [tree, groupVersion, kind] = one(object, first);
-      if (object.kind !== 'Status') first = false;
+    watchEvent: (type, object, columns) => {
+      const [tree, groupVersion, kind] = one(object, columns);
       if (form.mediaType === 'application/vnd.kubernetes.protobuf') {
         return encodeWatchFrame(type, encodeProtobuf(tree as KubeObject, groupVersion, kind));
       }

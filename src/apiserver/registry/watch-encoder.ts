@@ -1,28 +1,22 @@
 /** Turns keyspace events into the bytes of a watch response. */
 
-import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
+import type { JsonObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { watchEventJson } from '../../machinery/codec/stored.ts';
-import { recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
+import { type IncludeObject, parseIncludeObject } from '../../machinery/printers/table.ts';
 import { expired, resourceVersionTooLarge } from '../../machinery/status/status.ts';
 import type { WatchEvent } from '../../protocol/keyspace.ts';
-import { concatBytes } from '../../util/bytes.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { ListOptions } from '../request/list-options.ts';
 import type { Negotiated } from '../request/negotiate.ts';
 import { Encoded, encodedOnce } from './encoded-events.ts';
-import { canSplice, type Presenter, presenterOf, toObject } from './present.ts';
+import { type Change, type EventFormat, encodeEvent } from './watch-format.ts';
 
 const INITIAL_EVENTS_END = 'k8s.io/initial-events-end';
-/** Only tables depend on the request. */
-const ANY_REQUEST = { url: new URL('https://localhost'), now: () => new Date() };
 
-type Change = Extract<WatchEvent, { record: unknown }>;
 type Marker = Exclude<WatchEvent, Change>;
 
 interface Table {
-  presenter: Presenter;
-  includeObject: string | null;
+  includeObject: IncludeObject;
   now: RequestContext['now'];
   sentColumns: boolean;
 }
@@ -54,8 +48,7 @@ export class WatchEncoder {
     this.#synced = !initial;
     this.#start = options.resourceVersion ?? 0;
     if (form.as?.kind !== 'Table') return;
-    const presenter = presenterOf({ url, now }, resource, form);
-    this.#table = { presenter, includeObject: url.searchParams.get('includeObject'), now, sentColumns: false };
+    this.#table = { includeObject: parseIncludeObject(url.searchParams), now, sentColumns: false };
   }
 
   /** Up to which revision the client has everything; 0 while that is unknown. */
@@ -120,39 +113,24 @@ export class WatchEncoder {
   }
 
   #event(type: string, object: object): Encoded[] {
-    if (this.#table !== undefined) this.#table.sentColumns = true;
-    return [new Encoded(this.#presenter().watchEvent(type, object as KubeObject))];
+    return [new Encoded(encodeEvent(type, object, this.#resource, this.#nextFormat()))];
   }
 
   #changes(changes: readonly Change[]): Encoded {
     this.#revision = Math.max(this.#revision, changes.at(-1)!.record.modRevision);
-    const { as, mediaType } = this.#form;
-    const form = as === undefined ? mediaType : `${mediaType} ${as.kind} ${as.version}`;
-    if (this.#table !== undefined) return this.#rows(changes, form, this.#table);
-    return encodedOnce(changes, this.#resource, form, () => this.#bytesOf(changes));
+    return encodedOnce(changes, this.#resource, this.#nextFormat());
   }
 
-  /** Rows show ages, and the presenter adds the columns to the first event that it encodes itself. */
-  #rows(changes: readonly Change[], form: string, table: Table): Encoded {
-    const variant = `${form} ${table.includeObject} ${table.sentColumns} ${Math.floor(table.now().getTime() / 1000)}`;
-    const first = table.sentColumns ? undefined : this.#bytesOf(changes);
-    table.sentColumns = true;
-    return encodedOnce(changes, this.#resource, variant, () => first ?? this.#bytesOf(changes));
-  }
-
-  #bytesOf(changes: readonly Change[]): Uint8Array {
-    const resource = this.#resource;
-    const events = changes.map(({ type, record }) => ({ type: type.toUpperCase(), record }));
-    const asStored = this.#form.as === undefined && events.every(({ record }) => canSplice(resource, record));
-    if (asStored && this.#form.mediaType === 'application/json')
-      return concatBytes(events.map(({ type, record }) => watchEventJson(type, record)));
-    if (asStored && this.#form.mediaType === 'application/vnd.kubernetes.protobuf')
-      return recordEncoder(resource.groupVersion, resource.kind).watchFrames(events);
-    const presenter = this.#presenter();
-    return concatBytes(events.map(({ type, record }) => presenter.watchEvent(type, toObject(resource, record))));
-  }
-
-  #presenter(): Presenter {
-    return this.#table?.presenter ?? presenterOf(ANY_REQUEST, this.#resource, this.#form);
+  /** Only the first event of a table defines the columns. */
+  #nextFormat(): EventFormat {
+    const { mediaType, as } = this.#form;
+    if (this.#table === undefined) return { mediaType, as };
+    const { includeObject, sentColumns, now } = this.#table;
+    this.#table.sentColumns = true;
+    return {
+      mediaType,
+      as,
+      table: { includeObject, columns: !sentColumns, second: Math.floor(now().getTime() / 1000) },
+    };
   }
 }

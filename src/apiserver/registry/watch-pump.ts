@@ -152,10 +152,20 @@ export class WatchPump {
   #forward(events: WatchEvent[] | undefined): Promise<void> | undefined {
     if (events === undefined) this.#stop();
     else if (!this.#done) {
-      this.#send(this.#options.encoder.encode(events));
+      this.#send(this.#options.encoder.encode(this.#upToLast(events)));
       if (this.#lastSent === 'nothing') this.#pad();
     }
     return this.#output?.written;
+  }
+
+  /** Later events were written under a definition that this watch does not know, so it could select or prune them wrongly. */
+  #upToLast(events: WatchEvent[]): WatchEvent[] {
+    const last = this.#last;
+    if (last === undefined || !this.#options.encoder.isSynced) return events;
+    const end = events.findIndex((event) =>
+      'record' in event ? event.record.modRevision > last : event.type === 'progress' && event.revision > last,
+    );
+    return end < 0 ? events : [...events.slice(0, end), { type: 'progress', revision: last }];
   }
 
   #send(parts: readonly Encoded[]): void {

@@ -18,6 +18,8 @@ const LINGER_MS = 5_000;
  */
 const SHARED_GRACE_MS = 10_000;
 const MAX_POLL_MS = 500;
+/** The length that precedes each event of a protobuf stream. */
+const LENGTH_BYTES = 4;
 
 export interface WatchTransport {
   /** Most bytes for one write. */
@@ -128,12 +130,22 @@ export class WebSocketTransport implements WatchTransport {
     this.close(1013);
   }
 
+  /** As upstream, sends each event as one message, without the newline or the length that delimits it in a stream. */
   #send(bytes: Uint8Array): void {
-    if (!this.#text) this.#socket.send(bytes);
-    else for (const line of new TextDecoder().decode(bytes).split('\n')) if (line !== '') this.#socket.send(line);
+    const events = this.#text ? new TextDecoder().decode(bytes).split('\n') : protobufEvents(bytes);
+    for (const event of events) if (event.length > 0) this.#socket.send(event);
   }
 
   #isCongested(): boolean {
     return this.#socket.readyState === WebSocket.OPEN && this.#socket.bufferedAmount > SLICE_BYTES;
+  }
+}
+
+function* protobufEvents(frames: Uint8Array): Iterable<Uint8Array> {
+  const view = new DataView(frames.buffer, frames.byteOffset, frames.length);
+  for (let at = 0; at < frames.length; ) {
+    const start = at + LENGTH_BYTES;
+    at = start + view.getUint32(at);
+    yield frames.subarray(start, at);
   }
 }

@@ -54,5 +54,5 @@ export class Feeds {
 const isSingleKey = ({ prefix, selector }: Interest): boolean => selector === undefined && isKey(prefix);
 const isKey = (prefix: string): boolean => !prefix.endsWith('/');
 const collectionOf = (key: string): string => key.slice(0, key.lastIndexOf('/') + 1);
-const nameOf = (prefix: string, selector?: Selector): string =>
-  selector === undefined ? prefix : `${prefix} ${JSON.stringify(selector)}`;
+/** A client chooses the name in a prefix, and may put any text there. */
+const nameOf = (prefix: string, selector?: Selector): string => JSON.stringify([prefix, selector]);
