@@ -1,7 +1,7 @@
 /** The forms of a response. An object in any of them becomes one line of text, and so does what the model expects. */
 import { parse as parseYaml } from 'yaml';
-import { decodeProtobuf } from '../../../src/machinery/codec/protobuf.ts';
 import type { Expected } from './model.ts';
+import { decodeProtobuf } from './protobuf.ts';
 import type { Subject, Values, Version } from './subjects.ts';
 import type { Json } from './target.ts';
 import { NAMES, TOKEN } from './writer.ts';
@@ -47,9 +47,9 @@ export function acceptOf({ encoding, as, meta }: Format, isList: boolean): strin
 }
 
 export function decode({ encoding }: Format, bytes: Buffer): Json {
-  if (encoding !== 'protobuf') return (encoding === 'yaml' ? parseYaml : JSON.parse)(bytes.toString());
-  const { groupVersion, kind, object } = decodeProtobuf(bytes);
-  return { ...object, apiVersion: groupVersion, kind };
+  return encoding === 'protobuf'
+    ? decodeProtobuf(bytes)
+    : (encoding === 'yaml' ? parseYaml : JSON.parse)(bytes.toString());
 }
 
 function metadataText({ namespace = '', name, resourceVersion, labels = {}, annotations }: Json): string {

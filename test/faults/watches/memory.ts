@@ -6,7 +6,7 @@ import { SharedWatches } from '../../../src/keyspace/layers/shared-watches.ts';
 import { realTime } from '../../../src/keyspace/layers/write-queue.ts';
 import { RUNTIME } from '../../../src/keyspace/shared/dependencies.ts';
 import { partsOf, wrap } from '../../../src/keyspace/shared/view.ts';
-import type { WatchStream } from '../../../src/protocol/keyspace.ts';
+import type { WatchEvent, WatchStream } from '../../../src/protocol/keyspace.ts';
 import { type TestApp, testApp } from '../../support/app.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 import { storeOf, viewOf } from '../../support/view.ts';
@@ -16,6 +16,22 @@ const MS_PER_TURN = 20;
 
 async function pause(ms: number): Promise<void> {
   for (let left = ms; left >= 0; left -= MS_PER_TURN) await turn();
+}
+
+/** As the replicas' client, returns all frames that have arrived as one batch. */
+function batching(stream: WatchStream): WatchStream {
+  let pending = stream.next();
+  const next = async (): Promise<WatchEvent[] | undefined> => {
+    const batch = await pending;
+    while (batch !== undefined) {
+      pending = stream.next();
+      const arrived = await Promise.race([pending, undefined]);
+      if (arrived === undefined) break;
+      batch.push(...arrived);
+    }
+    return batch;
+  };
+  return { next, progress: () => stream.progress(), close: () => stream.close() };
 }
 
 /** As `testApp`, whose watches share nothing. `loseStreams` ends every stream from the storage. */
@@ -29,7 +45,11 @@ export async function sharingApp(
     async watch(request, signal) {
       const stream = await keyspace.watch(request, signal);
       streams.push(stream);
-      return stream;
+      return batching(stream);
+    },
+    async list(request) {
+      const page = await keyspace.list(request);
+      return request.known === page.revision ? { ...page, records: [], unchanged: true } : page;
     },
   });
   const lists = wrap(records, new SharedLists(records, new ListMemory(), { ...realTime, keep: () => undefined }));

@@ -2,9 +2,8 @@
 import { on } from 'node:events';
 import { pipeline, Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { BinaryReader } from '@bufbuild/protobuf/wire';
-import { decode, type Format } from './formats.ts';
-import { isTransient, type Json, type Target } from './target.ts';
+import type { Format } from './formats.ts';
+import { isTransient, type Target } from './target.ts';
 
 const LENGTH_BYTES = 4;
 const NEWLINE = 0x0a;
@@ -79,17 +78,4 @@ export function overWebSocket(target: Target, { path, headers, signal }: WatchRe
 
 async function* firstOf(messages: AsyncIterable<unknown[]>): AsyncIterable<Buffer> {
   for await (const [bytes] of messages) yield bytes as Buffer;
-}
-
-export function decodeEvent(format: Format, frame: Buffer): { type: string; object: Json } {
-  if (format.encoding !== 'protobuf') return decode(format, frame);
-  const event = new BinaryReader(frame);
-  const type = Buffer.from(fieldOf(event, 1)).toString();
-  return { type, object: decode(format, Buffer.from(fieldOf(new BinaryReader(fieldOf(event, 2)), 1))) };
-}
-
-function fieldOf(reader: BinaryReader, wanted: number): Uint8Array {
-  const [number] = reader.tag();
-  if (number !== wanted) throw new Error(`a protobuf event has the field ${number} in place of ${wanted}`);
-  return reader.bytes();
 }

@@ -1,9 +1,10 @@
 /** A client that watches one query, response after response, and records each as it came. */
 import type { Random } from '../random.ts';
 import type { ObjectReader } from './formats.ts';
+import { decodeProtobufEvent } from './protobuf.ts';
 import { headersOf, type Parameters, pathOf, type Query, readerOf } from './query.ts';
 import { isTransient, type Json, RETRY_MS } from './target.ts';
-import { type Connection, decodeEvent, overHttp, overWebSocket, Rejection } from './transports.ts';
+import { type Connection, overHttp, overWebSocket, Rejection } from './transports.ts';
 import type { Scene } from './writer.ts';
 
 const INITIAL = { sendInitialEvents: true, resourceVersionMatch: 'NotOlderThan' };
@@ -147,7 +148,8 @@ export class Watcher {
 /** Undefined for an error that a fault excuses. History is kept for the whole run, so nothing excuses a 410. */
 function received({ plan }: Recording, reader: ObjectReader, frame: Buffer, isFirst: boolean): Received | undefined {
   try {
-    const { type, object } = decodeEvent(plan.format, frame);
+    const { type, object } =
+      plan.format.encoding === 'protobuf' ? decodeProtobufEvent(frame) : JSON.parse(frame.toString());
     if (type === 'ERROR' && isTransient(object.code)) return undefined;
     if (type === 'ERROR') throw new Error(`${object.code} ${object.message}`);
     if (object.kind === 'Table' && object.columnDefinitions?.length > 0 !== isFirst)

@@ -6,7 +6,7 @@ import { type Change, type EventFormat, encodeChanges } from '../../../../src/ap
 import { WebSocketTransport } from '../../../../src/apiserver/registry/watch-transports.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
 import { sharingApp } from '../../../faults/watches/memory.ts';
-import { decodeEvent } from '../../../faults/watches/transports.ts';
+import { decodeProtobufEvent } from '../../../faults/watches/protobuf.ts';
 
 vi.stubGlobal('IdentityTransformStream', TransformStream);
 
@@ -223,7 +223,7 @@ describe('encoded events', () => {
     const socket = { send: (message: Uint8Array) => messages.push(message) } as unknown as WebSocket;
     await new WebSocketTransport(socket, false).write(encodeChanges(changes, resource, protobuf));
     expect(messages).toHaveLength(4);
-    const events = messages.map((message) => decodeEvent({ encoding: 'protobuf' }, Buffer.from(message)));
+    const events = messages.map((message) => decodeProtobufEvent(Buffer.from(message)));
     expect(events.map(({ type, object }) => `${type} ${object.metadata.name}`)).toEqual([
       'ADDED a',
       'ADDED b',
