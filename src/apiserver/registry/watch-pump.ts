@@ -85,13 +85,14 @@ export class WatchPump {
     return new Response(null, { status: 101, webSocket: client, headers });
   }
 
-  /** Ends the watch once the client has everything up to the revision that `find` resolves with. */
+  /** Ends the watch once the client has everything up to the revision that `find` resolves with, or at once without one. */
   endAt(find: (signal: AbortSignal) => Promise<number | undefined>): void {
     this.#conditions ??= new AbortController();
     find(this.#conditions.signal).then(
       (revision) => {
         this.#last = revision;
-        if (revision !== undefined) this.#options.stream.progress();
+        if (revision === undefined) this.#stop();
+        else this.#options.stream.progress();
       },
       () => this.#stop(),
     );

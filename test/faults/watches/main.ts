@@ -60,7 +60,7 @@ function whole(flag: 'seed' | 'seeds' | 'writes'): number {
 async function run(seed: number, project?: string): Promise<Report> {
   const target = await start!(project);
   try {
-    return await checkWatches(target, seed, { writes, lists: 12, roundMs: 300 * writes, paddingBytes: 40_000 });
+    return await checkWatches(target, seed, { writes, lists: 12, roundMs: 300 * writes, largeBytes: 250_000 });
   } finally {
     await target.stop();
   }

@@ -34,17 +34,17 @@ function batching(stream: WatchStream): WatchStream {
   return { next, progress: () => stream.progress(), close: () => stream.close() };
 }
 
-/** As `testApp`, whose watches share nothing. `loseStreams` ends every stream from the storage. */
+/** As `testApp`, whose watches share nothing. `loseStreams` ends the streams from storage whose prefix ends so. */
 export async function sharingApp(
   namespaces: string[],
   settings: object = {},
-): Promise<TestApp & { loseStreams(): void }> {
+): Promise<TestApp & { loseStreams(suffix?: string): void }> {
   const keyspace = memoryKeyspace();
-  const streams: WatchStream[] = [];
+  const streams: { prefix: string; stream: WatchStream }[] = [];
   const records = wrap(keyspace, {
     async watch(request, signal) {
       const stream = await keyspace.watch(request, signal);
-      streams.push(stream);
+      streams.push({ prefix: request.prefix, stream });
       return batching(stream);
     },
     async list(request) {
@@ -56,10 +56,16 @@ export async function sharingApp(
   const watches = wrap(lists, new SharedWatches(records, lists, new Feeds(), { ...RUNTIME, sleep: pause }));
   const store = storeOf({ ...partsOf(keyspace), records: watches });
   const app = await testApp(namespaces, undefined, settings, { keyspace: () => viewOf(store) });
-  const loseStreams = (): void => {
-    for (const stream of streams.splice(0)) stream.close();
+  const loseStreams = (suffix = ''): void => {
+    for (const { prefix, stream } of streams) if (prefix.endsWith(suffix)) stream.close();
   };
-  return { ...app, keyspace, loseStreams };
+  // Node.js no longer aborts the signal of a request that it has collected.
+  const requests: Request[] = [];
+  const fetch = (request: Request): Promise<Response> => {
+    requests.push(request);
+    return app.fetch(request);
+  };
+  return { ...app, fetch, keyspace, loseStreams };
 }
 
 export async function memoryTarget(settings: object): Promise<Target> {

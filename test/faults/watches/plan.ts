@@ -4,7 +4,7 @@ import { listFormatsOf, watchFormatsOf } from './formats.ts';
 import { CONSISTENCIES, type ListPlan } from './lister.ts';
 import type { Query } from './query.ts';
 import { byName, byPresence, EVERYTHING, type Selector, selectorsOf } from './selections.ts';
-import { NAMESPACES, SUBJECTS, type Subject, type Version } from './subjects.ts';
+import { BLOBS, NAMESPACES, SUBJECTS, type Subject, type Version } from './subjects.ts';
 import { STARTS, type Start, type WatchPlan } from './watcher.ts';
 import { NAMES } from './writer.ts';
 
@@ -18,7 +18,8 @@ const HABITS: readonly WatchPlan['habit'][] = [
   'times out',
 ];
 
-const VERSIONS = SUBJECTS.flatMap((subject) => subject.versions.map((version) => ({ subject, version })));
+const versionsOf = (subject: Subject) => subject.versions.map((version) => ({ subject, version }));
+const VERSIONS = SUBJECTS.flatMap(versionsOf);
 
 /** Takes each item once in a random order, and then starts over. */
 function dealer(random: Random): <T>(name: string, items: readonly T[]) => T {
@@ -73,8 +74,19 @@ export function planWatches(random: Random, hasWebSockets: boolean): WatchPlan[]
   });
   const { subject, version } = random.pick(VERSIONS.filter(({ subject }) => !subject.isCustom));
   const base = { ...watch(subject, version, EVERYTHING), namespace: NAMESPACES[0], usesWebSocket: false };
+  const large = {
+    ...watch(BLOBS, BLOBS.versions[0]!, EVERYTHING),
+    format: { encoding: 'json' as const },
+    usesWebSocket: false,
+  };
   return [
     ...plans,
+    ...[...HABITS, ...HABITS].map((habit, i) => ({
+      ...large,
+      habit,
+      start: i < HABITS.length ? large.start : ('initial events' as const),
+    })),
+    { ...large, habit: 'slow reader', usesWebSocket: hasWebSockets },
     ...Array.from({ length: CROWD }, () => ({ ...base, habit: deal('habits', HABITS) })),
     ...NAMES.map((name) => ({ ...base, selector: byName(name), habit: deal('habits', HABITS) })),
     ...watchFormatsOf(subject).map((format) => ({ ...base, format, usesWebSocket: hasWebSockets })),
@@ -97,7 +109,7 @@ export function listPlanner(random: Random): () => ListPlan[] {
   const deal = dealer(random);
   const consistencies = Object.keys(CONSISTENCIES) as ListPlan['consistency'][];
   return () => {
-    const { subject, version } = deal('versions', VERSIONS);
+    const { subject, version } = deal('versions', [...VERSIONS, ...versionsOf(BLOBS)]);
     const selector = deal(`${subject.plural} ${version.apiVersion}`, selectorsOf(subject, version));
     const query: Omit<Query, 'format'> = {
       subject,

@@ -1,18 +1,23 @@
 /** One run: rounds of writes and lists, each with a fault, under watches that last for the whole run. */
 import { Random } from '../random.ts';
 import { Coverage } from './coverage.ts';
-import { nameOf } from './formats.ts';
-import { type Listing, list } from './lister.ts';
+import { listFormatsOf, nameOf } from './formats.ts';
+import { CONSISTENCIES, type Listing, list } from './lister.ts';
 import { Model } from './model.ts';
 import { listPlanner, planWatches } from './plan.ts';
 import { traitsOf } from './query.ts';
-import { changeDefinitions, install } from './subjects.ts';
+import { BLOBS, changeDefinitions, install, SUBJECTS } from './subjects.ts';
 import { PATIENCE_MS, RETRY_MS, type Target } from './target.ts';
 import { judgeList, judgeWatch } from './verdict.ts';
 import { type Recording, Watcher, type WatchPlan } from './watcher.ts';
-import { type Scene, type WriterOptions, writersOf } from './writer.ts';
+import { type Scene, type Writer, writersOf } from './writer.ts';
 
-export interface Size extends WriterOptions {
+/** For each large object. */
+const LARGE_WRITES = 6;
+
+export interface Size {
+  /** Of each write in the round of large objects. */
+  largeBytes: number;
   /** In each round, for each object. */
   writes: number;
   /** Pairs of lists in each round. */
@@ -41,7 +46,8 @@ class Run {
   readonly #random: Random;
   readonly #size: Size;
   readonly #watchers: Watcher[];
-  readonly #writers: ReturnType<typeof writersOf>;
+  readonly #writers: Writer[];
+  readonly #largeWriters: Writer[];
   readonly #planLists: ReturnType<typeof listPlanner>;
   readonly #listings: Listing[] = [];
   readonly #rounds: [name: string, fault: (round: number) => Promise<unknown>][];
@@ -53,15 +59,21 @@ class Run {
     this.#random = random;
     this.#size = size;
     this.#watchers = plans.map((plan) => new Watcher(scene, random.fork(), plan));
-    this.#writers = writersOf(scene, random.fork(), size);
+    this.#writers = SUBJECTS.flatMap((subject) => writersOf(scene, random, subject));
+    this.#largeWriters = writersOf(scene, random, BLOBS, size.largeBytes);
     this.#planLists = listPlanner(random.fork());
-    const faults = Object.entries(target.faults).map((fault) => ({ fault, order: random.next() }));
+    const writeLarge = () => Promise.all(this.#largeWriters.map((writer) => writer.run(LARGE_WRITES, size.roundMs)));
+    const faults = Object.entries({ ...target.faults, 'objects are large': writeLarge }).map((fault) => ({
+      fault,
+      order: random.next(),
+    }));
     this.#rounds = [
       ['no fault', async () => undefined],
       ['the definitions change', (round) => changeDefinitions(target, round)],
       ...faults.sort((a, b) => a.order - b.order).map(({ fault }) => fault),
     ];
     requireWatches(coverage, plans, this.#rounds.length * this.#writers.length * size.writes);
+    requireLists(coverage, this.#rounds.length * size.lists);
     for (const [name] of this.#rounds) coverage.require(`rounds in which ${name}`);
   }
 
@@ -99,7 +111,7 @@ class Run {
       }),
     ]);
     for (const watcher of this.#watchers) watcher.setStalling(false);
-    await Promise.all(this.#writers.map((writer) => writer.resolveDeletions()));
+    await Promise.all([...this.#writers, ...this.#largeWriters].map((writer) => writer.resolveDeletions()));
   }
 
   /** Waits until each watcher has a response with all its events. `open`: the index of its first response to look at. */
@@ -136,7 +148,7 @@ class Run {
 
 const watchTraits = (plan: WatchPlan): string[] => [
   ...traitsOf(plan),
-  `a client that is ${plan.habit}`,
+  `habit ${plan.habit}`,
   ...(plan.usesWebSocket ? [`WebSocket with ${plan.format.encoding}`] : []),
 ];
 
@@ -160,10 +172,17 @@ function countWatch(coverage: Coverage, { plan, start, isResumed, transport, eve
     coverage.count(`events: ${trait}`, changes);
 }
 
+function requireLists(coverage: Coverage, pairs: number): void {
+  coverage.require('lists', 2 * pairs);
+  coverage.require('listed objects', pairs);
+  coverage.require('later pages');
+  const formats = SUBJECTS.flatMap(listFormatsOf).map((format) => `format ${nameOf(format)}`);
+  for (const trait of [...Object.keys(CONSISTENCIES), ...formats]) coverage.require(`lists: ${trait}`);
+}
+
 function countList(coverage: Coverage, { plan, revisions, texts }: Listing): void {
   coverage.count('lists');
   coverage.count('listed objects', texts.length);
   coverage.count('later pages', revisions.length - 1);
-  for (const what of ['listed objects', 'later pages']) coverage.require(what);
   for (const trait of [plan.consistency, `format ${nameOf(plan.format)}`]) coverage.count(`lists: ${trait}`);
 }

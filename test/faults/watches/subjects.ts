@@ -83,6 +83,15 @@ export const SUBJECTS: readonly Subject[] = [
   },
 ];
 
+/** Few watch these, so they can be large enough to fill every buffer before a slow reader. */
+export const BLOBS: Subject = {
+  plural: 'blobs',
+  kind: 'Blob',
+  namespaced: false,
+  isCustom: true,
+  versions: [customVersion('v1', true)],
+};
+
 /** `verb` is for the deprecated paths with `/watch`. */
 export function collectionPath({ plural }: Subject, { apiVersion }: Version, namespace = '', verb = ''): string {
   const root = apiVersion === 'v1' ? '/api' : '/apis';
@@ -111,7 +120,7 @@ function definitionOf({ plural, kind, namespaced, versions }: Subject): object {
   };
 }
 
-const CUSTOM = SUBJECTS.filter(({ isCustom }) => isCustom);
+const CUSTOM = [...SUBJECTS, BLOBS].filter(({ isCustom }) => isCustom);
 
 /** Creates the namespaces and definitions. Returns a revision from before any write to a subject. */
 export async function install(target: Target): Promise<number> {

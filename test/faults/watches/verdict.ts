@@ -1,5 +1,5 @@
 /** Compares one response with the model. No write may be in flight. */
-import { expectedText } from './formats.ts';
+import { expectedText, nameOf } from './formats.ts';
 import type { Listing } from './lister.ts';
 import type { Expected, History } from './model.ts';
 import { predicateOf } from './query.ts';
@@ -40,7 +40,7 @@ export function judgeWatch(recording: Recording, history: History): Verdict {
   return describe(closest!.violation!);
 }
 
-const formatOf = ({ plan, transport }: Recording): string => `(${Object.values(plan.format).join(' ')}, ${transport})`;
+const formatOf = ({ plan, transport }: Recording): string => `(${nameOf(plan.format)}, ${transport})`;
 
 const hasInitialEvents = ({ start }: Recording): boolean => start !== 'exact' && start !== 'no initial events';
 
@@ -88,7 +88,7 @@ function compare(
 /** Returns the violation. */
 export function judgeList(listing: Listing, history: History): string | undefined {
   const violation = listing.defect ?? revisionViolation(listing, history) ?? itemViolation(listing, history);
-  return violation && `${listing.path} (${Object.values(listing.plan.format).join(' ')}): ${violation}`;
+  return violation && `${listing.path} (${nameOf(listing.plan.format)}): ${violation}`;
 }
 
 function revisionViolation({ plan, from, sent, revisions }: Listing, history: History): string | undefined {

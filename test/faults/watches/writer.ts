@@ -5,7 +5,7 @@
 import type { Random } from '../random.ts';
 import type { Coverage } from './coverage.ts';
 import type { Model, State, Write } from './model.ts';
-import { collectionPath, NAMESPACES, SUBJECTS, type Subject, type Version } from './subjects.ts';
+import { collectionPath, NAMESPACES, type Subject, type Version } from './subjects.ts';
 import { type CallOptions, call, type Json, succeed, type Target } from './target.ts';
 
 export const TOKEN = 'watches.test/token';
@@ -19,20 +19,14 @@ export interface Scene {
   coverage: Coverage;
 }
 
-export interface WriterOptions {
-  /** The size of the few large objects, which fill the buffers before a slow reader. */
-  paddingBytes: number;
-}
-
 /** The response to a delete names no revision. It is above `floor`. */
 type Deletion = Omit<Write, 'revision'> & { before: State; floor: number };
 
-export function writersOf(scene: Scene, random: Random, options: WriterOptions): Writer[] {
-  return SUBJECTS.flatMap((subject) =>
-    (subject.namespaced ? NAMESPACES : ['']).flatMap((namespace, i) =>
-      NAMES.slice(0, i === 0 ? undefined : 3).map(
-        (name) => new Writer(scene, random.fork(), subject, { namespace, name }, options),
-      ),
+/** Each write adds up to two bytes to `paddingBytes`. */
+export function writersOf(scene: Scene, random: Random, subject: Subject, paddingBytes = 0): Writer[] {
+  return (subject.namespaced ? NAMESPACES : ['']).flatMap((namespace, i) =>
+    NAMES.slice(0, i === 0 ? undefined : 3).map(
+      (name) => new Writer(scene, random.fork(), subject, { namespace, name }, paddingBytes),
     ),
   );
 }
@@ -42,7 +36,7 @@ export class Writer {
   readonly #random: Random;
   readonly #subject: Subject;
   readonly #key: Pick<State, 'namespace' | 'name'>;
-  readonly #options: WriterOptions;
+  readonly #paddingBytes: number;
   readonly #deletions: Deletion[] = [];
   #state: State | undefined;
   #revision = 0;
@@ -54,13 +48,13 @@ export class Writer {
     random: Random,
     subject: Subject,
     key: Pick<State, 'namespace' | 'name'>,
-    options: WriterOptions,
+    paddingBytes: number,
   ) {
     this.#scene = scene;
     this.#random = random;
     this.#subject = subject;
     this.#key = key;
-    this.#options = options;
+    this.#paddingBytes = paddingBytes;
   }
 
   /** Makes `count` writes, in bursts that are spread over about `ms`. */
@@ -109,7 +103,7 @@ export class Writer {
       token: String(random.below(2 ** 32)),
       node: change(previous?.node, 'n1', 'n2'),
       owner: change(previous?.owner, 'ann', 'bob'),
-      padding: 'x'.repeat(random.below(16) === 0 ? this.#options.paddingBytes : random.below(3)),
+      padding: 'x'.repeat(this.#paddingBytes + random.below(3)),
     };
   }
 

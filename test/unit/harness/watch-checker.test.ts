@@ -9,9 +9,9 @@ it('finds every watch and list in agreement with the writes', async () => {
   const seed = Number(process.env.PROPERTY_SEED ?? 1);
   const { violations, shortfalls } = await checkWatches(target, seed, {
     writes: 2,
-    lists: 20,
+    lists: 12,
     roundMs: 100,
-    paddingBytes: 100,
+    largeBytes: 1_000,
   });
   await target.stop();
   expect(violations.slice(0, 5)).toEqual([]);

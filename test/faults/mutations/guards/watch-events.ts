@@ -107,6 +107,13 @@ export const guards: Guard[] = [
     test: `${TESTS} > sends a slow reader nothing that was written after its definition changed`,
   },
   {
+    guard: 'a watch ends when the watch of its definition is lost',
+    file: 'src/apiserver/registry/watch-pump.ts',
+    find: 'if (revision === undefined) this.#stop();',
+    replace: 'if (revision === undefined) return;',
+    test: `${TESTS} > ends a watch that can no longer learn of a change of its definition`,
+  },
+  {
     guard: 'a WebSocket message holds one protobuf event',
     file: 'src/apiserver/registry/watch-transports.ts',
     find: ': protobufEvents(bytes)',

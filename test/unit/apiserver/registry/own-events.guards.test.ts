@@ -43,12 +43,16 @@ async function watch(path: string, query: Record<string, string> = {}): Promise<
   expect(response.status).toBe(200);
   const body = response.body!;
   const chunks: Uint8Array[] = [];
-  const sink = new WritableStream({ write: (chunk) => void chunks.push(chunk) });
+  const end: string[] = [];
+  const sink = new WritableStream({ write: (chunk) => void chunks.push(chunk), close: () => void end.push('the end') });
   return async () => {
     if (!body.locked) body.pipeTo(sink).catch(() => undefined);
     await settle();
     const events = Buffer.concat(chunks.splice(0)).toString().split('\n').slice(0, -1);
-    return events.map((line) => JSON.parse(line)).map(({ type, object }) => `${type} ${object.metadata.name}`);
+    return [
+      ...events.map((line) => JSON.parse(line)).map(({ type, object }) => `${type} ${object.metadata.name}`),
+      ...end,
+    ];
   };
 }
 
@@ -119,7 +123,15 @@ it('sends a slow reader nothing that was written after its definition changed', 
   // The index loses the node, because this version does not declare it.
   await write('PATCH', '/apis/late.test/v2/widgets/a', { spec: { owner: 'bob' } });
   await settle();
-  expect(await events()).toEqual(['ADDED a', 'MODIFIED a']);
+  expect(await events()).toEqual(['ADDED a', 'MODIFIED a', 'the end']);
+});
+
+it('ends a watch that can no longer learn of a change of its definition', async () => {
+  const { path } = await define('lost.test', { a: { node: 'n1' } });
+  const events = await watch(path);
+  expect(await events()).toEqual(['ADDED a']);
+  app.loseStreams('/widgets.lost.test');
+  expect(await events()).toEqual(['the end']);
 });
 
 it('keeps a watch for a name that spells a selector apart from the watches with that selector', async () => {
