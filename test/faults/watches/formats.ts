@@ -47,9 +47,8 @@ export function acceptOf({ encoding, as, meta }: Format, isList: boolean): strin
 }
 
 export function decode({ encoding }: Format, bytes: Buffer): Json {
-  return encoding === 'protobuf'
-    ? decodeProtobuf(bytes)
-    : (encoding === 'yaml' ? parseYaml : JSON.parse)(bytes.toString());
+  if (encoding === 'protobuf') return decodeProtobuf(bytes);
+  return encoding === 'yaml' ? parseYaml(bytes.toString()) : JSON.parse(bytes.toString());
 }
 
 function metadataText({ namespace = '', name, resourceVersion, labels = {}, annotations }: Json): string {

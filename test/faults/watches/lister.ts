@@ -2,17 +2,17 @@
 import { buffer } from 'node:stream/consumers';
 import type { Random } from '../random.ts';
 import { decode } from './formats.ts';
-import { headersOf, type Parameters, pathOf, type Query, readerOf } from './query.ts';
+import { headersOf, pathOf, type Query, readerOf, type Search } from './query.ts';
 import { PATIENCE_MS, RETRY_MS } from './target.ts';
 import { bodyOf, Rejection } from './transports.ts';
 import type { Scene } from './writer.ts';
 
 /** Each gets a revision that has been reached. */
 export const CONSISTENCIES = {
-  unset: (): Parameters => ({}),
-  zero: (): Parameters => ({ resourceVersion: 0 }),
-  exact: (resourceVersion: number): Parameters => ({ resourceVersion, resourceVersionMatch: 'Exact' }),
-  'not older than': (resourceVersion: number): Parameters => ({
+  unset: (): Search => ({}),
+  zero: (): Search => ({ resourceVersion: 0 }),
+  exact: (resourceVersion: number): Search => ({ resourceVersion, resourceVersionMatch: 'Exact' }),
+  'not older than': (resourceVersion: number): Search => ({
     resourceVersion,
     resourceVersionMatch: 'NotOlderThan',
   }),

@@ -11,9 +11,9 @@ export interface Query extends View {
   acceptsGzip: boolean;
 }
 
-export type Parameters = Record<string, string | number | boolean | undefined>;
+export type Search = Record<string, string | number | boolean | undefined>;
 
-export function pathOf({ subject, version, namespace, selector, format }: Query, more: Parameters, verb = ''): string {
+export function pathOf({ subject, version, namespace, selector, format }: Query, more: Search, verb = ''): string {
   const { labelSelector, fieldSelector } = selector;
   const all = Object.entries({ labelSelector, fieldSelector, includeObject: format.includeObject, ...more });
   const search = new URLSearchParams(

@@ -27,7 +27,7 @@ export interface WatchRequest {
 const failure = (status: number, text: string): Error =>
   new (isTransient(status) ? Error : Rejection)(`${status} ${text}`);
 
-export const isGzip = (response: Response): boolean => response.headers.get('content-encoding') === 'gzip';
+const isGzip = (response: Response): boolean => response.headers.get('content-encoding') === 'gzip';
 
 /** Throws unless the status is 200. */
 export async function bodyOf(response: Response): Promise<AsyncIterable<Uint8Array>> {

@@ -2,7 +2,7 @@
 import type { Random } from '../random.ts';
 import type { ObjectReader } from './formats.ts';
 import { decodeProtobufEvent } from './protobuf.ts';
-import { headersOf, type Parameters, pathOf, type Query, readerOf } from './query.ts';
+import { headersOf, pathOf, type Query, readerOf, type Search } from './query.ts';
 import { isTransient, type Json, RETRY_MS } from './target.ts';
 import { type Connection, overHttp, overWebSocket, Rejection } from './transports.ts';
 import type { Scene } from './writer.ts';
@@ -14,12 +14,12 @@ const TIMEOUT_SECONDS = 3;
 
 /** The ways to begin. Each gets a revision that has been reached. */
 export const STARTS = {
-  exact: (resourceVersion: number): Parameters => ({ resourceVersion }),
-  unset: (): Parameters => ({}),
-  zero: (): Parameters => ({ resourceVersion: 0 }),
-  'initial events': (): Parameters => INITIAL,
-  'initial events, not older than': (resourceVersion: number): Parameters => ({ ...INITIAL, resourceVersion }),
-  'no initial events': (): Parameters => ({ ...INITIAL, sendInitialEvents: false }),
+  exact: (resourceVersion: number): Search => ({ resourceVersion }),
+  unset: (): Search => ({}),
+  zero: (): Search => ({ resourceVersion: 0 }),
+  'initial events': (): Search => INITIAL,
+  'initial events, not older than': (resourceVersion: number): Search => ({ ...INITIAL, resourceVersion }),
+  'no initial events': (): Search => ({ ...INITIAL, sendInitialEvents: false }),
 };
 
 export type Start = keyof typeof STARTS;

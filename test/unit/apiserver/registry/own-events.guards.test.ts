@@ -48,7 +48,7 @@ async function watch(path: string, query: Record<string, string> = {}): Promise<
   return async () => {
     if (!body.locked) body.pipeTo(sink).catch(() => undefined);
     await settle();
-    const events = Buffer.concat(chunks.splice(0)).toString().split('\n').slice(0, -1);
+    const events: string[] = Buffer.concat(chunks.splice(0)).toString().split('\n').slice(0, -1);
     return [
       ...events.map((line) => JSON.parse(line)).map(({ type, object }) => `${type} ${object.metadata.name}`),
       ...end,
