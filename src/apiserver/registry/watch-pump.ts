@@ -85,13 +85,14 @@ export class WatchPump {
     return new Response(null, { status: 101, webSocket: client, headers });
   }
 
-  /** Ends the watch once the client has everything up to the revision that `find` resolves with. */
+  /** Ends the watch once the client has everything up to the revision that `find` resolves with, or at once without one. */
   endAt(find: (signal: AbortSignal) => Promise<number | undefined>): void {
     this.#conditions ??= new AbortController();
     find(this.#conditions.signal).then(
       (revision) => {
         this.#last = revision;
-        if (revision !== undefined) this.#options.stream.progress();
+        if (revision === undefined) this.#stop();
+        else this.#options.stream.progress();
       },
       () => this.#stop(),
     );
@@ -152,10 +153,20 @@ export class WatchPump {
   #forward(events: WatchEvent[] | undefined): Promise<void> | undefined {
     if (events === undefined) this.#stop();
     else if (!this.#done) {
-      this.#send(this.#options.encoder.encode(events));
+      this.#send(this.#options.encoder.encode(this.#upToLast(events)));
       if (this.#lastSent === 'nothing') this.#pad();
     }
     return this.#output?.written;
+  }
+
+  /** Later events were written under a definition that this watch does not know, so it could select or prune them wrongly. */
+  #upToLast(events: WatchEvent[]): WatchEvent[] {
+    const last = this.#last;
+    if (last === undefined || !this.#options.encoder.isSynced) return events;
+    const end = events.findIndex((event) =>
+      'record' in event ? event.record.modRevision > last : event.type === 'progress' && event.revision > last,
+    );
+    return end < 0 ? events : [...events.slice(0, end), { type: 'progress', revision: last }];
   }
 
   #send(parts: readonly Encoded[]): void {
