@@ -2,9 +2,11 @@ import { isEnabled } from '../../machinery/api/features.ts';
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import { deepCopy, deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import { otherNodeError } from '../../machinery/certificates/requests.ts';
+import { isContainerNodeUser } from '../../machinery/meta/container-nodes.ts';
 import { nodeOf } from '../authz/node.ts';
 import type { Attributes, Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
+import { restrictContainerNode } from './node-restriction/container-nodes.ts';
 import { restrictNode } from './node-restriction/nodes.ts';
 import { restrictPodCertificate } from './node-restriction/pod-certificates.ts';
 import { restrictPod } from './node-restriction/pods.ts';
@@ -89,7 +91,14 @@ export const nodeRestriction: Plugin = {
     const node = nodeOf(user);
     if (node === undefined) return;
     if (node === '') throw refusal(attributes, `could not determine node from user ${JSON.stringify(user.name)}`);
+    if (isContainerNodeUser(user)) await restrictContainerNode(attributes, node);
     const { group, resource } = attributes.resource;
     await restrictions.get(`${group}/${resource}`)?.(attributes, node);
   },
+};
+
+/** For a cluster that has turned the plugin off. The server gives container nodes their rights, so it also limits them. */
+export const containerNodeRestriction: Plugin = {
+  ...nodeRestriction,
+  admit: (attributes) => (isContainerNodeUser(attributes.ctx.user) ? nodeRestriction.admit!(attributes) : undefined),
 };

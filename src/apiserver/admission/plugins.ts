@@ -25,7 +25,7 @@ import { mutatingAdmissionPolicy } from './mutating-policy.ts';
 import { namespaceAutoProvision } from './namespace-auto-provision.ts';
 import { namespaceExists } from './namespace-exists.ts';
 import { namespaceLifecycle } from './namespace-lifecycle.ts';
-import { nodeRestriction } from './node-restriction.ts';
+import { containerNodeRestriction, nodeRestriction } from './node-restriction.ts';
 import { ownerReferencesPermissionEnforcement } from './owner-references-permission-enforcement.ts';
 import { persistentVolumeClaimResize } from './persistent-volume-claim-resize.ts';
 import { podNodeSelector } from './pod-node-selector.ts';
@@ -94,8 +94,11 @@ const PLUGIN_GATES: Readonly<Record<string, Gate>> = {
 /** The plugins that run in a cluster, in order. To be asked for once: they may keep count of what they saw. */
 export function enabledPlugins(config: Config): readonly Plugin[] {
   const byName = new Map(pluginsWith(config.admission).map((plugin) => [plugin.name, plugin]));
-  return chosen(config.admissionPlugins, releaseOf(config)).flatMap((name) => {
+  const enabled = chosen(config.admissionPlugins, releaseOf(config)).flatMap((name) => {
     const gate = PLUGIN_GATES[name];
     return gate === undefined || isEnabled(config, gate) ? (byName.get(name) ?? []) : [];
   });
+  return config.agents === undefined || enabled.includes(nodeRestriction)
+    ? enabled
+    : [containerNodeRestriction, ...enabled];
 }

@@ -6,12 +6,13 @@ import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/
 import { ExpiringCache } from '../../util/cache.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import { issuersOf } from '../config/service-accounts.ts';
+import { credentialKey, remainingMs, type StoredCredential } from '../policy/issued-credentials.ts';
 import { apiAudiences } from './audiences.ts';
 import { checkLegacyToken, LEGACY_ISSUER } from './legacy-token.ts';
 import { perConfig } from './per-config.ts';
 import { type VerificationKey, verificationKeys } from './service-account-keys.ts';
 import { digest } from './static-token.ts';
-import { keys } from './stored.ts';
+import { CREDENTIAL_CLAIM, keys } from './stored.ts';
 import { TokenFault, type TokenIdentity } from './token.ts';
 import { checkObjects } from './token-objects.ts';
 import type { TokenDeps } from './types.ts';
@@ -39,6 +40,8 @@ interface Claims {
   secret?: Ref | undefined;
   node?: Ref | undefined;
   isWebhookBound: boolean;
+  /** The ids of the issued credentials that it ends with. */
+  credentials: string[];
 }
 
 const string = v.nullish(v.string());
@@ -51,6 +54,7 @@ const reference = struct({ name: string, uid: string });
 const payloadSchema = v.object({
   sub: string,
   jti: string,
+  [CREDENTIAL_CLAIM]: string,
   aud: v.optional(v.union([v.string(), v.array(v.string())])),
   exp: number,
   nbf: number,
@@ -83,6 +87,7 @@ function readClaims(payload: JsonObject): Claims {
     issuedAt: seconds(payload.iat),
     warnAfter: seconds(kubernetes.warnafter),
     id: text(payload.jti),
+    credentials: [text(payload[CREDENTIAL_CLAIM])].filter((id) => id !== ''),
     isWebhookBound:
       (kubernetes.validatingwebhookconfiguration ?? kubernetes.mutatingwebhookconfiguration ?? null) !== null,
     namespace: text(kubernetes.namespace),
@@ -177,7 +182,9 @@ function faultOf(claims: Claims, [account, ...objects]: (KubeObject | undefined)
     if (object.metadata.uid !== bound.ref.uid)
       return `${bound.kind} UID (${object.metadata.uid}) does not match service account ${bound.kind} ref claim (${bound.ref.uid})`;
   }
-  return undefined;
+  const credentials = objects.slice(boundTo(claims).length) as unknown as (StoredCredential | undefined)[];
+  const hasEnded = credentials.some((one) => one === undefined || remainingMs(one, new Date(now * 1000)) <= 0);
+  return hasEnded ? 'the credential of the node that obtained this token has ended' : undefined;
 }
 
 async function checkBoundToken(claims: Claims, deps: TokenDeps): Promise<Claims> {
@@ -188,7 +195,11 @@ async function checkBoundToken(claims: Claims, deps: TokenDeps): Promise<Claims>
   const { namespace, serviceAccount, subject, warnAfter } = claims;
   const bound = boundTo(claims);
   await checkObjects(deps, {
-    keys: [keys.serviceAccount(namespace, serviceAccount.name), ...bound.map(({ key }) => key)],
+    keys: [
+      keys.serviceAccount(namespace, serviceAccount.name),
+      ...bound.map(({ key }) => key),
+      ...claims.credentials.map(credentialKey),
+    ],
     uids: [serviceAccount.uid, ...bound.map(({ ref }) => ref.uid)],
     faultOf: (objects) => faultOf(claims, objects, now),
     isFinal: () => true,

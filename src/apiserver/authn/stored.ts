@@ -18,3 +18,6 @@ export const keys = {
   secret: (namespace: string, name: string) => `/registry/secrets/${namespace}/${name}`,
   node: (name: string) => `/registry/minions/${name}`,
 };
+
+/** The claim of a service account token that names the issued credential with which it ends. */
+export const CREDENTIAL_CLAIM = 'gunwale.dev/credential';

@@ -1,6 +1,7 @@
 import { recordsOf } from '../../keyspace/shared/pages.ts';
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
+import { containerNodeNumber } from '../../machinery/meta/container-nodes.ts';
 import type { Keyspace } from '../../protocol/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 
@@ -166,13 +167,19 @@ function* volumeSecrets({ spec }: KubeObject): Generator<string> {
 }
 
 /** All volumes. Those that the claims name come first, so that a kubelet's usual request needs no scan. */
-async function* candidateVolumes(keyspace: Keyspace, claims: Iterable<string>): AsyncGenerator<KubeObject, void> {
+async function* candidateVolumes(
+  keyspace: Keyspace,
+  node: string,
+  claims: Iterable<string>,
+): AsyncGenerator<KubeObject, void> {
   for (const key of claims) {
     const claim = await readOne(keyspace, `/registry/persistentvolumeclaims/${key}`);
     const volumeName = text(mapOf(claim?.spec).volumeName);
     const likely = volumeName === '' ? undefined : await readOne(keyspace, VOLUMES + volumeName);
     if (likely !== undefined) yield likely;
   }
+  // Under release 0.4.0 a container node could create any volume, so only one that a claim is bound to counts.
+  if (containerNodeNumber(node) !== undefined) return;
   for await (const { value } of recordsOf(keyspace, {
     prefix: VOLUMES,
     limit: 0,
@@ -187,7 +194,7 @@ async function isVolumeSecret(keyspace: Keyspace, node: string, namespace: strin
   for await (const pod of podsOf(keyspace, node))
     for (const claim of claimNames(pod)) if (claim !== '') claims.add(`${pod.metadata.namespace}/${claim}`);
   if (claims.size === 0) return false;
-  for await (const candidate of candidateVolumes(keyspace, claims))
+  for await (const candidate of candidateVolumes(keyspace, node, claims))
     if (claims.has(claimOf(candidate).join('/')) && includes(volumeSecrets(candidate), `${namespace}/${name}`))
       return true;
   return false;

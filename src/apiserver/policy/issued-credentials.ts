@@ -30,6 +30,8 @@ export interface CredentialFields extends CredentialInfo {
   link?: { sessionSeconds: number; notAfter?: string | undefined };
   /** Ids of the credentials that this one is revoked with. */
   derivedFrom?: string[] | undefined;
+  /** The credential of a node host, in `system`, that obtained this join token or node. This one ends with it. */
+  parent?: Pick<CredentialInfo, 'id' | 'expiresAt'> | undefined;
 }
 
 /** Written once and never updated. */
@@ -46,7 +48,8 @@ export function parseCredential({ value, modRevision }: StoredRecord): IssuedCre
   return { ...parseJsonBytes<StoredCredential>(value), revision: modRevision };
 }
 
-export const remainingMs = ({ expiresAt }: CredentialInfo, now: Date): number => Date.parse(expiresAt) - now.getTime();
+export const remainingMs = ({ expiresAt, parent }: CredentialFields, now: Date): number =>
+  Math.min(Date.parse(expiresAt), Date.parse(parent?.expiresAt ?? expiresAt)) - now.getTime();
 
 /** The unexpired credentials of a node's agent. */
 export const nodeCredentials = (

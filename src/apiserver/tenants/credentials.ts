@@ -45,6 +45,8 @@ export interface CredentialList {
 export interface Revocation extends CredentialList {
   /** Replicas that may still serve stale reads to the revoked credentials. */
   unconfirmedReplicas: number;
+  /** In `system`: how many join tokens and credentials the nodes of revoked hosts have lost in other clusters. */
+  nodeCredentials?: number;
 }
 
 export const KEY_KINDS = ['ca', 'service-account'] as const;

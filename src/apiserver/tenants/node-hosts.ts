@@ -16,6 +16,9 @@ export type HostInfo = HostGrant & { deployment: string };
 /** The name of the host that a local server runs itself. No other host can have it. */
 export const LOCAL_HOST = '(local)';
 
+/** Names a user without `escalate` who asked for a cluster's nodes, which the local host therefore does not run. */
+export const NODES_ASKED_BY_ANNOTATION = 'tenancy.gunwale.dev/nodes-asked-by';
+
 export const hostUser = (name: string): string => `gunwale:node-host:${name}`;
 
 export interface HostRequest {

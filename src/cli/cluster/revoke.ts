@@ -35,10 +35,11 @@ async function revoke(name: string, flags: Flags): Promise<void> {
   if (selector === undefined || other !== undefined) throw new UsageError('Pass one of --user, --id and --all.');
   const value = String(flags[selector]);
   const path = `${clusterPath(name, 'credentials')}?${new URLSearchParams({ [selector]: value })}`;
-  const { items, unconfirmedReplicas } = await systemClient(flags).json<Revocation>('DELETE', path);
-  if (items.length === 0 && !flags.all)
+  const { items, unconfirmedReplicas, nodeCredentials } = await systemClient(flags).json<Revocation>('DELETE', path);
+  if (items.length === 0 && !nodeCredentials && !flags.all)
     throw new UsageError(`Cluster ${name} has no valid credential with ${selector} ${JSON.stringify(value)}.`);
   say(`Revoked ${items.length} credential${items.length === 1 ? '' : 's'} of cluster ${name}.`);
+  if (nodeCredentials) say(`Revoked ${nodeCredentials} of the credentials of nodes, which revoked hosts had obtained.`);
   if (unconfirmedReplicas > 0)
     say(`Warning: ${unconfirmedReplicas} of its replicas did not confirm this, and may still serve them stale reads.`);
   const note = flags.all && ORIGINAL_CREDENTIALS.get(name);

@@ -3,30 +3,22 @@
 import { chmodSync, mkdirSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { at, mapOf, text } from '../../machinery/api/fields.ts';
+import { mapOf, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { LOCAL_PROVISIONER, VOLUME_FOLDER } from '../../machinery/meta/container-nodes.ts';
 import {
-  containerNodeName,
-  LOCAL_PROVISIONER,
-  localSource,
-  nodeOfVolume,
-  VOLUME_FOLDER,
-} from '../../machinery/meta/container-nodes.ts';
-import { PROVISIONED_BY, SELECTED_NODE, STORAGE_PROVISIONER } from '../../machinery/meta/volumes.ts';
+  awaitsNode,
+  isProvisionedOn,
+  isReclaimable,
+  referenceTo,
+  unsupported,
+  volumeFor,
+  volumeNameOf,
+} from '../../machinery/meta/local-volumes.ts';
 import { type Client, ignoreStatus } from '../client.ts';
 import { withoutFraction } from '../output.ts';
 
 const VOLUMES = '/api/v1/persistentvolumes';
-
-const volumeNameOf = (claim: KubeObject): string => `pvc-${claim.metadata.uid}`;
-
-/** What a folder cannot give to this claim. */
-function unsupported(claim: KubeObject): string | undefined {
-  const { volumeMode, selector, dataSource, dataSourceRef } = mapOf(claim.spec);
-  if (volumeMode === 'Block') return 'it has no block devices';
-  if (selector !== undefined) return 'it does not support a selector';
-  return (dataSource ?? dataSourceRef) === undefined ? undefined : 'it cannot fill a volume from a data source';
-}
 
 export class Provisioner {
   readonly #node: string;
@@ -44,11 +36,8 @@ export class Provisioner {
   /** One object that fails does not hold up the others. */
   async sync(claims: readonly KubeObject[], volumes: readonly KubeObject[]): Promise<void> {
     const names = new Set(volumes.map(({ metadata }) => metadata.name));
-    const waiting = claims.filter((claim) => this.#awaitsThisNode(claim) && !names.has(volumeNameOf(claim)));
-    const own = volumes.filter(
-      (volume) =>
-        volume.metadata.annotations?.[PROVISIONED_BY] === LOCAL_PROVISIONER && nodeOfVolume(volume) === this.#node,
-    );
+    const waiting = claims.filter((claim) => awaitsNode(claim, this.#node) && !names.has(volumeNameOf(claim)));
+    const own = volumes.filter((volume) => isProvisionedOn(volume, this.#node));
     this.#warned = new Map([...this.#warned].filter(([uid]) => waiting.some(({ metadata }) => metadata.uid === uid)));
     const results = await Promise.allSettled([
       ...waiting.map((claim) => this.#provision(claim)),
@@ -57,35 +46,15 @@ export class Provisioner {
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   }
 
-  /** A class that binds at once names no node. */
-  #awaitsThisNode(claim: KubeObject): boolean {
-    const { annotations = {}, deletionTimestamp } = claim.metadata;
-    return (
-      annotations[STORAGE_PROVISIONER] === LOCAL_PROVISIONER &&
-      (annotations[SELECTED_NODE] ?? containerNodeName(1)) === this.#node &&
-      !at(claim, 'spec', 'volumeName') &&
-      deletionTimestamp === undefined
-    );
-  }
-
   async #provision(claim: KubeObject): Promise<void> {
     const obstacle = unsupported(claim);
     if (obstacle !== undefined) return this.#warn(claim, `${LOCAL_PROVISIONER} provides folders: ${obstacle}`);
-    const { accessModes, storageClassName, resources } = mapOf(claim.spec);
-    const name = volumeNameOf(claim);
+    const { storageClassName } = mapOf(claim.spec);
     try {
       const path = `/apis/storage.k8s.io/v1/storageclasses/${encodeURIComponent(text(storageClassName))}`;
       const { reclaimPolicy } = await this.#client().json<KubeObject>('GET', path);
-      const spec = {
-        accessModes,
-        storageClassName,
-        capacity: { storage: at(resources, 'requests', 'storage') },
-        claimRef: referenceTo(claim),
-        persistentVolumeReclaimPolicy: reclaimPolicy,
-        ...localSource(name, this.#node),
-      };
-      const volume = { metadata: { name, annotations: { [PROVISIONED_BY]: LOCAL_PROVISIONER } }, spec };
-      this.#createFolder(name);
+      const volume = volumeFor(claim, this.#node, reclaimPolicy);
+      this.#createFolder(volumeNameOf(claim));
       await this.#client().json('POST', VOLUMES, volume).catch(ignoreStatus(409));
     } catch (error) {
       await this.#warn(claim, (error as Error).message);
@@ -96,9 +65,7 @@ export class Provisioner {
   /** A clone has its source's volumes without their folders. */
   async #keep(volume: KubeObject): Promise<void> {
     const { name, uid, resourceVersion, deletionTimestamp } = volume.metadata;
-    const isReleased = at(volume, 'status', 'phase') === 'Released';
-    if (!isReleased || at(volume, 'spec', 'persistentVolumeReclaimPolicy') !== 'Delete')
-      return this.#createFolder(name!);
+    if (!isReclaimable(volume)) return this.#createFolder(name!);
     // The precondition keeps the data if the policy has become Retain meanwhile.
     const options = { apiVersion: 'v1', kind: 'DeleteOptions', preconditions: { uid, resourceVersion } };
     if (deletionTimestamp === undefined)
@@ -130,11 +97,3 @@ export class Provisioner {
     this.#warned.set(uid!, message);
   }
 }
-
-const referenceTo = ({ metadata: { namespace, name, uid } }: KubeObject): object => ({
-  apiVersion: 'v1',
-  kind: 'PersistentVolumeClaim',
-  namespace,
-  name,
-  uid,
-});

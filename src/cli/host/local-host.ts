@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
+import { NODES_ASKED_BY_ANNOTATION } from '../../apiserver/tenants/node-hosts.ts';
 import { nodeFlags } from '../../local/flags/nodes.ts';
 import { OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
 import type { Options } from '../../local/options.ts';
@@ -79,7 +80,8 @@ export class LocalHost {
       );
     if (nodes === undefined) return;
     this.#isStarting = true;
-    const cluster = await system.json<ClusterObject>('PATCH', path, { spec: { nodes } });
+    const metadata = { annotations: { [NODES_ASKED_BY_ANNOTATION]: '' } };
+    const cluster = await system.json<ClusterObject>('PATCH', path, { metadata, spec: { nodes } });
     try {
       // Until then, the condition may be that of the last start.
       await Promise.race([this.#host.nextSync(), ...(signal ? [once(signal, 'abort')] : [])]);

@@ -19,6 +19,9 @@ export function containerNodeNumber(name: string): number | undefined {
   return digits === undefined ? undefined : Number(digits);
 }
 
+export const isContainerNodeUser = ({ groups }: { groups: readonly string[] }): boolean =>
+  groups.includes(CONTAINER_NODE_GROUP);
+
 export const isContainerNode = ({ metadata }: KubeObject): boolean =>
   metadata.labels?.[CONTAINER_NODE_LABEL] === 'true';
 

@@ -117,13 +117,14 @@ export async function issueCredential(
 
 export type Selector = (holder: Pick<CredentialFields, 'user' | 'node' | 'join'> & { id?: string }) => boolean;
 
-/** The other credentials that end with the revoked ones, directly or not. */
+/** The other credentials that end with the revoked ones, directly or not. Adds the nodes that they belong to. */
 function relatedTo(
   revoked: readonly CredentialFields[],
-  nodes: ReadonlySet<string>,
+  nodes: Set<string>,
   all: readonly CredentialFields[],
 ): CredentialFields[] {
   const ids = new Set(revoked.map(({ id }) => id));
+  for (const { node } of revoked) if (node !== undefined) nodes.add(node);
   const found = all.filter(
     ({ id, node, derivedFrom = [] }) =>
       !ids.has(id) && ((node !== undefined && nodes.has(node)) || derivedFrom.some((source) => ids.has(source))),
@@ -141,12 +142,13 @@ export async function revokeCredentials(
   selects: Selector,
   now: Date,
   tunnels: Tunnels,
+  alongside: (revoked: readonly CredentialFields[]) => Promise<Operation[]> = async () => [],
 ): Promise<Revocation> {
   const keyspace = tenant.view();
   const { uid } = tenant.ref;
   let bundle = await currentPolicy(uid, keyspace);
   let selected = unexpired(bundle, now).filter(selects);
-  const nodes = new Set(selected.flatMap(({ node }) => node ?? []));
+  const nodes = new Set<string>();
   // A tunnel outlives the credential that opened it.
   for (const node of bundle.agents.keys()) if (selects({ user: `system:node:${node}`, node })) nodes.add(node);
   const items: CredentialFields[] = [];
@@ -156,7 +158,7 @@ export async function revokeCredentials(
     selected = [...selected, ...relatedTo(selected, nodes, unexpired(bundle, now))];
     do {
       items.push(...selected);
-      const operations = [...selected, ...expired(bundle, now)].map(deletion);
+      const operations = [...[...selected, ...expired(bundle, now)].map(deletion), ...(await alongside(selected))];
       if (operations.length > 0)
         notePolicyRevision(uid, (await keyspace.records.propose({ conditions: [], operations })).policyRevision);
       if (selected.length === 0) break;

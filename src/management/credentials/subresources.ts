@@ -6,6 +6,7 @@ import { Tunnels } from '../../apiserver/nodes/tunnel.ts';
 import type { CredentialFields } from '../../apiserver/policy/issued-credentials.ts';
 import type { CredentialRequest, KubeconfigResponse } from '../../apiserver/tenants/credentials.ts';
 import { badRequest } from '../../machinery/status/status.ts';
+import { revokeInSystem } from '../nodes/revocation.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
 import { issuerName } from './allowance.ts';
 import { createLink, linkEntries, secondsUpTo } from './sign-in.ts';
@@ -55,7 +56,7 @@ const identityOf = ({ user, groups }: Identity): Required<Identity> =>
 /** Issues a credential in the name of the request's user. */
 export function issueFor(
   { tenant, deployment, user: issuer }: Pick<SubresourceRequest, 'tenant' | 'deployment' | 'user'>,
-  fields: Pick<CredentialFields, 'user' | 'groups' | 'join' | 'host'>,
+  fields: Pick<CredentialFields, 'user' | 'groups' | 'join' | 'host' | 'parent'>,
   expirationSeconds: number,
 ): Promise<KubeconfigResponse> {
   const now = deployment.now();
@@ -92,7 +93,10 @@ function selectorOf(query: URLSearchParams): Selector {
 export const credentials: Subresource = {
   GET: async ({ tenant, deployment }) => respondJson({ items: await listCredentials(tenant, deployment.now()) }),
   async DELETE({ tenant, deployment, url }) {
+    const selects = selectorOf(url.searchParams);
+    if (tenant.ref.name === 'system')
+      return respondJson(await revokeInSystem(deployment, selects, url.searchParams.has('all')));
     const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
-    return respondJson(await revokeCredentials(tenant, selectorOf(url.searchParams), deployment.now(), tunnels));
+    return respondJson(await revokeCredentials(tenant, selects, deployment.now(), tunnels));
   },
 };

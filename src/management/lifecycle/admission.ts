@@ -23,6 +23,7 @@ import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { invalid } from '../../machinery/status/status.ts';
 import { JURISDICTIONS, LOCATIONS_WITHIN, type Placement } from '../../protocol/placement.ts';
 import { isRecreation } from '../backup/recreated.ts';
+import { admitNodes } from '../nodes/privilege.ts';
 import { admitBulkChange } from '../quotas/operations.ts';
 import { admitLimits, haveSameOwner } from '../quotas/operator-limits.ts';
 import { retainRestrictions } from '../quotas/retained.ts';
@@ -59,6 +60,7 @@ export const clusterAdmission = (deployment: Deployment): Plugin => ({
     setSpecDefaults(object.spec, old, deployment.placement);
     admitProtections(object.spec, old as ClusterObject | undefined, attributes.ctx.warnings);
     await recordCloneRequest(attributes, deployment);
+    await admitNodes(attributes);
     await setMarks(attributes.ctx, object, old);
   },
   validate: (attributes) => validate(attributes, deployment),

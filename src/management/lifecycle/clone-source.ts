@@ -16,10 +16,25 @@ import { isObject, type JsonObject } from '../../machinery/api/object.ts';
 import { causes, invalid, type StatusCause, type StatusError } from '../../machinery/status/status.ts';
 import type { Placement } from '../../protocol/placement.ts';
 import { cloneRefusal } from '../jurisdiction.ts';
+import { nodesAskedBy } from '../nodes/placement.ts';
 import { type ManagedCluster, PermanentError } from '../operations.ts';
+import { haveSameOwner } from '../quotas/operator-limits.ts';
 import { requireCopyAllowed } from './clone-permission.ts';
-import { publishedTenant, readCluster } from './objects.ts';
+import { annotatedOwner, publishedTenant, readCluster } from './objects.ts';
 import { RANGE_FIELD } from './validation.ts';
+
+/** Another user's pods would be root on the host of the clone's owner, so that owner has to ask for nodes. */
+function inheritNodes({ ctx, object }: Attributes, spec: JsonObject, source: ClusterObject): void {
+  const { nodes } = source.spec;
+  if (!nodes || spec.nodes !== undefined) return;
+  const author = nodesAskedBy(source) ?? annotatedOwner(source);
+  if (haveSameOwner(source, object as unknown as ClusterObject) && nodesAskedBy(source) === undefined)
+    spec.nodes = nodes;
+  else
+    ctx.warnings.push(
+      `the clone gets no nodes, because the pods of ${JSON.stringify(author)} would be root on their host. If you trust them, ask with --nodes ${nodes} or spec.nodes`,
+    );
+}
 
 /** Returns the source. Also gives the clone its source's Service range, since the copied Services keep their addresses. */
 export async function admitClone(
@@ -50,8 +65,7 @@ export async function admitClone(
   if (outside !== undefined) throw reject(causes.forbidden('spec.jurisdiction', outside));
   spec.settings ??= {};
   if (!isObject(spec.settings)) return source;
-  if (source.spec.nodes && !spec.settings.simulatedNodes && spec.settings.offline !== true)
-    spec.nodes ??= source.spec.nodes;
+  if (!spec.settings.simulatedNodes && spec.settings.offline !== true) inheritNodes(attributes, spec, source);
   const { serviceClusterIPRange: range, kubernetesVersion } = await tenant.config();
   spec.version ??= kubernetesVersion;
   spec.settings.serviceClusterIPRange ??= range;

@@ -7,7 +7,7 @@ import { JURISDICTIONS, LOCATIONS } from '../../protocol/placement.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */
-export const DEFINITION_VERSION = 10;
+export const DEFINITION_VERSION = 11;
 
 type Field = (description: string, more?: JsonObject) => JsonObject;
 
@@ -77,7 +77,8 @@ const spec = object('The desired state. Every field is optional.', {
   ),
   nodes: integer(
     'Nodes that a node host runs as containers. They turn on the workload controllers. 0 removes them and their volumes. ' +
-      "Defaults to a clone's source's. An update that leaves it out keeps it.",
+      "A clone of the same owner's cluster inherits the number. An update that leaves it out keeps it. " +
+      'Nodes on the machine of a local server require the verb "escalate".',
     { minimum: 0, maximum: MAX_CONTAINER_NODES },
   ),
   settings: field('object')(

@@ -3,9 +3,17 @@
  * cluster stays with that host until it has no nodes, because its volumes are there.
  */
 
+import type { PolicyBundle } from '../../apiserver/policy/bundle.ts';
+import { remainingMs } from '../../apiserver/policy/issued-credentials.ts';
 import { type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
-import { type HostGrant, type HostSync, LOCAL_HOST, type NodeReport } from '../../apiserver/tenants/node-hosts.ts';
-import { annotatedOwner } from '../lifecycle/objects.ts';
+import {
+  type HostGrant,
+  type HostSync,
+  LOCAL_HOST,
+  NODES_ASKED_BY_ANNOTATION,
+  type NodeReport,
+} from '../../apiserver/tenants/node-hosts.ts';
+import { annotatedOwner, OPERATOR } from '../lifecycle/objects.ts';
 import type { Condition } from '../lifecycle/status.ts';
 import { nodesCondition, OFFLINE_NODES } from './conditions.ts';
 
@@ -19,7 +27,20 @@ export interface Placement {
   condition: Condition | undefined;
 }
 
-export function serves({ name: host, owners, clusters }: HostGrant, cluster: ClusterObject): boolean {
+/** A node is root on its host, so a local server runs none for other owners. */
+export const LOCAL_GRANT: HostGrant = { name: LOCAL_HOST, owners: [OPERATOR], clusters: [] };
+
+/** The hosts that have a valid credential in `system`. */
+export const grantsOf = ({ credentials }: PolicyBundle, now: Date): HostGrant[] =>
+  [...credentials.values()].flatMap((one) => (remainingMs(one, now) > 0 ? (one.host ?? []) : []));
+
+export const nodesAskedBy = ({ metadata }: ClusterObject): string | undefined =>
+  metadata.annotations?.[NODES_ASKED_BY_ANNOTATION];
+
+export const localHostRemedy = (cluster: string): string =>
+  `To allow them there, run "kubectl annotate --overwrite clusters.tenancy.gunwale.dev ${cluster} ${NODES_ASKED_BY_ANNOTATION}=" in cluster system`;
+
+export function covers({ name: host, owners, clusters }: HostGrant, cluster: ClusterObject): boolean {
   const [{ name }, owner = ''] = [cluster.metadata, annotatedOwner(cluster)];
   if (host === LOCAL_HOST && name === 'default') return true;
   return (
@@ -28,12 +49,15 @@ export function serves({ name: host, owners, clusters }: HostGrant, cluster: Clu
   );
 }
 
+export const serves = (grant: HostGrant, cluster: ClusterObject): boolean =>
+  covers(grant, cluster) && (grant.name !== LOCAL_HOST || nodesAskedBy(cluster) === undefined);
+
 /** A local server has one host, whose id changes in a copy of its data folder. */
 export const isClaimedBy = ({ name }: HostGrant, id: string, { status }: ClusterObject): boolean =>
   status?.nodeHost?.name === name && (status.nodeHost.id === id || name === LOCAL_HOST);
 
 /** `start --nodes` means this machine, unless a host was given `default` by name. */
-const isLeftTo = (other: HostGrant, cluster: ClusterObject): boolean =>
+export const isLeftTo = (other: HostGrant, cluster: ClusterObject): boolean =>
   serves(cluster.metadata.name === 'default' ? { ...other, owners: [] } : other, cluster);
 
 const awaiting = ({ name }: HostGrant): Condition =>

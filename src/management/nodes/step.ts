@@ -4,11 +4,14 @@ import { Tunnels } from '../../apiserver/nodes/tunnel.ts';
 import { conditionOf, NODES_READY } from '../../apiserver/tenants/conditions.ts';
 import { containerNodeName, isContainerNode } from '../../machinery/meta/container-nodes.ts';
 import { wakeLocalHost } from '../../protocol/node-host.ts';
+import { SupersededError } from '../../protocol/operation-record.ts';
 import { revokeCredentials } from '../credentials/store.ts';
 import type { Condition } from '../lifecycle/status.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { callTenant, readObject } from '../tenant-api.ts';
 import { nodesCondition } from './conditions.ts';
+import { localHostRemedy, nodesAskedBy } from './placement.ts';
+import { hasHadNodes, revokeOrphans } from './revocation.ts';
 
 const NO_HOST = 'no node host that serves this cluster has room for its nodes: see "gunwale node host"';
 
@@ -27,11 +30,16 @@ function conditionsOf({ cluster }: ManagedCluster): Condition[] {
   const { metadata, spec, status } = cluster;
   if (!spec.nodes) return [nodesCondition('NoNodes')];
   if (spec.suspended) return [nodesCondition('Suspended')];
+  const user = nodesAskedBy(cluster);
+  if (user !== undefined && status?.nodeHost === undefined) {
+    const why = `The server's machine does not run nodes that ${JSON.stringify(user)} asked for`;
+    return [nodesCondition('NoHost', `${NO_HOST}. ${why}. ${localHostRemedy(metadata.name)}`)];
+  }
   const isReported = conditionOf(cluster, NODES_READY)?.observedGeneration === metadata.generation;
   return status?.nodeHost !== undefined || isReported ? [] : [nodesCondition('NoHost', NO_HOST)];
 }
 
-export const reconcileNodes: ReconcileStep = async (managed) => {
+const applyNodes: ReconcileStep = async (managed) => {
   const { spec, status } = managed.cluster;
   const [wanted, applied] = [spec.nodes ?? 0, status?.nodes ?? 0];
   if (wanted === 0 && applied === 0) return {};
@@ -44,4 +52,16 @@ export const reconcileNodes: ReconcileStep = async (managed) => {
     status: { nodes: nodes || undefined, ...(wanted === 0 && { nodeHost: undefined }) },
     conditions: conditionsOf(managed),
   };
+};
+
+/** A tunnel that cannot be closed does not hold up the nodes of another host. */
+export const reconcileNodes: ReconcileStep = async (managed) => {
+  let failure: { error: string } | undefined;
+  try {
+    if (hasHadNodes(managed.cluster) && !managed.isNew) await revokeOrphans(managed, 'passive');
+  } catch (error) {
+    if (error instanceof SupersededError) throw error;
+    failure = { error: (error as Error).message };
+  }
+  return { ...(await applyNodes(managed)), ...failure };
 };

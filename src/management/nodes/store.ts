@@ -35,10 +35,10 @@ async function issue(
   { config, now }: NodeStore,
   node: string,
   lifetimeMs: number,
-  { issuedBy, groups }: Pick<IssuedCredential, 'issuedBy' | 'groups'>,
+  { issuedBy, groups, parent, derivedFrom }: Pick<IssuedCredential, 'issuedBy' | 'groups' | 'parent' | 'derivedFrom'>,
 ): Promise<{ credential: NodeCredential; operation: Operation }> {
   const times = validity(now, lifetimeMs);
-  const info = { user: `system:node:${node}`, groups, ...times, issuedBy, node };
+  const info = { user: `system:node:${node}`, groups, ...times, issuedBy, node, parent, derivedFrom };
   const { token, operation } = await newCredential(config, info);
   return { credential: { token, ...times }, operation };
 }
@@ -53,7 +53,8 @@ export async function join(
   const { keyspace, now } = store;
   if (grant.node !== undefined && grant.node !== name)
     throw forbidden(NODES, name, `the token is for node ${JSON.stringify(grant.node)}: pass that as --node-name`);
-  const holder = { issuedBy: token.issuedBy, groups: ['system:nodes', ...(grant.groups ?? [])] };
+  // A revocation that has selected the token finds this credential by `derivedFrom`, if the join commits first.
+  const holder = { ...token, groups: ['system:nodes', ...(grant.groups ?? [])], derivedFrom: [token.id] };
   const { credential, operation } = await issue(store, name, grant.credentialSeconds * 1000, holder);
   const agent = {
     name,

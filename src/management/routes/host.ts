@@ -1,38 +1,36 @@
 /** The routes of `gunwale node host`. The credential alone decides which clusters a host may serve. */
 
 import * as v from 'valibot';
+import { isSuperuser } from '../../apiserver/authz/index.ts';
 import type { RequestContext } from '../../apiserver/context/context.ts';
 import { readJson, respondJson } from '../../apiserver/context/json-body.ts';
+import { Tunnels } from '../../apiserver/nodes/tunnel.ts';
 import type { RequestPolicy } from '../../apiserver/policy/guard.ts';
-import { remainingMs } from '../../apiserver/policy/issued-credentials.ts';
 import type { AppDeps, PathHandler } from '../../apiserver/routes/deps.ts';
 import { CLUSTER_NAME, CLUSTER_RESOURCE, type ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import {
   type HostGrant,
   type HostInfo,
-  LOCAL_HOST,
   NODE_STATES,
   type NodeTokenRequest,
 } from '../../apiserver/tenants/node-hosts.ts';
-import type { Deployment } from '../../apiserver/tenants/tenant.ts';
+import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { CONTAINER_NODE_GROUP, containerNodeName, isContainerNode } from '../../machinery/meta/container-nodes.ts';
 import { badRequest, conflict, forbidden, forbiddenPath, noSuchResource } from '../../machinery/status/status.ts';
+import { revokeCredentials } from '../credentials/store.ts';
 import { issueFor } from '../credentials/subresources.ts';
 import { isExpired } from '../lifecycle/expiry.ts';
 import { OPERATOR, publishedTenant, readCluster } from '../lifecycle/objects.ts';
 import { installAddons, registerNode } from '../nodes/addons.ts';
 import { OFFLINE_NODES } from '../nodes/conditions.ts';
 import { awaitChange, syncHost } from '../nodes/host-sync.ts';
-import { isClaimedBy, serves } from '../nodes/placement.ts';
+import { grantsOf, isClaimedBy, LOCAL_GRANT, serves } from '../nodes/placement.ts';
 import { CREDENTIAL_SECONDS, JOIN_USER } from '../nodes/subresource.ts';
 import { readObject } from '../tenant-api.ts';
 
 const MAX_CAPACITY = 1_000;
 const MAX_MESSAGE_LENGTH = 2_000;
 const TOKEN_SECONDS = 600;
-
-/** A node is root on its host, so a local server runs none for other owners. */
-const LOCAL_GRANT: HostGrant = { name: LOCAL_HOST, owners: [OPERATOR], clusters: [] };
 
 const count = (most: number): v.GenericSchema<number> =>
   v.pipe(v.number(), v.integer(), v.minValue(0), v.maxValue(most));
@@ -70,7 +68,7 @@ function hostOf(
   { deployment }: AppDeps,
 ): { deployment: Deployment; grant: HostGrant } {
   if (deployment === undefined) throw noSuchResource();
-  const grant = issued?.host ?? (user.name === OPERATOR ? LOCAL_GRANT : undefined);
+  const grant = issued?.host ?? (user.name === OPERATOR && isSuperuser(user) ? LOCAL_GRANT : undefined);
   if (grant === undefined)
     throw forbiddenPath('this is not the credential of a node host: create one with "gunwale node host-kubeconfig"');
   return { deployment, grant };
@@ -86,8 +84,7 @@ export const serveHostSync: PathHandler = async (ctx, policy, deps) => {
   const { deployment, grant } = hostOf(ctx, policy, deps);
   const sync = await readJson(ctx.request, syncSchema);
   await policy.confirm();
-  const valid = [...policy.bundle.credentials.values()].filter((one) => remainingMs(one, deployment.now()) > 0);
-  const preferred = grant === LOCAL_GRANT ? valid.flatMap(({ host }) => host ?? []) : [];
+  const preferred = grant === LOCAL_GRANT ? grantsOf(policy.bundle, deployment.now()) : [];
   return respondJson(await syncHost(deployment, { ...grant, preferred }, sync));
 };
 
@@ -111,21 +108,35 @@ export const serveHostToken: PathHandler = async (ctx, policy, deps) => {
   const { deployment, grant } = hostOf(ctx, policy, deps);
   const request = await readJson(ctx.request, tokenSchema);
   const node = containerNodeName(request.node);
-  const [cluster] = await Promise.all([readCluster(deployment.system.keyspace(), request.cluster), policy.confirm()]);
-  const isDue = cluster !== undefined && runsNode(grant, request, cluster) && !isExpired(deployment, cluster);
-  const tenant = isDue ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
-  if (tenant === undefined)
+  const requireTenant = async (): Promise<Tenant> => {
+    const [cluster] = await Promise.all([readCluster(deployment.system.keyspace(), request.cluster), policy.confirm()]);
+    const isDue = cluster !== undefined && runsNode(grant, request, cluster) && !isExpired(deployment, cluster);
+    const found = isDue ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
+    if (found !== undefined) return found;
     throw forbidden(CLUSTER_RESOURCE, request.cluster, `this host does not run its node ${node}`);
+  };
+  const tenant = await requireTenant();
   const [config, existing] = await Promise.all([tenant.config(), readObject(tenant, `/api/v1/nodes/${node}`)]);
   const refuse = (why: string): Error => conflict(CLUSTER_RESOURCE, request.cluster, why);
   if (config.offline) throw refuse(OFFLINE_NODES);
   if (config.clusterSigning === undefined) throw refuse('it has no CA to sign for agents: set clusterSigning');
   if (existing !== undefined && !isContainerNode(existing)) throw refuse(`another node is named ${node}: delete it`);
   const join = { node, serviceTraffic: true, credentialSeconds: CREDENTIAL_SECONDS, groups: [CONTAINER_NODE_GROUP] };
-  const [{ token }] = await Promise.all([
-    issueFor({ tenant, deployment, user: ctx.user }, { user: JOIN_USER, groups: [], join }, TOKEN_SECONDS),
+  const parent = policy.issued?.host && { id: policy.issued.id, expiresAt: policy.issued.expiresAt };
+  const [{ id, token }] = await Promise.all([
+    issueFor({ tenant, deployment, user: ctx.user }, { user: JOIN_USER, groups: [], join, parent }, TOKEN_SECONDS),
     installAddons(tenant, config),
     existing ?? registerNode(tenant, node),
   ]);
+  // A revocation, a transfer or the node's removal may have finished before the token was stored, and so has missed it.
+  await requireTenant().catch(async (error: unknown) => {
+    await revokeCredentials(
+      tenant,
+      (one) => one.id === id,
+      deployment.now(),
+      new Tunnels(deployment.env, tenant.ref.uid),
+    );
+    throw error;
+  });
   return respondJson({ token }, 201);
 };

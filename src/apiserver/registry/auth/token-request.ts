@@ -2,10 +2,11 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { mapOf, text } from '../../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
 import { tokenLifetimeFaults } from '../../../machinery/meta/checks.ts';
+import { isContainerNodeUser } from '../../../machinery/meta/container-nodes.ts';
 import { badRequest, causes, conflict, invalid, notFound, type StatusCause } from '../../../machinery/status/status.ts';
 import { apiAudiences } from '../../authn/audiences.ts';
 import { signToken } from '../../authn/service-account-keys.ts';
-import { keys, readStored } from '../../authn/stored.ts';
+import { CREDENTIAL_CLAIM, keys, readStored } from '../../authn/stored.ts';
 import type { Config } from '../../config/index.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { requireName } from '../../resources/keys.ts';
@@ -38,6 +39,10 @@ async function nodeClaim(ctx: RequestContext, pod: KubeObject): Promise<JsonObje
   const [node] = await readStored(ctx.keyspace, [keys.node(name)]);
   return { node: node === undefined ? { name } : refClaim(node) };
 }
+
+/** The tokens that a container node obtains for its pods end with its own credential, and so with its host's. */
+const credentialClaim = ({ policy: { issued } }: RequestContext): JsonObject =>
+  issued !== undefined && isContainerNodeUser(issued) ? { [CREDENTIAL_CLAIM]: issued.id } : {};
 
 /** Kinds of objects that a token can be bound to: where they are stored and what their errors call them. */
 const boundKinds: Record<
@@ -182,6 +187,7 @@ export async function issueServiceAccountToken(
     iat: issuedAt,
     iss: config.serviceAccountIssuer,
     jti,
+    ...credentialClaim(ctx),
     'kubernetes.io': {
       namespace,
       ...bound?.claims,
