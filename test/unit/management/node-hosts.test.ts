@@ -75,38 +75,6 @@ test("a local server's own host serves only the operator's clusters", async () =
   });
 });
 
-test("a host's credential can do nothing else, whatever RBAC grants", async () => {
-  await site.change('POST', '/clusters/system/apis/rbac.authorization.k8s.io/v1/clusterrolebindings', {
-    metadata: { name: 'everyone' },
-    roleRef: { kind: 'ClusterRole', name: 'cluster-admin' },
-    subjects: [{ kind: 'Group', name: 'system:authenticated' }],
-  });
-  await site.create('team', { nodes: 1 });
-  const { token } = await host('one', { clusters: ['team'] });
-  for (const [method, path] of [
-    ['GET', CLUSTERS],
-    ['GET', '/clusters/system/api/v1/secrets'],
-    ['POST', `${CLUSTERS}/team/kubeconfig`],
-    ['POST', `${CLUSTERS}/team/nodes`],
-    ['POST', `${CLUSTERS}/system/hosts`],
-    ['POST', '/clusters/system/gunwale/console/links'],
-  ] as const)
-    expect((await site.call(method, path, method === 'POST' ? {} : undefined, token)).status, path).toBe(403);
-  expect((await site.call('GET', '/clusters/team/api/v1/nodes', undefined, token)).status).toBe(401);
-  // Nor does RBAC make anyone a host.
-  expect((await site.call('GET', HOST, undefined, await tokenOf('bob'))).status).toBe(403);
-});
-
-test.for<[object, number, string]>([
-  [{}, 400, 'name the owners or clusters'],
-  [{ owners: ['a*b'] }, 400, 'may have a * only at its end'],
-  [{ clusters: ['absent'] }, 404, '"absent" not found'],
-  [{ owners: ['a'], name: '(local)' }, 400, 'name: must be up to 63'],
-])('a credential for %j is refused', async ([scope, status, message]) => {
-  const answer = await site.call('POST', `${CLUSTERS}/system/hosts`, { name: 'one', expirationSeconds: 60, ...scope });
-  expect([answer.status, answer.body.message]).toEqual([status, expect.stringContaining(message)]);
-});
-
 test('an owner can neither issue a host credential nor choose a host', async () => {
   const bob = await owner('bob');
   await site.change(

@@ -5,6 +5,8 @@ import { kubeletIdentityOf } from '../../../src/apiserver/tenants/kubelet-identi
 import { makeLeaf, makeServiceAccountKey } from '../../../src/apiserver/tenants/pki.ts';
 import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import { cfBlob } from '../../../src/local/tls-proxy/request-head.ts';
+import { RESTORE_KEY } from '../../../src/management/operation-state.ts';
+import { putJson } from '../../../src/protocol/json-record.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
 import { Caller } from './credential-support.ts';
 
@@ -109,4 +111,29 @@ test('keys that the operator supplies are not rotated, and the error says how', 
   const GUNWALE_CONFIG = JSON.stringify({ tenant: { uid: 'local', name: 'default', replicas: [1] } });
   api = new Caller(await memoryDeployment({ GUNWALE_CONFIG }));
   expect(await rotate('begin')).toMatchObject({ code: 409, message: expect.stringContaining('GUNWALE_CONFIG') });
+});
+
+test('a rotation is refused during a restore, also if that begins at the last moment', async () => {
+  const restore = () =>
+    tenant.keyspace().propose({ conditions: [], operations: [putJson(RESTORE_KEY, { phase: 'Writing' })] });
+  const { keys } = (await tenant.settings())!;
+  let reads = 0;
+  api.deployment.storage.intercept = async (_, method, [asked]) => {
+    if (method === 'get' && (asked as string[]).includes(RESTORE_KEY) && ++reads === 2) await restore();
+  };
+  expect(await rotate('begin')).toMatchObject({
+    code: 409,
+    message: expect.stringContaining('restore is in progress'),
+  });
+  expect((await tenant.settings())!.keys).toEqual(keys);
+});
+
+test('finishing a rotation replaces the keys of the front proxy', async () => {
+  const before = (await tenant.settings())!.keys;
+  for (const phase of ['begin', 'finish']) await rotate(phase, ['ca']);
+  const { frontProxyCA, frontProxy } = (await tenant.settings())!.keys;
+  expect([frontProxyCA.cert === before.frontProxyCA.cert, frontProxy.cert === before.frontProxy.cert]).toEqual([
+    false,
+    false,
+  ]);
 });

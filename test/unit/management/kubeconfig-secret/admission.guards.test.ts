@@ -1,7 +1,7 @@
 import { beforeAll, expect, test, vi } from 'vitest';
 import { OWNER_ANNOTATION } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import { encodeStored } from '../../../../src/machinery/codec/stored.ts';
-import { APPROVAL_ANNOTATION } from '../../../../src/management/kubeconfig-secret/approval.ts';
+import { APPROVAL_ANNOTATION, approvalOf } from '../../../../src/management/kubeconfig-secret/approval.ts';
 import { clusterKey } from '../../../../src/management/lifecycle/objects.ts';
 import { CLUSTERS, type Management, manifest } from '../lifecycle/support.ts';
 import { SPEC, secretOf, startManagement, statusWith, tokenOf } from './support.ts';
@@ -113,4 +113,27 @@ test.each([
   ['system', { namespace: 'a' }, '"system" cannot hold its own kubeconfig'],
 ])('%s refuses %j', async (name, kubeconfigSecret, message) => {
   await expect(m.update(name, { kubeconfigSecret })).rejects.toThrow(message);
+});
+
+test('another format takes the same permission as another Secret', async () => {
+  await m.create('formatted', SPEC, 'ann');
+  await m.grant('no-get', 'patch');
+  await expect(m.update('formatted', { kubeconfigSecret: { format: 'argocd' } }, 'no-get')).rejects.toThrow(
+    'requires owning the cluster',
+  );
+});
+
+test('an approval holds for one cluster, owner and Secret', async () => {
+  const approval = (name: string, owner: string, namespace: string) =>
+    approvalOf(m.deployment, {
+      metadata: { name, annotations: { [OWNER_ANNOTATION]: owner } },
+      spec: { kubeconfigSecret: { namespace, name: 'secret' } },
+    } as never);
+  const approvals = [
+    approval('a', 'ann', 'x'),
+    approval('b', 'ann', 'x'),
+    approval('a', 'bob', 'x'),
+    approval('a', 'ann', 'y'),
+  ];
+  expect(new Set(await Promise.all(approvals)).size).toBe(4);
 });

@@ -2,16 +2,28 @@ import { UnsecuredJWT } from 'jose';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { generateToken } from '../../../src/apiserver/authn/issued-token-format.ts';
 import { revocationOf } from '../../../src/apiserver/authn/revocation.ts';
+import type { Authorizer, Verdict } from '../../../src/apiserver/policy/authorizer.ts';
 import { currentPolicy } from '../../../src/apiserver/policy/bundle.ts';
 import {
   CREDENTIALS_PREFIX,
   credentialKey,
   parseCredential,
 } from '../../../src/apiserver/policy/issued-credentials.ts';
-import { CLUSTERS_PATH } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import { agentKey } from '../../../src/apiserver/policy/node-agents.ts';
+import { CLUSTERS_PATH, OWNER_ANNOTATION } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import { LINKS_PATH } from '../../../src/apiserver/tenants/sign-in.ts';
 import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import { MAX_CREDENTIALS } from '../../../src/management/credentials/allowance.ts';
-import { type Keyspace, type Operation, SETTINGS_KEY, type WatchEvent } from '../../../src/protocol/keyspace.ts';
+import { mayIssueCredentials } from '../../../src/management/credentials/permission.ts';
+import { updatePolicy } from '../../../src/management/credentials/store.ts';
+import { putJson, touch } from '../../../src/protocol/json-record.ts';
+import {
+  type Keyspace,
+  type Operation,
+  SETTINGS_KEY,
+  UnavailableError,
+  type WatchEvent,
+} from '../../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
 import { Caller } from './credential-support.ts';
 
@@ -64,6 +76,7 @@ test('invalid requests name the cause and change nothing', async () => {
     [{ groups: ['a\nb'] }, 'groups.0: must not contain control'],
     [{ groups: ['system:masters '] }, 'end with a space'],
     [{ user: 'ü'.repeat(513) }, '1024 bytes'],
+    [{ groups: Array.from({ length: 33 }, (_, i) => `${i}`) }, 'at most 32'],
     [{ expirationSeconds: 0 }, 'expirationSeconds'],
     [{ expirationSeconds: 1e15 }, '3650 days'],
     [[], 'must be an object'],
@@ -215,4 +228,56 @@ test("another cluster's token gets a 401 that names the dropped prefix, without 
     expect(await callsDuring(() => api.send(token, '/api'))).toEqual(await callsDuring(explicit));
   }
   for (const token of [own.token, 'guess']) expect((await api.send(token, '/api')).body.message).toBe('Unauthorized');
+});
+
+test('a revocation that fails after its write has left no session of the credential', async () => {
+  const { id, token } = await api.issue({ user: 'ann' });
+  await api.send(token, LINKS_PATH, {});
+  let hasWritten = false;
+  api.deployment.storage.intercept = (uid, method) => {
+    if (uid === tenant.ref.uid && hasWritten) throw new UnavailableError('cut off');
+    hasWritten ||= uid === tenant.ref.uid && method === 'propose';
+  };
+  expect((await revoke(`id=${id}`)).status).toBe(500);
+  api.deployment.storage.intercept = undefined;
+  expect(await stored()).toEqual([]);
+});
+
+test('a link that is stored after the revocation of its credential is refused', async () => {
+  const { id, token } = await api.issue({ user: 'ann' });
+  api.deployment.storage.intercept = async (_, method) => {
+    if (method !== 'propose') return;
+    api.deployment.storage.intercept = undefined;
+    await revoke(`id=${id}`);
+  };
+  expect([(await api.send(token, LINKS_PATH, {})).status, await stored()]).toEqual([401, []]);
+});
+
+test('a write of credentials gives up if the policy keeps changing', async () => {
+  let attempts = 0;
+  const store = { config: await tenant.config(), keyspace: tenant.view(), now: new Date() };
+  const update = updatePolicy(store, async () => {
+    if (++attempts <= 100) await write([putJson(agentKey('other'), { name: 'other' })]);
+    return [touch('/gunwale/test')];
+  });
+  await expect(update).rejects.toThrow('the policy keeps changing');
+  expect(attempts).toBe(60);
+});
+
+test('an owner issues no credential if that is denied or cannot be decided', async () => {
+  const mayIssue = (verdict: Verdict): Promise<boolean> => {
+    const authorizer: Authorizer = ({ subresource }) =>
+      subresource === '' ? { decision: 'allow', reason: '' } : verdict;
+    const policy = {
+      decide: (check: () => unknown) => check(),
+      data: () => ({ chain: { authorizers: [authorizer] } }),
+    };
+    const cluster = { metadata: { name: 'a', annotations: { [OWNER_ANNOTATION]: 'ann' } } };
+    return mayIssueCredentials({ policy, user: { name: 'ann', groups: [] } } as never, cluster as never);
+  };
+  expect([
+    await mayIssue({ decision: 'noOpinion', reason: '' }),
+    await mayIssue({ decision: 'deny', reason: '' }),
+    await mayIssue({ decision: 'noOpinion', reason: '', error: 'unreachable' }),
+  ]).toEqual([true, false, false]);
 });

@@ -1,5 +1,6 @@
 import { afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { CLUSTER_UID_LABEL } from '../../../../src/apiserver/tenants/cluster-resource.ts';
+import { deleteSecrets, type Secret, writeSecret } from '../../../../src/management/kubeconfig-secret/secrets.ts';
 import { CLUSTERS, type Management } from '../lifecycle/support.ts';
 import {
   credentialCount,
@@ -190,3 +191,44 @@ test.each([1, 2, 3, 4])(
     expect([await works(), await statusWith(m, 'a', before), await credentialCount(m, 'a')]).toEqual([true, 200, 2]);
   },
 );
+
+test('the controller neither adopts nor revokes a token that it did not issue', async () => {
+  await m.create('a', SPEC);
+  const own = await tokenOf(m, 'a');
+  const { token: users } = (await m.call('POST', `${CLUSTERS}/a/kubeconfig`, { user: 'gunwale:gitops' })).body;
+  const forged = own.replace(/-[0-9a-f]{64}-/, `-${'0'.repeat(64)}-`);
+  for (const token of [forged, users]) {
+    await m.change('PATCH', `${SECRETS}/a-kubeconfig`, { data: { value: btoa(token) } });
+    expect([await works(), await statusWith(m, 'a', users)]).toEqual([true, 403]);
+  }
+});
+
+test('a late run neither creates a Secret that is no longer named, nor writes or deletes one that was replaced', async () => {
+  await m.create('a', SPEC);
+  const [cluster, current] = [await m.get('a'), await secretOf(m, 'a')];
+  const contents = { labels: {}, data: { value: btoa('late') } };
+  const write = (name: string, secret?: Secret) =>
+    writeSecret(m.deployment, cluster, { ref: { namespace: 'default', name }, current: secret, contents });
+  await expect(write('former')).rejects.toThrow('no longer names it');
+  await m.change('DELETE', `${SECRETS}/a-kubeconfig`);
+  await expect(write('a-kubeconfig', current)).rejects.toMatchObject({ status: { code: 409 } });
+  await expect(deleteSecrets(m.deployment, [current])).rejects.toMatchObject({ status: { code: 409 } });
+  expect(await works()).toBe(true);
+});
+
+test('a Secret is not created if the spec ceases to name it just before the write', async () => {
+  await m.create('a', SPEC);
+  const cluster = await m.get('a');
+  await m.call('DELETE', `${SECRETS}/a-kubeconfig`);
+  m.deployment.storage.intercept = async (_, method) => {
+    if (method !== 'propose') return;
+    m.deployment.storage.intercept = undefined;
+    await m.call('PATCH', `${CLUSTERS}/a`, { spec: { kubeconfigSecret: null } });
+  };
+  const secret = {
+    ref: { namespace: 'default', name: 'a-kubeconfig' },
+    current: undefined,
+    contents: { labels: {}, data: {} },
+  };
+  await expect(writeSecret(m.deployment, cluster, secret)).rejects.toThrow('no longer names it');
+});
