@@ -50,7 +50,7 @@ export function declareSpecFlags(command: Command): SpecChange {
     .option('--ttl <duration>', 'delete the cluster this long after its creation, such as 2h or 7d', daysAsHours)
     .option(
       '--nodes <n>',
-      "nodes that a node host runs as containers (a clone's source's); implies --workload-controllers",
+      'nodes that a node host runs as containers (as the source, in a clone of your own cluster); implies --workload-controllers',
       countOrZero,
     )
     .option('--deletion-protection', 'refuse deletion, a TTL and a restore')

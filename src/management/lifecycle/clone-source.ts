@@ -20,16 +20,18 @@ import { nodesAskedBy } from '../nodes/placement.ts';
 import { type ManagedCluster, PermanentError } from '../operations.ts';
 import { haveSameOwner } from '../quotas/operator-limits.ts';
 import { requireCopyAllowed } from './clone-permission.ts';
-import { annotatedOwner, publishedTenant, readCluster } from './objects.ts';
+import { annotatedOwner, ownerOf, publishedTenant, readCluster } from './objects.ts';
 import { RANGE_FIELD } from './validation.ts';
 
 /** Another user's pods would be root on the host of the clone's owner, so that owner has to ask for nodes. */
 function inheritNodes({ ctx, object }: Attributes, spec: JsonObject, source: ClusterObject): void {
   const { nodes } = source.spec;
   if (!nodes || spec.nodes !== undefined) return;
+  const clone = object as unknown as ClusterObject;
+  // `default` is the operator's, whichever owner it names.
+  const isOwn = haveSameOwner(source, clone) || ownerOf(source) === ownerOf(clone);
   const author = nodesAskedBy(source) ?? annotatedOwner(source);
-  if (haveSameOwner(source, object as unknown as ClusterObject) && nodesAskedBy(source) === undefined)
-    spec.nodes = nodes;
+  if (isOwn && nodesAskedBy(source) === undefined) spec.nodes = nodes;
   else
     ctx.warnings.push(
       `the clone gets no nodes, because the pods of ${JSON.stringify(author)} would be root on their host. If you trust them, ask with --nodes ${nodes} or spec.nodes`,

@@ -1,8 +1,11 @@
 /** What the server lets node hosts do, and what `spec.nodes` does to a cluster. */
 import { beforeEach, expect, test } from 'vitest';
 import { QUOTAS_PATH } from '../../../src/apiserver/tenants/owner-quota.ts';
+import { rootKeysByFingerprint } from '../../../src/cli/backup/keys.ts';
+import { restoreCluster } from '../../../src/cli/backup/restore.ts';
 import { reconcileNodes } from '../../../src/management/nodes/step.ts';
-import { adminToken, CLUSTERS, Management, manifest } from './lifecycle/support.ts';
+import { Site } from './backup/support.ts';
+import { adminToken, CLUSTERS, Management, manifest, reconcileCluster } from './lifecycle/support.ts';
 
 const HOST = '/clusters/system/gunwale/v1/host';
 let site: Management;
@@ -269,4 +272,35 @@ test('an offline clone takes neither the number nor the Nodes of its source', as
     0,
     undefined,
   ]);
+});
+
+test.for([false, true])('a backup brings back a node only if its host is not revoked (%s)', async (isRevoked) => {
+  const source = await Site.deploy();
+  const settle = () => reconcileCluster(source.deployment, 'team', { nodes: reconcileNodes });
+  await source.must('POST', CLUSTERS, manifest('team', { nodes: 1 }));
+  await settle();
+  const credential = await source.must('POST', `${CLUSTERS}/system/hosts`, {
+    name: 'one',
+    owners: ['*'],
+    expirationSeconds: 3600,
+  });
+  const post = async (path: string, body: object, token: string) => {
+    const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
+    const request = new Request(`https://test${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
+    return (await (await source.deployment.fetch(request)).json()) as { token: string; clusters: { uid: string }[] };
+  };
+  const { clusters } = await post(`${HOST}/sync`, { id: 'a', capacity: 1, reports: [] }, credential.token);
+  const join = await post(
+    `${HOST}/token`,
+    { id: 'a', cluster: 'team', uid: clusters[0]!.uid, node: 1 },
+    credential.token,
+  );
+  const { token } = await post('/clusters/team/gunwale/v1/agent/join', { name: 'gunwale-1' }, join.token);
+  const backup = await source.save();
+  if (isRevoked) await source.must('DELETE', `${CLUSTERS}/system/credentials?id=${credential.id}`);
+  await source.lose('team');
+  source.restart();
+  await restoreCluster(source.operator, backup, 'team', await rootKeysByFingerprint([source.rootKey]));
+  await settle();
+  expect(await source.status('/clusters/team/api/v1/nodes', token)).toBe(isRevoked ? 401 : 200);
 });

@@ -24,6 +24,9 @@ const classes = builtinRow('storage.k8s.io/v1', 'storageclasses');
 /** What the server sets in any new object. */
 const SERVER_METADATA: readonly string[] = ['uid', 'creationTimestamp', 'managedFields'];
 
+/** For a claim that names its class only in the beta annotation. The provisioner then leaves the policy at its default. */
+const UNNAMED_CLASS: JsonObject = { provisioner: LOCAL_PROVISIONER, reclaimPolicy: 'Retain' };
+
 function differingFields(prefix: string, sent: JsonObject, expected: JsonObject): string[] {
   const fields = Object.keys({ ...sent, ...expected });
   return fields.filter((field) => !deepEqual(sent[field], expected[field])).map((field) => `${prefix}.${field}`);
@@ -34,7 +37,8 @@ async function expectedVolume({ ctx }: Attributes, volume: KubeObject, node: str
   const { namespace, name } = mapOf(mapOf(volume.spec).claimRef);
   const claim = isKeyName(text(namespace)) ? await lookUp(ctx, claims, text(namespace), text(name)) : undefined;
   if (claim === undefined || !awaitsNode(claim, node) || unsupported(claim) !== undefined) return undefined;
-  const storageClass = await lookUp(ctx, classes, '', text(mapOf(claim.spec).storageClassName));
+  const className = text(mapOf(claim.spec).storageClassName);
+  const storageClass = className === '' ? UNNAMED_CLASS : await lookUp(ctx, classes, '', className);
   if (storageClass?.provisioner !== LOCAL_PROVISIONER) return undefined;
   const { metadata, spec } = volumeFor(claim, node, storageClass.reclaimPolicy);
   return { metadata, spec: { ...mapOf(spec), volumeMode: 'Filesystem' } };

@@ -83,8 +83,8 @@ export const guards: Guard[] = [
   {
     guard: 'a clone inherits nodes only from the same owner',
     file: 'src/management/lifecycle/clone-source.ts',
-    find: 'haveSameOwner(source, object as unknown as ClusterObject)',
-    replace: 'true',
+    find: 'isOwn && ',
+    replace: '',
     test: `${PRIVILEGE} > a clone of another owner's cluster gets nodes only if it asks`,
   },
   {

@@ -102,3 +102,11 @@ test("a clone of another owner's cluster gets nodes only if it asks", async () =
   expect([await host.sync(), (await m.get('own')).spec.nodes]).toEqual([{ asking: 1 }, 1]);
   expect(warnings).toEqual([expect.stringContaining('the clone gets no nodes'), null]);
 });
+
+test("the operator's clone of default inherits its nodes", async () => {
+  await m.change('PUT', '/gunwale/v1/clusters/default', {});
+  await m.update('default', { nodes: 1 });
+  const { body } = await m.call('POST', `${CLUSTERS}?dryRun=All`, manifest('copy', { from: 'default' }));
+  await m.update('default', { nodes: 0 });
+  expect(body.spec.nodes).toBe(1);
+});

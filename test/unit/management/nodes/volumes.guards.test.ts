@@ -86,6 +86,13 @@ test("a node creates its provisioner's volume, and gets 409 if it repeats that",
   expect((await call('POST', VOLUMES, volume)).status).toBe(409);
 });
 
+test('a claim that names its class in the beta annotation gets its volume', async () => {
+  const annotations = { 'volume.beta.kubernetes.io/storage-class': 'standard' };
+  const { metadata, spec } = await volumeForClaim(annotations, { storageClassName: undefined });
+  const volume = { metadata, spec: { ...spec, persistentVolumeReclaimPolicy: undefined } };
+  expect((await call('POST', VOLUMES, volume)).status).toBe(201);
+});
+
 test('a volume that differs in any field is refused', async () => {
   const { metadata, spec } = await volumeForClaim();
   const specs = {
