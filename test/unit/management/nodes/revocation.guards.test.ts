@@ -35,9 +35,9 @@ afterEach(async () => {
 });
 
 /** A new cluster, a host of the same name, and its first node. */
-async function start(): Promise<{ host: MockHost; node: string }> {
+async function start(spec: object = {}): Promise<{ host: MockHost; node: string }> {
   name = `team-${++count}`;
-  await m.create(name, { nodes: 2, settings: adminToken('admin') });
+  await m.create(name, { nodes: 2, settings: adminToken('admin'), ...spec });
   const host = await MockHost.create(m, name, { clusters: [name] });
   const node = await host.startNode(name);
   tunnels.closed.length = 0;
@@ -88,11 +88,25 @@ async function podToken(node: string): Promise<string> {
 }
 
 test('the tokens that a node obtained for its pods end with its host', async () => {
-  const token = await podToken((await start()).node);
-  const list = async () => (await m.call('GET', `/clusters/${name}/api/v1/pods`, undefined, token)).status;
-  expect([...(await statuses(token)), await list()]).toEqual([200, 403]);
+  const token = await podToken((await start({ shards: ['leases'] })).node);
+  const binding = {
+    metadata: { name: 'app' },
+    roleRef: { kind: 'ClusterRole', name: 'cluster-admin' },
+    subjects: [{ kind: 'ServiceAccount', namespace: 'default', name: 'app' }],
+  };
+  await m.change('POST', `/clusters/${name}/apis/rbac.authorization.k8s.io/v1/clusterrolebindings`, binding, 'admin');
+  const create = async (group: string, resource: string) => {
+    const path = `/clusters/${name}/${group}/v1/namespaces/default/${resource}`;
+    return (await m.call('POST', path, { metadata: { generateName: 'a' } }, token)).status;
+  };
+  const requests = async () => [
+    await create('apis/coordination.k8s.io', 'leases'),
+    await create('api', 'configmaps'),
+    ...(await statuses(token)),
+  ];
+  expect(await requests()).toEqual([201, 201, 200]);
   await revokeHost();
-  expect([await list(), ...(await statuses(token))]).toEqual([401, 401]);
+  expect(await requests()).toEqual([401, 401, 401]);
 });
 
 test("a node and its pods' tokens expire with the host's credential", async () => {
