@@ -163,7 +163,7 @@ test.each(['join', 'renewal'])('a %s that commits during the revocation ends too
 test('a join token that is stored after the revocation is withdrawn', async () => {
   const { host } = await start();
   await beforeWrite(m, name, revokeHost);
-  expect([(await host.requestToken(name, 2)).status, await remaining()]).toEqual([401, []]);
+  expect([(await host.requestToken(name)).status, await remaining()]).toEqual([401, []]);
 });
 
 test('a suspended cluster does not keep its nodes, and a clone never has them', async () => {
