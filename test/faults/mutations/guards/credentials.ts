@@ -13,7 +13,7 @@ export const guards: Guard[] = [
     file: 'src/management/credentials/store.ts',
     find: 'await plan(bundle) }, bundle.revision)',
     replace: 'await plan(bundle) })',
-    test: `${SIGN_IN} > a link opens one session, however many ask at once`,
+    test: `${CREDENTIALS} > a write of credentials gives up if the policy keeps changing`,
   },
   {
     guard: 'a write of credentials has a bounded number of attempts',

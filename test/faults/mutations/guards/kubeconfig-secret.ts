@@ -7,8 +7,8 @@ export const guards: Guard[] = [
   {
     guard: 'naming a Secret takes the right to issue credentials',
     file: 'src/management/kubeconfig-secret/admission.ts',
-    find: 'await mayIssueCredentials(attributes.ctx, cluster, () =>',
-    replace: 'void (() =>',
+    find: 'await mayIssueCredentials(',
+    replace: 'void Array.of<unknown>(',
     test: `${KUBECONFIG_SECRET_ADMISSION} > the right to change a Cluster gives no credential, and other changes keep the Secret`,
   },
   {
@@ -212,7 +212,7 @@ export const guards: Guard[] = [
     file: 'src/management/kubeconfig-secret/step.ts',
     find: '    if (current !== undefined) await revokeAllBut(managed, credential);\n',
     replace: '',
-    test: `${CONTROLLER} > a renewal overlaps the previous token, at a fixed cost`,
+    test: `${CONTROLLER} > a Secret that is overwritten gets a new token, and the old one ends`,
   },
   {
     guard: 'a Secret that cannot be written issues no token',

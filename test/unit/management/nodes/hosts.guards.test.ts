@@ -5,7 +5,7 @@ import { awaitChange } from '../../../../src/management/nodes/host-sync.ts';
 import { LOCAL_GRANT } from '../../../../src/management/nodes/placement.ts';
 import { HOST_WAIT_MS } from '../../../../src/protocol/node-host.ts';
 import { RBAC, rejected, storeUnchecked } from '../lifecycle/guards/support.ts';
-import { adminToken, CLUSTERS, type Management } from '../lifecycle/support.ts';
+import { adminToken, CLUSTERS, type Management, reconcileCluster } from '../lifecycle/support.ts';
 import { beforeWrite, HOST, MockHost, statusesOf, withNodes } from './support.ts';
 
 const NOT_ITS_NODE = rejected(403, 'this host does not run its node');
@@ -181,6 +181,8 @@ test('a lower number ends the credentials of the removed nodes, also after a sus
     (await host.requestToken('shrinking', 3)).body.token,
   ];
   await m.update('shrinking', { nodes: 1, suspended: true });
+  // The first run only suspends.
+  await reconcileCluster(m.deployment, 'shrinking', m.steps);
   await m.update('shrinking', { suspended: false });
   expect(await statusesOf(m, 'shrinking', ...tokens)).toEqual([200, 401, 401]);
   expect((await m.get('shrinking')).status.nodeHost).toEqual({ name: 'shrinking', id: 'id' });
