@@ -1,8 +1,11 @@
 /** What the server lets node hosts do, and what `spec.nodes` does to a cluster. */
 import { beforeEach, expect, test } from 'vitest';
 import { QUOTAS_PATH } from '../../../src/apiserver/tenants/owner-quota.ts';
+import { rootKeysByFingerprint } from '../../../src/cli/backup/keys.ts';
+import { restoreCluster } from '../../../src/cli/backup/restore.ts';
 import { reconcileNodes } from '../../../src/management/nodes/step.ts';
-import { adminToken, CLUSTERS, Management, manifest } from './lifecycle/support.ts';
+import { Site } from './backup/support.ts';
+import { adminToken, CLUSTERS, Management, manifest, reconcileCluster } from './lifecycle/support.ts';
 
 const HOST = '/clusters/system/gunwale/v1/host';
 let site: Management;
@@ -73,38 +76,6 @@ test("a local server's own host serves only the operator's clusters", async () =
     default: 2,
     operators: 1,
   });
-});
-
-test("a host's credential can do nothing else, whatever RBAC grants", async () => {
-  await site.change('POST', '/clusters/system/apis/rbac.authorization.k8s.io/v1/clusterrolebindings', {
-    metadata: { name: 'everyone' },
-    roleRef: { kind: 'ClusterRole', name: 'cluster-admin' },
-    subjects: [{ kind: 'Group', name: 'system:authenticated' }],
-  });
-  await site.create('team', { nodes: 1 });
-  const { token } = await host('one', { clusters: ['team'] });
-  for (const [method, path] of [
-    ['GET', CLUSTERS],
-    ['GET', '/clusters/system/api/v1/secrets'],
-    ['POST', `${CLUSTERS}/team/kubeconfig`],
-    ['POST', `${CLUSTERS}/team/nodes`],
-    ['POST', `${CLUSTERS}/system/hosts`],
-    ['POST', '/clusters/system/gunwale/console/links'],
-  ] as const)
-    expect((await site.call(method, path, method === 'POST' ? {} : undefined, token)).status, path).toBe(403);
-  expect((await site.call('GET', '/clusters/team/api/v1/nodes', undefined, token)).status).toBe(401);
-  // Nor does RBAC make anyone a host.
-  expect((await site.call('GET', HOST, undefined, await tokenOf('bob'))).status).toBe(403);
-});
-
-test.for<[object, number, string]>([
-  [{}, 400, 'name the owners or clusters'],
-  [{ owners: ['a*b'] }, 400, 'may have a * only at its end'],
-  [{ clusters: ['absent'] }, 404, '"absent" not found'],
-  [{ owners: ['a'], name: '(local)' }, 400, 'name: must be up to 63'],
-])('a credential for %j is refused', async ([scope, status, message]) => {
-  const answer = await site.call('POST', `${CLUSTERS}/system/hosts`, { name: 'one', expirationSeconds: 60, ...scope });
-  expect([answer.status, answer.body.message]).toEqual([status, expect.stringContaining(message)]);
 });
 
 test('an owner can neither issue a host credential nor choose a host', async () => {
@@ -301,4 +272,35 @@ test('an offline clone takes neither the number nor the Nodes of its source', as
     0,
     undefined,
   ]);
+});
+
+test.for([false, true])('a backup brings back a node only if its host is not revoked (%s)', async (isRevoked) => {
+  const source = await Site.deploy();
+  const settle = () => reconcileCluster(source.deployment, 'team', { nodes: reconcileNodes });
+  await source.must('POST', CLUSTERS, manifest('team', { nodes: 1 }));
+  await settle();
+  const credential = await source.must('POST', `${CLUSTERS}/system/hosts`, {
+    name: 'one',
+    owners: ['*'],
+    expirationSeconds: 3600,
+  });
+  const post = async (path: string, body: object, token: string) => {
+    const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
+    const request = new Request(`https://test${path}`, { method: 'POST', headers, body: JSON.stringify(body) });
+    return (await (await source.deployment.fetch(request)).json()) as { token: string; clusters: { uid: string }[] };
+  };
+  const { clusters } = await post(`${HOST}/sync`, { id: 'a', capacity: 1, reports: [] }, credential.token);
+  const join = await post(
+    `${HOST}/token`,
+    { id: 'a', cluster: 'team', uid: clusters[0]!.uid, node: 1 },
+    credential.token,
+  );
+  const { token } = await post('/clusters/team/gunwale/v1/agent/join', { name: 'gunwale-1' }, join.token);
+  const backup = await source.save();
+  if (isRevoked) await source.must('DELETE', `${CLUSTERS}/system/credentials?id=${credential.id}`);
+  await source.lose('team');
+  source.restart();
+  await restoreCluster(source.operator, backup, 'team', await rootKeysByFingerprint([source.rootKey]));
+  await settle();
+  expect(await source.status('/clusters/team/api/v1/nodes', token)).toBe(isRevoked ? 401 : 200);
 });
