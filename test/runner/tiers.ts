@@ -5,6 +5,7 @@ import { containersFull, containersShort } from '../containers/suites.ts';
 import { previewSuites } from '../e2e/cli/suites.ts';
 import { helmSource } from '../edge/acceptance/helm.ts';
 import { edgeFull, edgeGuards, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
+import { watchesFull, watchesShort } from '../faults/watches/suites.ts';
 import { tables } from '../generator/suite.ts';
 import {
   copyBenchmark,
@@ -205,6 +206,7 @@ export function ciTier(): Groups {
     edge: sideBySide(25, [...edgeShort(), edgeSmoke()]),
     guards: sideBySide(25, [
       edgeGuards(),
+      ...watchesShort(),
       computing(suite('guard-scenarios', vitest(SCENARIO_PROJECTS, ...GUARD_SCENARIOS))),
     ]),
     tools: sideBySide(25, [
@@ -296,6 +298,7 @@ export function fullTier(): Groups {
           env: { OPERATION_POINTS: '5' },
         },
         { ...suite('denials', vitest([], 'test/unit/controllers/denials')), env: { DENIALS: 'all' } },
+        ...watchesFull(),
         mixed('mixed'),
         mixed('mixed-kill', '--kill'),
         mixed('mixed-processes', '--processes', '3', '--shards', '2'),

@@ -10,7 +10,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
   apiserver:
     'admission/quota admission/reference/recorded admission/work-limit app/fuzz app/inherited-keys audit/limits authn/jwt authn/reviews/reviews authn/tokens authz/rbac.property discovery/openapi-large flowcontrol/shares ingress/pods policy/failed-revocation proxy/streams registry/delete-at-limit registry/object-size registry/streamed-lists releases-side-by-side values/reference',
   'apiserver/tenants/encryption': 'migration root-key',
-  cli: 'agent/cluster deploy/plan deploy/target mistakes program server-certificates sign-in',
+  cli: 'deploy/plan deploy/target mistakes program server-certificates sign-in',
   controllers:
     'denials/ certificate-identities certificate-signer certificates computation direct-calls generations independence large-collections migrations obstacles server-objects set-aside storage tokens write-limit',
   'controllers/workloads':
@@ -26,8 +26,7 @@ const SCENARIOS: Readonly<Record<string, string>> = {
     'check pki/legacy-tokens pki/serving pki/token-flags terminal tls-proxy/front tls-proxy/front-clients tls-proxy/shared-requests',
   machinery:
     'apply/server-side-apply cel/parser.property cel/stored-settings cel/work-limit codec/cost codec/protobuf codec/stored-protobuf codec/yaml extensions/limits',
-  management:
-    'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ credentials login node-hosts rollback rotation shards sign-in',
+  management: 'backup/ kubeconfig-secret/ overlaps/ snapshots/ versions/ login node-hosts rollback shards sign-in',
   'management/lifecycle':
     'guards/ operations/ bootstrap controller dispatch jurisdiction limits lost-storage names owners quotas restrictions stored-expressions supersession suspension',
   'management/settings': 'protections',

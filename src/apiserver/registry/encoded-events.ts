@@ -1,7 +1,9 @@
 /** Many watches of an isolate get the same events. Each batch is encoded once per format and counted once in the budget. */
+
 import type { Resource } from '../../machinery/api/resource.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { isolateMemory, type Reservation } from '../../util/memory-budget.ts';
+import { objectId } from '../../util/object-id.ts';
 import { type Change, type EventFormat, encodeChanges } from './watch-format.ts';
 
 const RECENT_BYTES = 512 << 10;
@@ -12,8 +14,6 @@ const recent = new BudgetedCache<string, Encoded>(
   ({ bytes }, key) => bytes.length + key.length + ENTRY_BYTES,
 );
 const held = new Map<string, Encoded>();
-const identities = new WeakMap<object, number>();
-let lastIdentity = 0;
 
 /** Bytes for clients. They count against the budget while any watch holds them. */
 export class Encoded {
@@ -53,17 +53,12 @@ export class Encoded {
  * their content, and tenants share no record.
  */
 export function encodedOnce(changes: readonly Change[], resource: Resource, format: EventFormat): Encoded {
-  const events = changes.map(({ type, record }) => `${type} ${identityOf(record)}`);
-  const key = JSON.stringify([events, identityOf(resource), format]);
+  const events = changes.map(({ type, record }) => `${type} ${objectId(record)}`);
+  const key = JSON.stringify([events, objectId(resource), format]);
   let encoded = held.get(key) ?? recent.get(key);
   if (encoded === undefined) {
     encoded = new Encoded(encodeChanges(changes, resource, format), changes.length, key);
     recent.set(key, encoded);
   }
   return encoded;
-}
-
-function identityOf(object: object): number {
-  if (!identities.has(object)) identities.set(object, ++lastIdentity);
-  return identities.get(object)!;
 }

@@ -8,7 +8,7 @@ export const guards: Guard[] = [
     guard: 'encoded events are not identified by their first record, last revision and count, as in 0.4.0',
     file: 'src/apiserver/registry/encoded-events.ts',
     find: '[events, ',
-    replace: '[identityOf(changes[0]!.record), changes.at(-1)!.record.modRevision, events.length, ',
+    replace: '[objectId(changes[0]!.record), changes.at(-1)!.record.modRevision, events.length, ',
     test,
   },
   {

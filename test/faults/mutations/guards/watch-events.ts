@@ -25,14 +25,14 @@ export const guards: Guard[] = [
   {
     guard: 'the key of encoded events tells the records of tenants apart',
     file: ENCODED,
-    find: 'identityOf(record)',
+    find: 'objectId(record)',
     replace: 'record.key + record.modRevision',
     test: EVERY_INPUT,
   },
   {
     guard: 'the key of encoded events has the resource in its version',
     file: ENCODED,
-    find: 'identityOf(resource)',
+    find: 'objectId(resource)',
     replace: 'resource.resource',
     test: EVERY_INPUT,
   },
