@@ -1,5 +1,11 @@
-import { constants, copyFileSync, linkSync } from 'node:fs';
+import { closeSync, constants, copyFileSync, fsyncSync, linkSync, openSync, statSync } from 'node:fs';
 import { say } from './output.ts';
+
+/** Changes when the file is replaced or written. Undefined if there is none. */
+export function fileVersion(path: string): string | undefined {
+  const stats = statSync(path, { bigint: true, throwIfNoEntry: false });
+  return stats && `${stats.ino} ${stats.size} ${stats.mtimeNs}`;
+}
 
 /** Gives a file that is about to be replaced by a rename a second name, `PATH.kept-N`, and returns it. */
 export function keepFile(path: string): string {
@@ -22,5 +28,16 @@ function linkOrCopy(from: string, to: string): void {
     linkSync(from, to);
   } catch {
     copyFileSync(from, to, constants.COPYFILE_EXCL);
+    flush(to);
+  }
+}
+
+/** The copy must be on disk before the original is replaced. Windows flushes only a file that is open for writing. */
+function flush(path: string): void {
+  const descriptor = openSync(path, process.platform === 'win32' ? 'r+' : 'r');
+  try {
+    fsyncSync(descriptor);
+  } finally {
+    closeSync(descriptor);
   }
 }

@@ -1,5 +1,6 @@
 /** Tells whether a snapshot is of the cluster that a command names. */
 import { createReadStream, statSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
 import { type ClusterObject, firstUidOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { decrypted } from '../../management/snapshots/envelope.ts';
 import {
@@ -56,12 +57,14 @@ export async function headerOf(plain: Chunks): Promise<SnapshotHeader> {
   return state.header!;
 }
 
-/** Describes the file, unless it is missing, empty or a snapshot of this cluster. */
-export async function foreignFile(
-  path: string,
-  secret: string | undefined,
-  identify: () => Promise<Identity>,
-): Promise<string | undefined> {
+export const identityIn = ({ cluster, clusterUid, createdAt }: SnapshotHeader): Identity => ({
+  name: cluster,
+  uid: clusterUid,
+  savedAt: createdAt,
+});
+
+/** The file's header, or else a description of the file. Undefined if it is missing or empty. */
+async function examine(path: string, secret: string | undefined): Promise<SnapshotHeader | string | undefined> {
   if (!statSync(path, { throwIfNoEntry: false })?.size) return undefined;
   let isEncrypted = false;
   const secretFor = (): string => {
@@ -69,13 +72,43 @@ export async function foreignFile(
     if (secret === undefined) throw new SnapshotError('no passphrase');
     return secret;
   };
-  const header = await headerOf(decrypted(createReadStream(path), secretFor)).catch(() => undefined);
-  if (header !== undefined) {
-    const identity = await identify();
-    const isNewer = Date.parse(header.createdAt) > Date.parse(identity.savedAt ?? '');
-    return (
-      foreignSnapshot(header, identity) ?? (isNewer ? `a newer snapshot, saved at ${header.createdAt}` : undefined)
-    );
-  }
-  return isEncrypted ? 'a snapshot that is encrypted with another key' : 'not a snapshot that this version can read';
+  return headerOf(decrypted(createReadStream(path), secretFor)).catch(() =>
+    isEncrypted ? 'a snapshot that is encrypted with another key' : 'not a snapshot that this version can read',
+  );
+}
+
+function foreignOrNewer(header: SnapshotHeader, identity: Identity): string | undefined {
+  const isNewer = Date.parse(header.createdAt) > Date.parse(identity.savedAt ?? '');
+  return foreignSnapshot(header, identity) ?? (isNewer ? `a newer snapshot, saved at ${header.createdAt}` : undefined);
+}
+
+/** For an early warning: describes the file if it is already clear that a snapshot of this cluster must not replace it. */
+export async function foreignFile(
+  path: string,
+  secret: string | undefined,
+  identify: () => Promise<Identity>,
+): Promise<string | undefined> {
+  const header = await examine(path, secret);
+  return typeof header === 'object' ? foreignOrNewer(header, await identify()) : header;
+}
+
+/** Describes the file, unless it is empty, or known to be a snapshot of the same cluster as `next` that is not newer. */
+export async function reasonToKeep(
+  path: string,
+  secret: string | undefined,
+  next: SnapshotHeader,
+  identify: (() => Promise<Identity>) | undefined,
+): Promise<string | undefined> {
+  const header = await examine(path, secret);
+  if (typeof header !== 'object') return header;
+  if (isDeepStrictEqual(header, next)) return undefined;
+  const { cluster, clusterUid, createdAt, revision } = header;
+  const reason = foreignOrNewer(header, identityIn(next));
+  if (reason !== undefined) return reason;
+  // Earlier releases and single replicas write no uid.
+  const isSame =
+    (clusterUid !== undefined && clusterUid === next.clusterUid) ||
+    (clusterUid === undefined && Date.parse(createdAt) >= Date.parse((await identify?.())?.creationTimestamp ?? ''));
+  if (!isSame) return `a snapshot that may be of another cluster named ${cluster}, saved at ${createdAt}`;
+  return revision > next.revision ? `a snapshot of a later revision, saved at ${createdAt}` : undefined;
 }

@@ -8,9 +8,9 @@ import { UsageError } from '../../local/usage.ts';
 import { encrypted } from '../../management/snapshots/envelope.ts';
 import { initialReadState } from '../../management/snapshots/format.ts';
 import { type ConfirmFlags, confirm } from '../confirm.ts';
-import { keepFile } from '../keep-file.ts';
+import { fileVersion, keepFile } from '../keep-file.ts';
 import { say } from '../output.ts';
-import { foreignFile, headerOf, type Identity } from './origin.ts';
+import { foreignFile, headerOf, type Identity, identityIn, reasonToKeep } from './origin.ts';
 import {
   type Findings,
   failure,
@@ -28,10 +28,12 @@ export async function saveSnapshot(
   flags: KeyFlags & ConfirmFlags,
 ): Promise<void> {
   const secret = secretOf(flags);
+  const warn = (file: string, reason: string | undefined): Promise<void> =>
+    confirm([reason && `${file} is ${reason}. It will be kept beside the new file.`], flags);
   const foreign = await checkDestination(source, path, secret).catch((error: unknown) => {
     throw failure(`write ${path}`, error);
   });
-  await confirm([foreign && `${path} is ${foreign}. It will be kept beside the new file.`], flags);
+  await warn(path, foreign);
   if (flags.dryRun)
     return void process.stdout.write(`Dry run: ${path} would be ${existsSync(path) ? 'replaced' : 'created'}.\n`);
   const state = initialReadState();
@@ -39,7 +41,13 @@ export async function saveSnapshot(
   const plain = partsOf(source, state, 'Saving', findings);
   // The objects are kept for inspection, but never in place of a file that can be restored.
   const suffix = (): string => (findings.fault === undefined ? '' : '.unrestorable');
-  const keeps = (): boolean => foreign !== undefined && suffix() === '';
+  // Only now is it known what was saved, and the file may have changed meanwhile.
+  const keeps = async (existing: string): Promise<boolean> => {
+    if (foreign !== undefined && suffix() === '') return true;
+    const reason = await reasonToKeep(existing, secret, state.header!, source.identify);
+    await warn(path + suffix(), reason);
+    return reason !== undefined;
+  };
   const content = secret === undefined ? plain : encrypted(plain, 'passphrase', secret);
   const written = await replaceFile(path, content, suffix, keeps).catch((error: unknown) => {
     throw failure(`write ${path}`, error);
@@ -63,10 +71,7 @@ async function checkDestination(
   path: string,
   secret: string | undefined,
 ): Promise<string | undefined> {
-  const byHeader = async (): Promise<Identity> => {
-    const { cluster, clusterUid, createdAt } = await headerOf(await source.open());
-    return { name: cluster, uid: clusterUid, savedAt: createdAt };
-  };
+  const byHeader = async (): Promise<Identity> => identityIn(await headerOf(await source.open()));
   return foreignFile(destinationOf(path), secret, source.identify ?? byHeader);
 }
 
@@ -79,7 +84,7 @@ export function destinationOf(path: string): string {
 
 /**
  * The file changes only once all of its content is on disk. `suffix` is then added to its name, which is returned. If
- * `keeps` holds for the file of that name, it stays beside the new one.
+ * `keeps` holds for the file of that name, or that file changes while `keeps` examines it, it stays beside the new one.
  */
 export async function replaceFile(
   path: string,
@@ -97,7 +102,9 @@ export async function replaceFile(
   try {
     await writeFile(temporary, content, { flag: 'wx', mode: 0o600, flush: true });
     const written = destination + suffix();
-    if (existsSync(written) && (await keeps(written))) keepFile(written);
+    const examined = fileVersion(written);
+    const isKept = examined !== undefined && ((await keeps(written)) || fileVersion(written) !== examined);
+    if (isKept && existsSync(written)) keepFile(written);
     renameSync(temporary, written);
     return written;
   } finally {

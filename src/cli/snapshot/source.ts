@@ -153,6 +153,12 @@ export function download(system: Client, name: string, scheduled?: string): Snap
   return {
     label: `the snapshot of ${name}`,
     open: async () => (await system.transfer('GET', path)).body,
-    identify: async () => identityOf(name, await findClusterObject(system, name)),
+    identify: async () => ({ ...identityOf(name, await findClusterObject(system, name)), ...timeIn(scheduled) }),
   };
+}
+
+/** The name of a scheduled snapshot begins with its time. */
+function timeIn(scheduled = ''): Pick<Identity, 'savedAt'> {
+  const savedAt = scheduled.replace(/^(\d{4})(\d\d)(\d\dT\d\d)(\d\d)(\d\d)(\d{3}Z)-\d+$/, '$1-$2-$3:$4:$5.$6');
+  return savedAt === scheduled ? {} : { savedAt };
 }

@@ -1,10 +1,12 @@
 /** Reads a cluster's section of a backup. */
 import type { Buffer } from 'node:buffer';
-import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
+import type { Deployment, Tenant, TenantRef } from '../../apiserver/tenants/tenant.ts';
 import { type Query, visitPage } from '../../keyspace/shared/single-page.ts';
+import { decodeStored } from '../../machinery/codec/stored.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { Consistency, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
 import { tenantUidParts } from '../../protocol/placement.ts';
+import { clusterKey } from '../lifecycle/objects.ts';
 import { lineOf } from '../snapshots/entries.ts';
 import { joinLines, jsonLine } from '../snapshots/format.ts';
 import { ObjectReader, snapshotChunks } from '../snapshots/reader.ts';
@@ -21,8 +23,11 @@ export async function openSection(
   signal?: AbortSignal,
 ): Promise<AsyncGenerator<Buffer, void>> {
   const { ref } = tenant;
+  const objectUid = await objectUidOf(deployment, ref);
   const reader = await ObjectReader.open(tenant, deployment);
   const secrets = { settings: await tenant.settings(), config: tenant.source.backup };
+  const { originalUid } = secrets.settings ?? {};
+  const clusterUid = originalUid === undefined ? objectUid : tenantUidParts(originalUid).objectUid;
   const head: SectionHead = { ref, sealed: await seal(secrets, deployment.env.GUNWALE_ROOT_KEY!, ref.uid) };
   // The directory must match the Cluster objects. Credentials are better as new as possible.
   const consistency: Consistency =
@@ -46,10 +51,17 @@ export async function openSection(
     yield joinLines([jsonLine(head), ...records.flatMap((record) => (record ? [recordLineOf(record)] : []))]);
     for (const prefix of CARRIED_PREFIXES) yield* pages({ prefix }, recordLineOf);
     yield* pages(BOOTSTRAP_TOKENS, lineOf);
-    const clusterUid = traitsOf(ref.uid).inDirectory ? tenantUidParts(ref.uid).objectUid : undefined;
     yield* snapshotChunks(reader, deployment.now(), signal, clusterUid);
   }
   return chunks();
+}
+
+/** Tells an extracted snapshot from that of another deployment's `default`. It needs no quorum, and may be missing. */
+async function objectUidOf({ system }: Deployment, { name, uid }: TenantRef): Promise<string | undefined> {
+  if (traitsOf(uid).inDirectory) return tenantUidParts(uid).objectUid;
+  const read = system.view().passive.records.get([clusterKey(name)], { type: 'any' });
+  const record = (await read.catch(() => undefined))?.records[0];
+  return record && decodeStored(record).metadata.uid;
 }
 
 /** For a backup while `system` has no quorum. */
