@@ -79,7 +79,7 @@ export async function writeBackup(
   // The earlier file may have the only copy of what is missing now.
   const suffix = (): string => (manifest.missing.length > 0 && existsSync(path) ? '.incomplete' : '');
   const keeps = async (existing: string): Promise<boolean> => {
-    const { warning, notice } = await lossOf(existing, encoder, keys);
+    const { warning, notice } = await lossOf(existing, encoder, keys, operator);
     if (notice !== undefined) say(notice);
     await confirm([warning && `${warning} ${KEPT}`], flags);
     return warning !== undefined;

@@ -1,9 +1,8 @@
 /** Reads single facts from a backup, without reading all of it. */
 import type { Buffer } from 'node:buffer';
 import { type ClusterObject, TENANCY_VERSION } from '../../apiserver/tenants/cluster-resource.ts';
-import type { SectionHead } from '../../management/backup/protocol.ts';
 import { fieldsOf } from '../../management/snapshots/format.ts';
-import type { BackupFile } from './file.ts';
+import type { BackupFile, SectionSummary } from './file.ts';
 import { initialSectionState, sectionLines } from './section.ts';
 
 const CLUSTER_LINE = '{"resource":"clusters"';
@@ -24,8 +23,8 @@ export async function* clusterObjects(backup: BackupFile): AsyncGenerator<Cluste
   }
 }
 
-export async function headOf(backup: BackupFile, name: string): Promise<SectionHead | undefined> {
+export async function summaryOf(backup: BackupFile, name: string): Promise<SectionSummary> {
   const state = initialSectionState();
-  for await (const _ of sectionLines(backup.section(name), state)) break;
-  return state.head;
+  for await (const _ of sectionLines(backup.section(name), state)) if (state.header !== undefined) break;
+  return { head: state.head!, revision: state.header!.revision };
 }

@@ -19,6 +19,7 @@ import { UsageError } from '../../local/usage.ts';
 import type { SectionHead } from '../../management/backup/protocol.ts';
 import { decrypted, encrypted } from '../../management/snapshots/envelope.ts';
 import { type Chunks, fieldsOf, joinLines, jsonLine, SnapshotError } from '../../management/snapshots/format.ts';
+import { fileVersion } from '../keep-file.ts';
 import type { RootKeys } from './keys.ts';
 
 const FORMAT = { format: 'gunwale-backup', version: 1 } as const;
@@ -38,12 +39,17 @@ const manifestSchema = v.object({
 
 export type Manifest = v.InferOutput<typeof manifestSchema>;
 
+export interface SectionSummary {
+  head: SectionHead;
+  revision: number;
+}
+
 /** Produces the bytes of a file. Call `header`, `section` for each cluster, then `end`. */
 export class BackupEncoder {
   readonly manifest: Manifest;
   readonly rootKey: string;
   /** Of the sections that are whole, by name. */
-  readonly heads: Map<string, SectionHead> = new Map();
+  readonly sections: Map<string, SectionSummary> = new Map();
   #size = 0;
 
   constructor(rootKey: string, folder: Manifest['folder']) {
@@ -96,8 +102,10 @@ export class BackupFile {
   readonly path: string;
   readonly rootKey: string;
   readonly manifest: Manifest;
+  readonly #version: string | undefined;
 
   private constructor(path: string, rootKey: string, manifest: Manifest) {
+    this.#version = fileVersion(path);
     this.path = path;
     this.rootKey = rootKey;
     this.manifest = manifest;
@@ -124,6 +132,10 @@ export class BackupFile {
 
   /** The plain section. Throws SnapshotError, at the latest at its end, if it is damaged. */
   async *section(name: string): AsyncGenerator<Uint8Array, void> {
+    if (fileVersion(this.path) !== this.#version)
+      throw new UsageError(
+        `${this.path} was replaced while it was being read. Repeat the command with the file that "gunwale backup save" has kept, or else with the new one.`,
+      );
     const { start, end, sha256 } = this.manifest.clusters.find((cluster) => cluster.name === name)!;
     const hash = createHash('sha256');
     const stored = range(this.path, start, end);

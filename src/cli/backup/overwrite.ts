@@ -1,12 +1,18 @@
-/** Finds out what would be lost with the file that a new backup replaces. */
+/**
+ * Decides whether a new backup may replace a file. It may only if each cluster in that file is known to be covered: either the
+ * new backup holds the same cluster at the same or a later revision, or its TTL has ended and the server no longer has it.
+ * In every other case the file is kept.
+ */
 
 import { statSync } from 'node:fs';
-import { type SectionHead, unseal } from '../../management/backup/protocol.ts';
+import { CLUSTERS_PATH, type ClusterObject, firstUidOf } from '../../apiserver/tenants/cluster-resource.ts';
+import { unseal } from '../../management/backup/protocol.ts';
 import { expiryOf } from '../../management/lifecycle/expiry.ts';
 import { someNames } from '../../util/some-names.ts';
-import { clusterObjects, headOf } from './contents.ts';
-import { type BackupEncoder, BackupFile, isBackup } from './file.ts';
+import { clusterObjects, summaryOf } from './contents.ts';
+import { type BackupEncoder, BackupFile, isBackup, type Manifest, type SectionSummary } from './file.ts';
 import type { RootKeys } from './keys.ts';
+import { namesInDirectory, type Operator } from './save.ts';
 
 const MAX_NAMES = 10;
 
@@ -17,30 +23,39 @@ export interface Loss {
   notice?: string;
 }
 
-interface Identity {
+interface Copy {
   uid: string;
-  /** Generated with the cluster's keys. A restore from a backup keeps it, and so does a rotation of the root key. */
-  secret: string | undefined;
+  revision: number;
+  /** Generated with the cluster. A restore from a backup keeps them, and each rotation replaces at most one. */
+  secrets: string[];
 }
 
-async function identityOf(head: SectionHead | undefined, rootKey: string): Promise<Identity | undefined> {
-  return head && { uid: head.ref.uid, secret: (await unseal(head, rootKey))?.settings?.adminToken };
+async function copyOf(summary: SectionSummary | undefined, rootKey: string): Promise<Copy | undefined> {
+  if (summary === undefined) return undefined;
+  const { head, revision } = summary;
+  const { settings } = (await unseal(head, rootKey))!;
+  return { uid: head.ref.uid, revision, secrets: settings ? [settings.adminToken, settings.keys.ca.key] : [] };
 }
 
-/** `system` has the same uid in every deployment, and so may `default`, whose secret can be rotated. */
-const isSameCluster = (name: string, a: Identity, b: Identity): boolean =>
-  (a.secret !== undefined && a.secret === b.secret) || (name !== 'system' && a.uid === b.uid);
+/** A uid outlives the loss of a cluster's storage, so it counts only for a `default` that has its keys in a data folder. */
+const isSameCluster = (before: Copy, after: Copy): boolean =>
+  before.secrets.length === 0
+    ? before.uid === after.uid
+    : before.secrets.some((secret) => after.secrets.includes(secret));
+
+const isRestorable = (name: string, { clusters, missing }: Manifest): boolean =>
+  clusters.some((each) => each.name === name) && !missing.some((each) => each.name === name);
 
 function listed(names: string[]): string {
   return `${names.length > 1 ? 'clusters' : 'cluster'} ${someNames(names, MAX_NAMES)}`;
 }
 
 /** `next` has produced its whole file. A file that cannot be compared is kept. */
-export async function lossOf(path: string, next: BackupEncoder, keys: RootKeys): Promise<Loss> {
+export async function lossOf(path: string, next: BackupEncoder, keys: RootKeys, operator: Operator): Promise<Loss> {
   if (!statSync(path, { throwIfNoEntry: false })?.size) return {};
   try {
     if (!(await isBackup(path))) return { warning: `${path} is not a backup.` };
-    return await compare(await BackupFile.open(path, keys), next);
+    return await compare(await BackupFile.open(path, keys), next, operator);
   } catch {
     return {
       warning: `${path} may be another deployment's backup: it has another root key or format, or is damaged.`,
@@ -48,42 +63,48 @@ export async function lossOf(path: string, next: BackupEncoder, keys: RootKeys):
   }
 }
 
-async function compare(old: BackupFile, next: BackupEncoder): Promise<Loss> {
+async function compare(old: BackupFile, next: BackupEncoder, operator: Operator): Promise<Loss> {
   const { path, manifest } = old;
-  const isRestorable = (name: string, { missing } = next.manifest): boolean =>
-    !missing.some((each) => each.name === name);
-  const lacking: string[] = [];
+  const [lacking, later]: [string[], string[]] = [[], []];
   for (const { name } of manifest.clusters) {
-    const before = await identityOf(await headOf(old, name), old.rootKey);
-    const after = await identityOf(next.heads.get(name), next.rootKey);
-    const isSame = before !== undefined && after !== undefined && isSameCluster(name, before, after);
+    const before = (await copyOf(await summaryOf(old, name), old.rootKey))!;
+    const after = await copyOf(next.sections.get(name), next.rootKey);
+    const isSame = after !== undefined && isSameCluster(before, after);
     if (name === 'system' && after !== undefined && !isSame)
       return { warning: `${path} is the backup of another deployment, saved at ${manifest.createdAt}.` };
-    if (!isSame || (isRestorable(name, manifest) && !isRestorable(name))) lacking.push(name);
+    if (!isSame || (isRestorable(name, manifest) && !isRestorable(name, next.manifest))) lacking.push(name);
+    else if (before.revision > after.revision) later.push(name);
   }
-  // Without `system`, nothing shows that the two files are of one deployment.
-  const isComparable = next.heads.has('system') && manifest.clusters.some(({ name }) => name === 'system');
-  if (!isComparable && !(await hasSameDefault(old, next)))
-    return { warning: `${path} may be another deployment's backup, saved at ${manifest.createdAt}.` };
-  if (lacking.length === 0) return {};
-  const expired = await expiredIn(old, next);
-  const lost = lacking.filter((name) => !expired.has(name));
+  const expired = lacking.length === 0 ? [] : await expiredAndGone(old, next, operator);
+  const lost = lacking.filter((name) => !expired.includes(name));
   if (lost.length > 0) return { warning: `${path} holds ${listed(lost)}, which the new backup lacks.` };
+  if (later.length > 0) return { warning: `${path} holds a later state of ${listed(later)} than the new backup.` };
+  if (lacking.length === 0) return {};
   return { notice: `The new backup no longer holds ${listed(lacking)}, whose TTL has ended.` };
 }
 
-async function hasSameDefault(old: BackupFile, next: BackupEncoder): Promise<boolean> {
-  if (!old.manifest.clusters.some(({ name }) => name === 'default')) return old.rootKey === next.rootKey;
-  const before = await identityOf(await headOf(old, 'default'), old.rootKey);
-  const after = await identityOf(next.heads.get('default'), next.rootKey);
-  return before?.uid === after?.uid && before?.secret === after?.secret;
+/** Asks the server last, because a restore may have begun during the save. None if it does not respond. */
+async function expiredAndGone(old: BackupFile, next: BackupEncoder, operator: Operator): Promise<string[]> {
+  const expired: ClusterObject[] = [];
+  for await (const cluster of clusterObjects(old))
+    if (expiryOf(cluster) <= Date.parse(next.manifest.createdAt)) expired.push(cluster);
+  const present = expired.length === 0 ? undefined : await presentClusters(operator).catch(() => undefined);
+  if (present === undefined) return [];
+  const isGone = (cluster: ClusterObject): boolean => {
+    const { name } = cluster.metadata;
+    if (!present.has(name)) return true;
+    const holder = present.get(name);
+    return holder !== undefined && firstUidOf(holder) !== firstUidOf(cluster) && isRestorable(name, next.manifest);
+  };
+  return expired.filter(isGone).map(({ metadata }) => metadata.name);
 }
 
-/** The clusters that were meant to be gone by now. One that failed to be saved still exists. */
-async function expiredIn(old: BackupFile, { manifest }: BackupEncoder): Promise<Set<string>> {
-  const names = new Set<string>();
-  for await (const cluster of clusterObjects(old))
-    if (expiryOf(cluster) <= Date.parse(manifest.createdAt)) names.add(cluster.metadata.name);
-  for (const { name } of manifest.missing) names.delete(name);
-  return names;
+/** By name. A cluster that was restored before `system` is in the directory, but has no object. */
+async function presentClusters(operator: Operator): Promise<Map<string, ClusterObject | undefined>> {
+  const names = await namesInDirectory(operator);
+  const { items } = await operator.json<{ items: ClusterObject[] }>('GET', `/clusters/system${CLUSTERS_PATH}`);
+  return new Map([
+    ...names.map((name) => [name, undefined] as const),
+    ...items.map((cluster) => [cluster.metadata.name, cluster] as const),
+  ]);
 }

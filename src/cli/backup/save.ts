@@ -1,7 +1,13 @@
 /** Saves every cluster of a deployment that can be read. */
 
 import type { Buffer } from 'node:buffer';
-import { CLUSTERS_PATH, type ClusterObject, isBuiltIn, isReady } from '../../apiserver/tenants/cluster-resource.ts';
+import {
+  CLUSTERS_PATH,
+  type ClusterObject,
+  firstUidOf,
+  isBuiltIn,
+  isReady,
+} from '../../apiserver/tenants/cluster-resource.ts';
 import { BACKUP_PATH, type ClusterNames } from '../../management/backup/protocol.ts';
 import { checkObject } from '../../management/snapshots/checks.ts';
 import { chunksOf } from '../../management/snapshots/format.ts';
@@ -21,7 +27,7 @@ interface Wanted {
   name: string;
   /** Of the Cluster object. */
   uid?: string | undefined;
-  /** Whether it was still being created when `system` was saved. */
+  /** Whether it had never served when `system` was saved. One that is being restored after its deletion has. */
   isNew?: boolean;
   visit?: (line: Buffer) => void;
 }
@@ -33,8 +39,9 @@ export async function* backupChunks(operator: Operator, encoder: BackupEncoder):
     const cluster = clusterIn(line);
     if (cluster === undefined) return;
     const { metadata } = cluster;
+    const isNew = !isReady(cluster) && firstUidOf(cluster) === metadata.uid;
     if (!isBuiltIn(metadata.name) && metadata.deletionTimestamp === undefined)
-      created.set(metadata.name, { name: metadata.name, uid: metadata.uid, isNew: !isReady(cluster) });
+      created.set(metadata.name, { name: metadata.name, uid: metadata.uid, isNew });
   };
   yield* encoder.header();
   // The operator's first request creates `system`. If this fails, so does the next step, with the reason.
@@ -72,7 +79,7 @@ async function* saveCluster(
   }
   try {
     yield* encoder.section(name, chunksOf(lines(), CHUNK_BYTES));
-    encoder.heads.set(name, state.head!);
+    encoder.sections.set(name, { head: state.head!, revision: state.header!.revision });
     warnOfOmissions(`the backup of cluster ${name}`, state);
   } catch (error) {
     if (isNew) return say(`Skipped cluster ${name}, which has not served yet.`);
@@ -90,7 +97,7 @@ function isDeleted(operator: Operator, name: string, uid: string): Promise<boole
   );
 }
 
-async function namesInDirectory(operator: Operator): Promise<string[]> {
+export async function namesInDirectory(operator: Operator): Promise<string[]> {
   const all: string[] = [];
   for (;;) {
     const { names, more } = await operator.json<ClusterNames>('GET', `${BACKUP_PATH}/names?after=${all.at(-1) ?? ''}`);

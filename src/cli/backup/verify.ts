@@ -51,6 +51,7 @@ export async function verifyCluster(backup: BackupFile, name: string): Promise<V
     if (!section.head || !(await unseal(section.head, backup.rootKey))) throw new Error('its keys do not decrypt');
     return section;
   } catch (error) {
+    if (error instanceof UsageError) throw error;
     throw new UsageError(`${backup.path} is damaged in cluster ${name}: ${(error as Error).message}.`);
   }
 }

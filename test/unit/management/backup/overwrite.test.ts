@@ -1,13 +1,15 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { CLUSTER_PATH } from '../../../../src/apiserver/tenants/management.ts';
 import { generateRootKey } from '../../../../src/apiserver/tenants/root-key.ts';
 import { extract, writeBackup } from '../../../../src/cli/backup/actions.ts';
 import { BackupEncoder, BackupFile } from '../../../../src/cli/backup/file.ts';
 import { rootKeysByFingerprint } from '../../../../src/cli/backup/keys.ts';
-import { restoreCluster } from '../../../../src/cli/backup/restore.ts';
-import { CLUSTERS } from '../lifecycle/support.ts';
-import { newPath, Site } from './support.ts';
+import { restoreCluster, restoreSection } from '../../../../src/cli/backup/restore.ts';
+import { verifySection } from '../../../../src/cli/backup/verify.ts';
+import { CLUSTERS, reconcileCluster } from '../lifecycle/support.ts';
+import { CORE, newPath, Site } from './support.ts';
 
 let path: string;
 let printed: string;
@@ -143,6 +145,80 @@ it("extracts over the cluster's older snapshot, and keeps any other file", async
   const backup = read();
   await extract(path, 'dev', path, flags);
   expect(read('.kept-3')).toBe(backup);
+});
+
+it("extracts default over its own snapshot, and keeps another deployment's", async () => {
+  const site = await Site.deploy();
+  const keyFile = newPath();
+  writeFileSync(keyFile, site.rootKey);
+  const extractFrom = async (source: Site): Promise<string[]> => {
+    await source.must('GET', CLUSTERS);
+    await extract((await source.save()).path, 'default', path, { keyFile, data: newPath(), yes: true });
+    return files();
+  };
+  await extractFrom(site);
+  expect(await extractFrom(site)).toEqual(['file']);
+  expect(await extractFrom(await Site.deploy(site.rootKey))).toEqual(['file', 'file.kept-1']);
+});
+
+it('keeps no file after a rotation of the token of default', async () => {
+  const site = await Site.deploy();
+  await save(site);
+  expect((await site.must('PUT', CLUSTER_PATH, { rotateAdminToken: true })).adminToken).not.toBe(site.adminToken);
+  await save(site);
+  expect(files()).toEqual(['file']);
+});
+
+it('keeps the keys of a cluster that has lost its storage and was restored from a snapshot', async () => {
+  const site = await Site.deploy();
+  await site.create('dev');
+  const snapshot = await (await site.fetch('GET', `${CLUSTERS}/dev/snapshot`)).bytes();
+  await save(site);
+  const last = read();
+  await site.lose('dev');
+  await restoreSection(site.operator, await verifySection('dev', () => [snapshot]), 'id');
+  await save(site);
+  expect(read('.kept-1')).toBe(last);
+});
+
+it.each([
+  ['recreate', false],
+  ['begin', false],
+  ['part', false],
+  ['finish', false],
+  ['part', true],
+])('an expired cluster survives a restore that stops at %s (begun during the save: %s)', async (step, isDuring) => {
+  const site = await Site.deploy();
+  const token = await site.create('dev', { ttl: '1h' });
+  await save(site);
+  const keys = await rootKeysByFingerprint([site.rootKey]);
+  const restore = async (file: string, operator = site.operator): Promise<unknown> =>
+    restoreCluster(operator, await BackupFile.open(file, keys), 'dev', keys);
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2 * 3_600_000 });
+  await reconcileCluster(site.deployment, 'dev');
+  await site.settle();
+  const { json, transfer } = site.operator;
+  /** The client stops before the step, but after `recreate`. */
+  const stopping: typeof json = async (method, url, body) => {
+    if (url.includes('/recreate?')) await json(method, url, body);
+    if (url.includes(`/${step}?`)) throw new Error('interrupted');
+    return json(method, url, body);
+  };
+  const interrupt = (): Promise<void> =>
+    expect(restore(path, { json: stopping, transfer })).rejects.toThrow('interrupted');
+  if (isDuring) {
+    site.operator.transfer = async (method, url) => {
+      if (url.includes('/default/')) await interrupt();
+      return transfer(method, url);
+    };
+    await save(site);
+    site.operator.transfer = transfer;
+  } else await interrupt();
+  await site.settle();
+  for (const _ of [1, 2]) await expect(save(site)).rejects.toThrow('Cluster dev could not be saved');
+  await restore(isDuring ? `${path}.kept-1` : path);
+  await site.settle();
+  expect(await site.status(`/clusters/dev${CORE}/configmaps/own-dev`, token)).toBe(200);
 });
 
 it('keeps no file for a cluster that was deleted and restored', async () => {
