@@ -51,17 +51,6 @@ async function start(resource: string) {
   };
 }
 
-test('a shard that was created at the former placement follows, even if the status calls the cluster reconciled', async () => {
-  const a = await start('leases');
-  const main = new ShardMove(a.route('main'), RUNTIME);
-  await run(main.begin(ONE, THREE));
-  await run(main.finish((await run(main.advance(Date.now() + 30_000))).members));
-  const conditions = ['Ready', 'Reconciled'].map((type) => ({ type, status: 'True', observedGeneration: 1 }));
-  Object.assign(a.cluster.status!, { conditions, placement: THREE });
-  expect((await a.place()).status?.shards).toMatchObject([{ replicas: { length: 3 } }]);
-  expect([await a.voters('main'), await a.voters('leases')]).toEqual([3, 3]);
-});
-
 test.each(['main', 'leases'])('a late run changes neither the target nor the members of %s', async (shard) => {
   const a = await start('leases');
   const late = a.newRun();

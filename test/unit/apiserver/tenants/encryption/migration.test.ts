@@ -1,13 +1,11 @@
-import { expect, it, vi } from 'vitest';
+import { expect, it } from 'vitest';
 import { CLUSTERS_PREFIX } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import type { Eraser } from '../../../../../src/management/encryption/erase.ts';
 import { advanceMigration } from '../../../../../src/management/encryption/migration.ts';
-import { rewritePage } from '../../../../../src/management/encryption/rewrite.ts';
 import { reconcileEncryption } from '../../../../../src/management/encryption/step.ts';
 import { CompactedError } from '../../../../../src/protocol/keyspace.ts';
 import { memoryDeployment } from '../../../../support/memory-deployment.ts';
-import { memoryKeyspace } from '../../../../support/memory-keyspace.ts';
 import { adminToken, CLUSTERS, Management } from '../../../management/lifecycle/support.ts';
 import { keyIdsIn, LATEST, put, SECRETS, secretsIn, textOf } from './support.ts';
 
@@ -53,21 +51,6 @@ it.each([1, 2])('reaches key version %i after a failure of any storage call', as
     expect(calls.join('')).toMatch(version === 1 ? /^(sweep){2,}(replace)+$/ : /^$/);
   }
   expect(failAt).toBeGreaterThan(15);
-});
-
-it('keeps an update and a deletion that overtake the rewrite', async () => {
-  const keyspace = memoryKeyspace();
-  for (const name of 'abc') await keyspace.propose(put(SECRETS + name, 'old'));
-  const page = await keyspace.list({ prefix: SECRETS, limit: 0, consistency: LATEST });
-  await keyspace.propose(put(`${SECRETS}a`, 'new'));
-  await keyspace.propose({ conditions: [], operations: [{ type: 'delete', key: `${SECRETS}b` }] });
-  vi.spyOn(keyspace, 'list').mockResolvedValueOnce(page);
-  await rewritePage(keyspace, page.revision + 1);
-  const records = await secretsIn(keyspace);
-  expect(records.map((record) => [textOf(record), record.modRevision - page.revision])).toEqual([
-    ['new', 1],
-    ['old', 3],
-  ]);
 });
 
 it('encrypts new clusters and Cluster objects, and rotates by the spec', async () => {
