@@ -315,8 +315,8 @@ export const guards: Guard[] = [
   {
     guard: 'the writes of a job are fenced',
     file: 'src/management/snapshots/jobs.ts',
-    find: '{ open: () => owner.run.open(), number: () => owner.run.number() }',
-    replace: '{ open: async () => undefined, number: () => new (run.constructor as typeof Run)(tenant).number() }',
+    find: 'tenant.withFence(fence)',
+    replace: 'managed.deployment.open(tenant.ref)',
     test: `${UPLOAD} > a restore > writes nothing in a run that another has overtaken`,
   },
   {

@@ -19,7 +19,7 @@ import { joinLines, jsonLine } from '../../../../src/management/snapshots/format
 import { StorageLostError, UnavailableError } from '../../../../src/protocol/keyspace.ts';
 import { OPERATION_KEY } from '../../../../src/protocol/operation-record.ts';
 import { beginOtherOperation, entry } from '../bare-cluster.ts';
-import { CLUSTERS, manifest } from '../lifecycle/support.ts';
+import { CLUSTERS, manifest, reconcileCluster } from '../lifecycle/support.ts';
 import { CORE, Site } from './support.ts';
 
 const ID = 'backup';
@@ -200,7 +200,7 @@ describe('one cluster', () => {
     await expectRefusal(() => recreate(ofBob), 409, 'another cluster of this name');
     await expectRefusal(() => begin('gone', { head, successor: 'earlier' }), 409, 'another cluster of this name');
     await begin('gone', { head, successor: uid });
-    await site.settle();
+    await reconcileCluster(site.deployment, 'gone');
     expect((await site.must('GET', `${CLUSTERS}/gone`)).status.conditions).toContainEqual(
       expect.objectContaining({ type: 'Ready', reason: 'Restoring' }),
     );
