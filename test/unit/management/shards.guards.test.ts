@@ -6,6 +6,7 @@ import { nextShard, purgeAllShards } from '../../../src/management/shards/groups
 import { reshard } from '../../../src/management/shards/reshard.ts';
 import { shardsStep } from '../../../src/management/shards/step.ts';
 import type { Entry } from '../../../src/management/snapshots/entries.ts';
+import { enqueue } from '../../../src/protocol/controller-work.ts';
 import { type Batch, UnavailableError } from '../../../src/protocol/keyspace.ts';
 import { allSteps } from '../../../src/util/steps.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
@@ -74,6 +75,22 @@ it('a change stops the cluster, copies at later revisions, and erases the origin
   expect(storage.shards.get(`${uid}/leases`)!.latestRevision()).toBeGreaterThan(before + 50);
   await apply([]);
   expect(await layout()).toEqual({ main: 'a' });
+});
+
+it('a change does not stop a cluster that cannot be compacted', async () => {
+  storage.intercept = (_, method, [batch]) =>
+    method === 'propose' && (batch as Batch).operations.some(({ type }) => type === 'compact') && Promise.reject(DOWN);
+  const stop = vi.fn(async () => undefined);
+  await expect(shard(['leases'], stop)).rejects.toBe(DOWN);
+  expect([stop.mock.calls, await layout()]).toEqual([[], { main: 'a' }]);
+});
+
+it("a change keeps a retired shard's pending work", async () => {
+  await shard(['leases']);
+  const work = { loop: 'cluster', item: 'pending' } as const;
+  await storage.shards.get(`${uid}/leases`)!.propose({ conditions: [], operations: [enqueue([work])] });
+  await shard([]);
+  expect(await storage.shards.get(uid)!.work(100)).toContainEqual(expect.objectContaining(work));
 });
 
 it('a change waits for another operation', async () => {

@@ -236,6 +236,13 @@ export const guards: Guard[] = [
     test: `${FILE} > a section is verified to its end, with each object`,
   },
   {
+    guard: "a verification opens each cluster's keys",
+    file: 'src/cli/backup/verify.ts',
+    find: ' || !(await unseal(section.head, backup.rootKey))',
+    replace: '',
+    test: `${FILE} > a backup whose clusters' keys do not decrypt is refused`,
+  },
+  {
     guard: 'a folder that is in use is refused',
     file: 'src/cli/backup/folder.ts',
     find: ' || readdirSync(data).length > 0',

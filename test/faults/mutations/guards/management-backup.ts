@@ -179,6 +179,13 @@ export const guards: Guard[] = [
     test: `${REBUILD} > a whole deployment > comes from one backup, keeps newer directory entries, and provisions no cluster again`,
   },
   {
+    guard: 'an erased cluster is not rebuilt in place',
+    file: 'src/management/backup/begin.ts',
+    find: 'if (missing?.isPurged)\n',
+    replace: 'if (false)\n',
+    test: `${REBUILD} > one cluster > is not written into the tombstones of a deletion`,
+  },
+  {
     guard: 'a group is founded again only if no replica may have data',
     file: 'src/management/backup/target.ts',
     find: ' && isTotalLoss(loss)',
@@ -197,6 +204,13 @@ export const guards: Guard[] = [
     file: 'src/management/backup/rebuild.ts',
     find: '  if (from < written) return;\n',
     replace: '',
+    test: `${REBUILD} > one cluster > serves only when it has each line of one backup, and no later credential`,
+  },
+  {
+    guard: "a rebuild's part is within the budget of memory",
+    file: 'src/management/backup/rebuild.ts',
+    find: 'await isolateMemory.reserve(PART_MEMORY)',
+    replace: "isolateMemory.charge(0, 'page')",
     test: `${REBUILD} > one cluster > serves only when it has each line of one backup, and no later credential`,
   },
   {

@@ -46,6 +46,20 @@ export const guards: Guard[] = [
     test: `${SHARDS} > a group that is founded after the deletion of its cluster is erased`,
   },
   {
+    guard: 'a cluster that cannot be compacted is not stopped',
+    file: 'src/management/shards/reshard.ts',
+    find: '  if (stored.state === undefined) await requireCompaction(job, from);\n',
+    replace: '',
+    test: `${SHARDS} > a change does not stop a cluster that cannot be compacted`,
+  },
+  {
+    guard: "a retired shard's work is kept",
+    file: 'src/management/shards/reshard.ts',
+    find: 'of without(from, to))',
+    replace: 'of without(to, from))',
+    test: `${SHARDS} > a change keeps a retired shard's pending work`,
+  },
+  {
     guard: "a moved object's revision rises",
     file: 'src/management/shards/copy.ts',
     find: ': revision + 1,',

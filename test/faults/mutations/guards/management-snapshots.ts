@@ -376,6 +376,27 @@ export const guards: Guard[] = [
     test: `${UPLOAD} > a restore > leaves out a token that another cluster signed, and a CRD's objects among built-in ones`,
   },
   {
+    guard: "pods do not trust the source's CA",
+    file: 'src/management/snapshots/writer.ts',
+    find: 'ROOT_CA.test(key)',
+    replace: 'false',
+    test: `${UPLOAD} > a restore > replaces the source's CA with the cluster's own`,
+  },
+  {
+    guard: "aggregated APIs do not trust the source's CA",
+    file: 'src/management/snapshots/writer.ts',
+    find: '({ data }) => ({ data })',
+    replace: '() => ({})',
+    test: `${UPLOAD} > a restore > replaces the source's CA with the cluster's own`,
+  },
+  {
+    guard: "a restore's part is within the budget of memory",
+    file: 'src/management/snapshots/restore.ts',
+    find: 'await isolateMemory.reserve(PART_MEMORY)',
+    replace: "isolateMemory.charge(0, 'page')",
+    test: `${UPLOAD} > a restore > writes a part only within the budget of memory`,
+  },
+  {
     guard: 'a deleted cluster leaves no marker',
     file: 'src/management/snapshots/marker.ts',
     find: 'if (error instanceof ShardDeletedError)',

@@ -32,6 +32,20 @@ export const guards: Guard[] = [
     test: `${CHANGE} > an upgrade names every setting and kubelet that prevents it`,
   },
   {
+    guard: 'invalid settings prevent a change',
+    file: 'src/management/versions/settings.ts',
+    find: ', ...other]',
+    replace: ']',
+    test: `${CHANGE} > settings that are invalid in the other version prevent a change`,
+  },
+  {
+    guard: 'an upgrade skips the resources that it does not concern',
+    file: 'src/management/versions/scan.ts',
+    find: '    if (after !== undefined) after = skipUnwanted(after, wants);\n',
+    replace: '',
+    test: `${CHANGE} > an upgrade reads one page of a resource that it does not concern`,
+  },
+  {
     guard: 'a change checks the settings',
     file: 'src/management/versions/transition.ts',
     find: '      ...settingsBlockers(change, this.#tenant.source.given(stored), invalid),\n',

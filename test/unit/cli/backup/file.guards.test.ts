@@ -1,11 +1,14 @@
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
 import { fingerprintOf, generateRootKey } from '../../../../src/apiserver/tenants/root-key.ts';
 import { extract } from '../../../../src/cli/backup/actions.ts';
-import { BackupFile } from '../../../../src/cli/backup/file.ts';
+import { BackupEncoder, BackupFile } from '../../../../src/cli/backup/file.ts';
 import { prepareFolder } from '../../../../src/cli/backup/folder.ts';
+import { rootKeysByFingerprint } from '../../../../src/cli/backup/keys.ts';
 import { restoreDeployment } from '../../../../src/cli/backup/restore.ts';
+import { backupChunks } from '../../../../src/cli/backup/save.ts';
 import { verifyBackup, verifySection } from '../../../../src/cli/backup/verify.ts';
 import { FORMAT } from '../../../../src/management/snapshots/format.ts';
 import { temporaryFolder } from '../../../support/temporary.ts';
@@ -53,6 +56,13 @@ it('a section of another backup is refused', async () => {
 it('a file that a save has replaced is not read any further', async () => {
   await server.save(path);
   await expect(verifyBackup(backup)).rejects.toThrow('was replaced while it was being read');
+});
+
+it("a backup whose clusters' keys do not decrypt is refused", async () => {
+  const other = generateRootKey();
+  await writeFile(path, backupChunks(server.operator, new BackupEncoder(other, undefined)));
+  const opened = await BackupFile.open(path, await rootKeysByFingerprint([other]));
+  await expect(verifyBackup(opened)).rejects.toThrow('its keys do not decrypt');
 });
 
 it('a section is verified to its end, with each object', async () => {

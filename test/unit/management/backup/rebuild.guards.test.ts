@@ -1,4 +1,4 @@
-import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type ClusterObject,
   ORIGINAL_UID_ANNOTATION,
@@ -18,6 +18,7 @@ import { lineOf } from '../../../../src/management/snapshots/entries.ts';
 import { joinLines, jsonLine } from '../../../../src/management/snapshots/format.ts';
 import { StorageLostError, UnavailableError } from '../../../../src/protocol/keyspace.ts';
 import { OPERATION_KEY } from '../../../../src/protocol/operation-record.ts';
+import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { beginOtherOperation, entry } from '../bare-cluster.ts';
 import { CLUSTERS, manifest, reconcileCluster } from '../lifecycle/support.ts';
 import { CORE, Site } from './support.ts';
@@ -138,12 +139,22 @@ describe('one cluster', () => {
     const settings = jsonLine({ key: '/gunwale/settings/cluster', value: '', fields: {} });
     await expect(write('parts', 0, settings)).rejects.toThrow('does not know the record');
     for (const name of ['a', 'repeated']) await write('parts', 0, configMap(name));
+    vi.spyOn(isolateMemory, 'reserve').mockRejectedValueOnce(new Error('no memory'));
+    await expect(write('parts', 1, configMap('unbudgeted'))).rejects.toThrow('no memory');
     await expect(finish('parts', 2)).rejects.toThrow('1 of 2 lines');
     await finish('parts', 1);
     const revisions = await site.revisions();
     await write('parts', 1, configMap('after'));
     expect(await begin('parts', { head })).toMatchObject({ phase: 'Done' });
     expect([await site.revisions(), await configMaps('parts'), await status()]).toEqual([revisions, ['a'], 401]);
+  });
+
+  it('is not written into the tombstones of a deletion', async () => {
+    site.storage.purged.add(head.ref.uid);
+    onTestFinished(() => void site.storage.purged.delete(head.ref.uid));
+    const check = (whole: boolean): Promise<unknown> => checkRebuild(site.deployment, 'dev', request({ head, whole }));
+    await expectRefusal(() => check(false), 409, 'a deletion has erased its storage');
+    expect(await check(true)).toMatchObject({ phase: 'Kept', deleted: true });
   });
 
   it('is not cleared by a command that stalled after its checks', async () => {

@@ -13,8 +13,9 @@ import { markRestore, restoreMarker } from '../../../../src/management/snapshots
 import { ObjectReader } from '../../../../src/management/snapshots/reader.ts';
 import { finishRestore } from '../../../../src/management/snapshots/restore.ts';
 import { UPLOAD_IDLE_MS } from '../../../../src/management/snapshots/upload.ts';
-import { commitTo } from '../../../../src/management/snapshots/writer.ts';
+import { commitTo, PART_MEMORY } from '../../../../src/management/snapshots/writer.ts';
 import { type Batch, STAGING_PREFIX, UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import { fileOf, hold, TestCluster } from '../../../support/snapshots.ts';
 import { useTinyPages } from '../../../support/tiny-pages.ts';
@@ -261,6 +262,32 @@ describe('a restore', () => {
     const secret = entry('v1/secrets/a', { type: 'kubernetes.io/service-account-token', data: { token } });
     await cluster.restore(file([secret, custom('apiregistration.k8s.io/v9', 'apiservices')]));
     expect(await cluster.records()).toEqual({ '/registry/secrets/default/a': expect.not.stringContaining(token) });
+  });
+
+  it("replaces the source's CA with the cluster's own", async () => {
+    const data = { 'ca.crt': 'of-the-source', 'client-ca-file': 'of-the-source' };
+    const authentication = entry(
+      'v1/configmaps/extension-apiserver-authentication',
+      { data },
+      { namespace: 'kube-system' },
+    );
+    await cluster.restore(file([entry('v1/configmaps/kube-root-ca.crt', { data }), authentication]));
+    const own = expect.not.stringContaining('of-the-source');
+    expect(Object.values(await cluster.records())).toEqual([own, own]);
+  });
+
+  it('writes a part only within the budget of memory', async () => {
+    await cluster.upload(FILE);
+    const { reserve } = isolateMemory;
+    const spy = vi
+      .spyOn(isolateMemory, 'reserve')
+      .mockImplementation((bytes, options) =>
+        bytes === PART_MEMORY ? Promise.reject(new Error('no memory')) : reserve.call(isolateMemory, bytes, options),
+      );
+    await expect(cluster.reconcile()).rejects.toThrow('no memory');
+    spy.mockRestore();
+    await cluster.reconcile();
+    expect(await namesIn(cluster)).toEqual(['new']);
   });
 
   it('leaves no marker for a deleted cluster', async () => {

@@ -4,9 +4,10 @@ import { apiSettingsOf } from '../../../../src/management/versions/change.ts';
 import { checkClone } from '../../../../src/management/versions/clone.ts';
 import { finishRollback } from '../../../../src/management/versions/leftovers.ts';
 import { adaptEntry } from '../../../../src/management/versions/objects.ts';
+import { settingsBlockers } from '../../../../src/management/versions/settings.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import { hold, TestCluster } from '../../../support/snapshots.ts';
-import { beforeWriteOf } from '../../../support/tiny-pages.ts';
+import { beforeWriteOf, useTinyPages } from '../../../support/tiny-pages.ts';
 import { bareCluster, entry, namesIn, store } from '../bare-cluster.ts';
 import { autoscaler, blockersOf, change, HPAS, node } from './support.ts';
 
@@ -72,6 +73,21 @@ it('a rollback, and a clone of the older version, name the objects that would lo
 it('a check lists 20 objects and counts the rest', async () => {
   await store(cluster, ...Array.from({ length: 22 }, (_, index) => bundle(`a${index}`)));
   expect((await blockersOf(change(cluster, '1.36'))).slice(20)).toEqual(['and 2 more objects, 22 in all']);
+});
+
+it('an upgrade reads one page of a resource that it does not concern', async () => {
+  cluster = await bareCluster(deployment);
+  await store(cluster, ...[...'abc'].map((name) => entry(`v1/configmaps/${name}`)));
+  const log = useTinyPages(storage.shards.get(cluster.tenant.ref.uid)!);
+  await change(cluster, '1.37');
+  expect([log.count('/registry/configmaps/'), await version()]).toEqual([1, '1.37']);
+});
+
+it('settings that are invalid in the other version prevent a change', () => {
+  const from = { kubernetesVersion: '1.37', featureGates: {}, runtimeConfig: {} } as const;
+  const rollback = { from, to: { ...from, kubernetesVersion: '1.36' as const } };
+  expect(settingsBlockers(rollback, {}, 'a cause')).toEqual(['the settings are invalid in 1.36: a cause']);
+  expect(settingsBlockers(rollback, {}, undefined)).toEqual([]);
 });
 
 const holdRollback = async (nth: number): Promise<() => Promise<string[]>> =>
