@@ -6,6 +6,7 @@ import { nextShard, purgeAllShards } from '../../../src/management/shards/groups
 import { reshard } from '../../../src/management/shards/reshard.ts';
 import { shardsStep } from '../../../src/management/shards/step.ts';
 import type { Entry } from '../../../src/management/snapshots/entries.ts';
+import { ObjectReader } from '../../../src/management/snapshots/reader.ts';
 import { enqueue } from '../../../src/protocol/controller-work.ts';
 import { type Batch, UnavailableError } from '../../../src/protocol/keyspace.ts';
 import { allSteps } from '../../../src/util/steps.ts';
@@ -152,10 +153,11 @@ it('a shard is given up only if it alone keeps failing, and holds only events or
 
 it('a snapshot fails if a shard is retired while it is read', async () => {
   await shard(['events']);
-  const response = await cluster.download();
+  const reader = await ObjectReader.of(cluster.tenant, async () => undefined);
+  await reader.nextPage(() => undefined);
   await shard([]);
-  fail('/events');
-  expect(await response.text()).not.toContain('"checksum"');
+  await expect(reader.nextPage(() => undefined)).rejects.toThrow('while it was being read');
+  expect([...reader.omitted]).toEqual([]);
 });
 
 it('the old objects of a shard that a restore has given up do not return', async () => {
