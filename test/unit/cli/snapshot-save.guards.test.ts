@@ -45,7 +45,7 @@ it.each<[string, object, object, Partial<Identity>?]>([
 });
 
 it.each<[string, object, object, string]>([
-  ['the snapshot of a deleted cluster of the same name', {}, { clusterUid: 'b' }, 'of another cluster named dev'],
+  ['the snapshot of a deleted cluster of the same name', {}, { clusterUid: 'b' }, 'deleted, or of another deployment'],
   ["another cluster's snapshot", { cluster: 'prod', ...NO_UID }, {}, 'of cluster prod'],
   ['a newer snapshot', {}, { createdAt: FIRST }, 'a newer snapshot'],
   ['a snapshot of a later revision', {}, { revision: 4 }, 'a later revision'],

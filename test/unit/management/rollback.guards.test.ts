@@ -20,7 +20,7 @@ function reasonsFor(
     configured: { place: 'a file', shards: [] },
     refusedIngresses: [],
     ...rest,
-  } as StoredCluster;
+  } as unknown as StoredCluster;
   const checks = EARLIER_RELEASES.find((row) => row.version === version)!.cluster;
   return checks.flatMap((check) => check(cluster)?.reason ?? []);
 }

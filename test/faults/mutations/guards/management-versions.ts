@@ -85,7 +85,7 @@ export const guards: Guard[] = [
     file: 'src/management/versions/check.ts',
     find: 'isRollback(change) || row',
     replace: 'row',
-    test: `${CHANGE} > a rollback, and a clone of the older version, name the objects that would lose something`,
+    test: `${CHANGE} > a rollback checks every resource, because any rule of validation may differ`,
   },
   {
     guard: 'a resource that is not served prevents a change',

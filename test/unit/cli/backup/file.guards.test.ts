@@ -38,7 +38,7 @@ it('a backup has nothing in plain text', async () => {
 it('a manifest in plain text, and a later format, are refused', async () => {
   const text = readFileSync(path, 'utf8');
   const manifestAt = backup.manifest.clusters.at(-1)!.end;
-  const lines = [FORMAT, backup.manifest, { manifestAt }].map((line) => `${JSON.stringify(line)}\n`);
+  const lines = [{ ...FORMAT, ...backup.manifest }, { manifestAt }].map((line) => `${JSON.stringify(line)}\n`);
   writeFileSync(path, text.slice(0, manifestAt) + lines.join(''));
   await expect(open()).rejects.toThrow('its manifest cannot be read');
   writeFileSync(path, text.replace('"version":1', '"version":2'));

@@ -83,8 +83,8 @@ it('keeps nothing of a copy that exceeds the storage limit', async () => {
 });
 
 it('leaves out events that do not fit, as a restore does', async () => {
-  await store(source, ...[...'xyz'].map((name) => entry(`v1/events/${name}`, { message: 'a'.repeat(1_000) })));
-  await limitStorage(clone, 1_500);
+  await store(source, ...[...'xyz'].map((name) => entry(`v1/events/${name}`, { message: 'a'.repeat(4_000) })));
+  await limitStorage(clone, 8_000);
   await copy();
   expect(await namesIn(clone)).toEqual(['a']);
   const { id } = await clone.call('POST');

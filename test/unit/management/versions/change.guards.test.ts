@@ -70,6 +70,13 @@ it('a rollback, and a clone of the older version, name the objects that would lo
   expect(await blockersOf(checkClone(clone, cluster.tenant, []))).toEqual(expected.toSpliced(2, 1));
 });
 
+it('a rollback checks every resource, because any rule of validation may differ', async () => {
+  await store(cluster, ...[...'abc'].map((name) => entry(`v1/configmaps/${name}`)));
+  const log = useTinyPages(storage.shards.get(cluster.tenant.ref.uid)!);
+  await change(cluster, '1.36', { dryRun: true });
+  expect(log.count('/registry/configmaps/')).toBe(3);
+});
+
 it('a check lists 20 objects and counts the rest', async () => {
   await store(cluster, ...Array.from({ length: 22 }, (_, index) => bundle(`a${index}`)));
   expect((await blockersOf(change(cluster, '1.36'))).slice(20)).toEqual(['and 2 more objects, 22 in all']);
