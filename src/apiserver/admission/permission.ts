@@ -1,5 +1,5 @@
 import { deepEqual, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
-import type { StatusError } from '../../machinery/status/status.ts';
+import { plainError, type StatusError } from '../../machinery/status/status.ts';
 import { authorize, isSuperuser } from '../authz/index.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { Attributes as Question } from '../policy/authorizer.ts';
@@ -37,6 +37,18 @@ export async function requireAny(
     }
     throw refusal(reason);
   });
+}
+
+/** As {@link requireAny}, for a caller that goes on either way. */
+export async function mayDoAny(ctx: RequestContext, wanted: readonly Wanted[]): Promise<boolean> {
+  const denied = plainError('not permitted');
+  try {
+    await requireAny(ctx, wanted, () => denied);
+    return true;
+  } catch (error) {
+    if (error !== denied) throw error;
+    return false;
+  }
 }
 
 /** Refuses unless the user may do something for a signer: for it by name, or for all of its domain. */

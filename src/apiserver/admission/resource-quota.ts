@@ -61,16 +61,17 @@ async function decide(
 ): Promise<Decided> {
   const { ctx, resource, operation, subresource, old } = attributes;
   const write = { resource, operation, subresource, object: attributes.object!, old };
-  const judge = (records: Records) =>
-    assess(
-      { evaluator, quotas: present(records).map(decodeStored), write, now: ctx.now(), gates: ctx.config },
-      limited,
-    );
+  const judge = async (records: Records): Promise<Assessment> => {
+    // What a claim's charge depends on is read after the quotas, so that their revisions cover it.
+    const resolved = evaluator === resourceClaims ? await claimEvaluator(attributes) : evaluator;
+    const stored = present(records).map(decodeStored);
+    return assess({ evaluator: resolved, quotas: stored, write, now: ctx.now(), gates: ctx.config }, limited);
+  };
   const records = await read(attributes, keys, inTurn);
-  const first = judge(records);
+  const first = await judge(records);
   if ('charges' in first) return { records, charges: first.charges };
   const confirmed = keys.length === 0 ? [] : (await ctx.keyspace.get(keys, { type: 'linearizable' })).records;
-  const second = sameRecords(records, confirmed) ? first : judge(confirmed);
+  const second = sameRecords(records, confirmed) ? first : await judge(confirmed);
   if ('charges' in second) return { records: confirmed, charges: second.charges };
   if (second.isFault) throw plainError(second.refusal);
   throw refusal(attributes, second.refusal);
@@ -109,8 +110,7 @@ async function charge(
   if (evaluator === undefined || !evaluator.handles({ operation, subresource, object, old })) return undefined;
   const keys = keysOf(attributes);
   if (keys.length === 0 && limited.length === 0) return undefined;
-  const resolved = evaluator === resourceClaims ? await claimEvaluator(attributes) : evaluator;
-  const { records, charges } = await decide(attributes, resolved, keys, inTurn, limited);
+  const { records, charges } = await decide(attributes, evaluator, keys, inTurn, limited);
   const conditions: Condition[] = [];
   const operations: Operation[] = [];
   for (const { quota, used } of charges) {

@@ -160,9 +160,11 @@ export function assess(question: Question, limited: readonly Limited[]): Assessm
   for (const quota of concerned) {
     const asked = only(more(question, quota), Object.keys(hardOf(quota)));
     const used = add(usedOf(quota), asked);
-    const refusal = write.subresource === 'status' ? undefined : exceeded(quota, asked, used);
+    const isLimited = write.subresource !== 'status' || evaluator.limitsStatus;
+    const refusal = isLimited ? exceeded(quota, asked, used) : undefined;
     if (refusal !== undefined) return { refusal };
-    if (!sameList(used, usedOf(quota))) charges.push({ quota, used });
+    const isDependent = evaluator.dependentEntries?.some((name) => Object.hasOwn(used, name));
+    if (isDependent || !sameList(used, usedOf(quota))) charges.push({ quota, used });
   }
   return { charges };
 }

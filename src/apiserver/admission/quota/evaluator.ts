@@ -22,6 +22,13 @@ export interface Write {
 export interface Evaluator {
   /** Set if every object counts the same, so that a recount needs only keys. */
   ignoresContent?: true;
+  /** Set if a write of the status is rejected at the limit too, instead of only being counted. */
+  limitsStatus?: true;
+  /**
+   * The entries for which this write's usage depends on other objects. A quota that has one is written even if its
+   * usage stays the same, so that concurrent writes and recounts conflict and are decided again.
+   */
+  dependentEntries?: readonly string[];
   /** Whether such a write can make objects count for more. */
   handles: (write: Write) => boolean;
   /** Whether an entry of a quota counts these objects. */

@@ -1,7 +1,7 @@
 import { devicesToV1 } from '../../../machinery/api/conversions/devices.ts';
-import { CLASS_SUFFIX } from '../../../machinery/api/extended-resource-claims.ts';
+import { CLASS_SUFFIX, podClaimOf } from '../../../machinery/api/extended-resource-claims.ts';
 import { int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
-import type { JsonObject } from '../../../machinery/api/object.ts';
+import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { add, max, type ResourceList } from '../../../machinery/api/resource-lists.ts';
 import type { Evaluator } from './evaluator.ts';
 
@@ -14,9 +14,17 @@ function devicesOf({ deviceClassName, allocationMode, count }: JsonObject): Reso
   return { [`${text(deviceClassName)}${CLASS_SUFFIX}`]: String(devices) };
 }
 
+/** Whether the write adds a kind of consumer, which can end a claim's share in its pod's allowance. */
+function reservesPodClaim(object: KubeObject, old: KubeObject | undefined): boolean {
+  const [now, before] = [podClaimOf(object), old && podClaimOf(old)];
+  return (['isReservedForPod', 'isReservedForOthers'] as const).some((key) => now?.[key] && !before?.[key]);
+}
+
 /** Claims of devices count by themselves and by the devices that they ask for, for each device class. */
 export const resourceClaims: Evaluator = {
-  handles: ({ subresource, operation }) => subresource === '' && operation !== 'DELETE',
+  handles: ({ subresource, operation, object, old }) =>
+    operation !== 'DELETE' && (subresource === '' || (subresource === 'status' && reservesPodClaim(object, old))),
+  limitsStatus: true,
   counts: (name) => name === COUNT || name.endsWith(CLASS_SUFFIX),
   inScope: () => false,
   usage: (claim) => {
