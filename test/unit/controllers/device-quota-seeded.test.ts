@@ -2,6 +2,7 @@
  * A user races random writes of pods and claims against each other, the scheduler and the recount. The devices that
  * exist must stay within the quota. `PROPERTY_SEED` and `PROPERTY_RUNS` search further.
  */
+import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import { sum } from '../../../src/util/counts.ts';
@@ -14,8 +15,8 @@ import { HOST } from './workloads/scheduler-support.ts';
 import { items } from './workloads/support.ts';
 
 const FIRST_SEED = Number(process.env.PROPERTY_SEED ?? 1);
-const SEEDS = Array.from({ length: Number(process.env.PROPERTY_RUNS ?? 2) }, (_, i) => FIRST_SEED + i);
-const ROUNDS = 25;
+const SEEDS = Array.from({ length: Number(process.env.PROPERTY_RUNS ?? 4) }, (_, i) => FIRST_SEED + i);
+const ROUNDS = 12;
 const LIMIT = 4;
 const FINISHED = { status: { phase: 'Succeeded' } };
 
@@ -24,7 +25,7 @@ function shuffleCalls({ cluster: { keyspace } }: Editor, random: () => number): 
   const spies = (['get', 'list', 'propose'] as const).map((method) => {
     const call = keyspace[method].bind(keyspace) as (...args: unknown[]) => Promise<never>;
     return vi.spyOn(keyspace, method).mockImplementation(async (...args: unknown[]) => {
-      for (let turns = random() ** 3 * 400; turns > 0; turns--) await undefined;
+      for (let turns = Math.floor(random() ** 2 * 4); turns > 0; turns--) await setImmediate();
       return call(...args);
     });
   });
@@ -35,7 +36,8 @@ function shuffleCalls({ cluster: { keyspace } }: Editor, random: () => number): 
   };
 }
 
-function randomWrite(ann: Editor, random: () => number, resource: string, pods: Tree[], claims: Tree[]) {
+/** Each call of the result makes one write. Those of one kind meet the same pod and claim, under several names. */
+function randomKind(ann: Editor, random: () => number, resource: string, pods: Tree[], claims: Tree[]) {
   const pick = <T>(all: readonly T[]): T => all[Math.floor(random() * all.length)]!;
   const nameIn = (all: Tree[]): string => pick(all)?.metadata.name ?? 'missing';
   const owners = pods.filter(({ spec }) => spec.containers[0].resources.limits);
@@ -57,7 +59,7 @@ function randomWrite(ann: Editor, random: () => number, resource: string, pods: 
     () => ann.call('PATCH', claim, { metadata: { finalizers: pick([null, ['example.com/keep']]) } }),
     () => ann.call('DELETE', pod, { ...NOW, propagationPolicy: pick(['Background', 'Orphan']) }),
     () => ann.call('DELETE', claim),
-  ])();
+  ]);
 }
 
 /** The GPUs that claims ask for, and those that are allocated or given out by the device plugin. */
@@ -85,7 +87,8 @@ test('random concurrent writes never get more devices than the quota has', async
     for (let round = 0; round < ROUNDS; round++) {
       {
         using _ = shuffleCalls(ann, random);
-        const writes = Array.from({ length: 5 }, () => randomWrite(ann, random, resource, pods!, claims!));
+        const kinds = Array.from({ length: 3 }, () => randomKind(ann, random, resource, pods!, claims!));
+        const writes = kinds.flatMap((write) => Array.from({ length: 1 + Math.floor(random() * 3) }, write));
         const [results] = await Promise.all([Promise.all(writes), random() < 0.7 && ann.cluster.settle()]);
         expect(results.filter((result) => result && result.status >= 500)).toEqual([]);
         seen.rejected += results.filter((result) => result?.body.message?.includes('exceeded quota')).length;

@@ -21,13 +21,12 @@ async function withPod(limit = 2, spec: object = GATED, metadata: object = {}) {
 /** Runs `meanwhile` after a claim's write has been decided, and before it commits. */
 async function overtaken(ann: Editor, write: () => Promise<Result>, meanwhile: () => Promise<unknown>) {
   const { keyspace } = ann.cluster;
-  const propose = keyspace.propose.bind(keyspace);
-  using spy = vi.spyOn(keyspace, 'propose');
-  spy.mockImplementationOnce(async (...proposal) => {
+  const spy = vi.spyOn(keyspace, 'propose').mockImplementation(async (...proposal) => {
+    spy.mockRestore();
     await meanwhile();
-    return propose(...proposal);
+    return keyspace.propose(...proposal);
   });
-  return await write();
+  return write();
 }
 
 const nameClaim = (ann: Editor, resourceClaimName: string): Promise<void> => {
@@ -49,7 +48,19 @@ test.each([GPU, implicit('gpu')])('of five claims with falling names in one seco
 
 test('concurrent claims share one allowance', async () => {
   const { ann, marked } = await withPod();
-  const results = await Promise.all([...'zyxwv'].map((name) => ann.claim(name, 1, marked)));
+  const results: Result[] = [];
+  // Each is decided before any has committed.
+  const createFrom = async ([name, ...rest]: string[]): Promise<void> => {
+    if (name !== undefined)
+      results.push(
+        await overtaken(
+          ann,
+          () => ann.claim(name, 1, marked),
+          () => createFrom(rest),
+        ),
+      );
+  };
+  await createFrom([...'zyxwv']);
   expect(statuses(results).sort()).toEqual([201, 201, 403, 403, 403]);
   await ann.cluster.settle();
   expect(await ann.used()).toBe(2);

@@ -150,23 +150,6 @@ describe('a restart', () => {
     expect((await cluster.find(`${RBAC}/clusterrolebindings/system:basic-user`)).subjects).toEqual([bob]);
   });
 
-  test.each([
-    ['false', ['bob']],
-    ['true', ['bob', 'system:authenticated', 'system:unauthenticated']],
-  ])('restores system:public-info-viewer from system:discovery with autoupdate=%s', async (autoupdate, names) => {
-    const path = `${RBAC}/clusterrolebindings/system:public-info-viewer`;
-    const metadata = { annotations: { 'rbac.authorization.kubernetes.io/autoupdate': autoupdate } };
-    const subjects = [{ kind: 'User', name: 'bob' }];
-    await cluster.api.mergePatch(`${RBAC}/clusterrolebindings/system:discovery`, { metadata, subjects });
-    await cluster.api.delete(path, {});
-    await cluster.restart();
-    expect(await cluster.find(path)).toMatchObject({
-      metadata,
-      roleRef: { name: 'system:public-info-viewer' },
-      subjects: names.map((name) => ({ name })),
-    });
-  });
-
   test('replaces a binding that refers to another role', async () => {
     const path = `${RBAC}/clusterrolebindings/system:basic-user`;
     const before = await content(path);

@@ -219,6 +219,8 @@ describe('a webhook authorizer', () => {
     expect(broken.asked).toHaveLength(0);
     const labelled = await only("request.resourceAttributes.labelSelector.requirements.all(r, !('a' in r.values))");
     expect((await labelled.ask({ labelSelector: [{ op: 'notExists', key: 'x' }] })).decision).toBe('allow');
+    const paths = await only("request.nonResourceAttributes.path != '/skipped'");
+    expect((await paths.ask({ isResourceRequest: false, path: '' })).decision).toBe('allow');
     const decided = await only("request.extra['k'][0] == 'v'", 'false');
     expect(await decided.ask()).toEqual({ decision: 'noOpinion', reason: '' });
   });
