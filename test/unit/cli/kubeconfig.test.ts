@@ -33,15 +33,19 @@ test('the client of a kubeconfig sends its impersonation fields', async () => {
   });
 });
 
-test.each(['as: ann', 'as-uid: "7"', 'as-groups: [a]', 'as-user-extra: {a: [b]}', '<<: {as: ann}'])(
-  'management commands and webhooks refuse %s',
-  (field) => {
-    const kubeconfig = fileOf(`token: t, ${field}`);
-    expect(() => findTarget({ kubeconfig })).toThrow('impersonat');
-    for (const read of [connectionOf, credentialsOf])
-      expect(() => read('file', kubeconfig)).toThrow(/as[a-z-]*: it is not supported/);
-  },
-);
+test.each([
+  'as: ann',
+  'as-uid: "7"',
+  'as-groups: [a]',
+  'as-user-extra: {a: [b]}',
+  '<<: {as: ann}',
+  'password: no, <<: {as: ann}',
+])('management commands and webhooks refuse %s', (field) => {
+  const kubeconfig = fileOf(`token: t, ${field}`);
+  expect(() => findTarget({ kubeconfig })).toThrow('impersonat');
+  for (const read of [connectionOf, credentialsOf])
+    expect(() => read('file', kubeconfig)).toThrow(/as[a-z-]*: it is not supported/);
+});
 
 test('empty impersonation fields are accepted', () => {
   const kubeconfig = fileOf('token: t, as: "", as-groups: null, as-user-extra: {}');

@@ -17,7 +17,7 @@ import { items } from './workloads/support.ts';
 const FIRST_SEED = Number(process.env.PROPERTY_SEED ?? 1);
 const SEEDS = Array.from({ length: Number(process.env.PROPERTY_RUNS ?? 4) }, (_, i) => FIRST_SEED + i);
 const ROUNDS = 12;
-const LIMIT = 4;
+const LIMIT = 3;
 const FINISHED = { status: { phase: 'Succeeded' } };
 
 /** Delays each storage call by some turns, so that the calls of concurrent requests interleave. */
@@ -83,10 +83,11 @@ test('random concurrent writes never get more devices than the quota has', async
   for (const seed of SEEDS) {
     const [random, resource] = [seededRandom(seed), seed % 2 === 1 ? GPU : implicit('gpu')];
     const ann = await Editor.under({ [resource]: LIMIT });
-    let [pods, claims]: Tree[][] = [[], []];
+    const first = await ann.pod('p', { [resource]: random() < 0.5 ? LIMIT : LIMIT - 1 });
+    let [pods, claims]: Tree[][] = [[first.body], []];
     for (let round = 0; round < ROUNDS; round++) {
       {
-        using _ = shuffleCalls(ann, random);
+        using _ = shuffleCalls(ann, seededRandom(random() * 2 ** 32));
         const kinds = Array.from({ length: 3 }, () => randomKind(ann, random, resource, pods!, claims!));
         const writes = kinds.flatMap((write) => Array.from({ length: 1 + Math.floor(random() * 3) }, write));
         const [results] = await Promise.all([Promise.all(writes), random() < 0.7 && ann.cluster.settle()]);

@@ -138,11 +138,6 @@ test("a pod's text cannot add a line or control the terminal", async () => {
   expect(await report()).toBe('Not ready: Pod default/p (failed)\n  A: b ::error::\\u001b[2J\n');
 });
 
-test("a reason cannot become a command of GitHub's runner", () => {
-  const notReady = [{ kind: 'Pod', namespace: 'a', name: 'b', status: 'failed', causes: ['::error::a ##[error]b'] }];
-  expect(formatReport({ notReady, warnings: [], ingresses: [] })).toContain('\n  \\u003a:error::a ##\\u005berror]b\n');
-});
-
 test('Ingresses are listed by host, and those that nothing serves by their cause', async () => {
   const hostname = (label: string) => ({ hostname: `${label}-0123456789ab-default.apps.example` });
   const ingress = (name: string, ingressClassName: string, hosts: string[], addresses: JsonObject[] = []) => ({

@@ -38,13 +38,6 @@ export const guards: Guard[] = [
     test: `${SEEDED} > random concurrent writes never get more devices than the quota has`,
   },
   {
-    guard: 'the seeded search finds a race between claims',
-    file: 'src/apiserver/admission/quota/charge.ts',
-    find: 'isDependent || ',
-    replace: '',
-    test: `${SEEDED} > random concurrent writes never get more devices than the quota has`,
-  },
-  {
     guard: 'a claim that draws on an allowance writes the quota',
     file: 'src/apiserver/admission/quota/charge.ts',
     find: 'isDependent || ',

@@ -38,7 +38,7 @@ export const guards: Guard[] = [
     file: 'src/local/kubeconfig-reader.ts',
     find: 'merge: true',
     replace: 'merge: false',
-    test: `${KUBECONFIG} > management commands and webhooks refuse <<: {as: ann}`,
+    test: `${KUBECONFIG} > management commands and webhooks refuse password: no, <<: {as: ann}`,
   },
   {
     guard: 'repeated names are refused',

@@ -1,7 +1,7 @@
 /** What keeps the behaviour of Cloudflare and of GitHub's runner from causing harm. */
 import type { Guard } from '../guards.ts';
 
-const REPORT = 'test/unit/local/check.test.ts';
+const REPORT = 'test/unit/local/check.guards.test.ts';
 const ENCODINGS = 'test/unit/apiserver/proxy/encodings.guards.test.ts';
 const SPENDING = 'test/unit/apiserver/request/spending-limit.guards.test.ts';
 const TELEMETRY = 'test/unit/durable-objects/telemetry/telemetry.test.ts';
