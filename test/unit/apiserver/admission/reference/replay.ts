@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
 import type { Release } from '../../../../../src/machinery/api/releases.ts';
 import { testApp } from '../../../../support/app.ts';
 import { temporaryFolder } from '../../../../support/temporary.ts';
@@ -11,22 +11,20 @@ import { respondTo } from './webhook.ts';
 
 const { serviceAccountKeys } = await makeConfig();
 
-/** Declares a test for each scenario, which compares its results with the recording of that release. */
-export function replayRecordings(release: Release): void {
-  const now = new Date();
-  test.each(Object.entries(scenarios))('%s', async (name, scenario) => {
-    const settings = settingsFor(...flagsOf(scenario, temporaryFolder()), `--kubernetes-version=${release}`);
-    const { call } = await testApp(
-      ['default'],
-      undefined,
-      { ...settings, serviceAccountKeys },
-      {
-        // A rate limit must not recover between two steps.
-        now: () => now,
-        outbound: async ({ body }) => Response.json(respondTo(String(body))),
-      },
-    );
-    const results = await run(scenario, ({ method, path, headers }, body) => call(method, path, body, headers));
-    expect(results).toEqual(readRecording(name, release));
-  });
+/** Runs a scenario, and compares its results with the recording of that release. */
+export async function expectRecorded(name: string, release: Release): Promise<void> {
+  const [scenario, now] = [scenarios[name]!, new Date()];
+  const settings = settingsFor(...flagsOf(scenario, temporaryFolder()), `--kubernetes-version=${release}`);
+  const { call } = await testApp(
+    ['default'],
+    undefined,
+    { ...settings, serviceAccountKeys },
+    {
+      // A rate limit must not recover between two steps.
+      now: () => now,
+      outbound: async ({ body }) => Response.json(respondTo(String(body))),
+    },
+  );
+  const results = await run(scenario, ({ method, path, headers }, body) => call(method, path, body, headers));
+  expect(results).toEqual(readRecording(name, release));
 }
