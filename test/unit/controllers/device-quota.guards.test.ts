@@ -179,7 +179,7 @@ test('a claim is charged when it is reserved for its pod as one of its own claim
     const { ann, cluster, pod, marked } = await withPod(2, spec);
     await ann.call('POST', CLAIMS.replace(/s$/, 'templates'), { metadata: { name: 'gpu' }, spec: template });
     await ann.claim('a', 2, marked);
-    if (spec.resourceClaims === FROM_TEMPLATE.resourceClaims) {
+    if ('resourceClaims' in spec && spec.resourceClaims === FROM_TEMPLATE.resourceClaims) {
       const resourceClaimStatuses = [{ name: 'gpu', resourceClaimName: 'a' }];
       await cluster.api.mergePatch(`${PODS}/p/status`, { status: { resourceClaimStatuses } });
     }
