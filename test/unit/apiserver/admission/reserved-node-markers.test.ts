@@ -62,3 +62,13 @@ test('a node cannot register with an owner, whose deletion would take the Node a
     body: { message: expect.stringContaining('not allowed to set ownerReferences') },
   });
 });
+
+test('a node cannot give itself an owner later', async () => {
+  const { name, token } = await newNode();
+  expect((await m.call('POST', NODES, { metadata: { name } }, token)).status).toBe(201);
+  const ownerReferences = [{ apiVersion: 'storage.k8s.io/v1', kind: 'CSINode', name, uid: 'uid' }];
+  expect(await m.call('PATCH', `${NODES}/${name}`, { metadata: { ownerReferences } }, token)).toMatchObject({
+    status: 403,
+    body: { message: expect.stringContaining('not allowed to modify ownerReferences') },
+  });
+});

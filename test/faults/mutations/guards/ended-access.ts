@@ -1,0 +1,163 @@
+import type { Guard } from '../guards.ts';
+
+const REVOCATION = 'test/unit/apiserver/proxy/revocation.guards.test.ts';
+const TUNNELS = 'test/unit/durable-objects/tunnel/disconnect.guards.test.ts';
+const EGRESS = 'test/unit/egress/closing.guards.test.ts';
+const LEASES = 'test/unit/apiserver/policy/leases-shard.guards.test.ts';
+
+export const guards: Guard[] = [
+  {
+    guard: "a backend's response ends when its credential is revoked",
+    file: 'src/apiserver/proxy/revocable.ts',
+    find: 'lifetime.signal).then(end, end)',
+    replace: 'lifetime.signal).catch(end)',
+    test: `${REVOCATION} > revocation ends a proxied response`,
+  },
+  {
+    guard: "a backend's response ends when its credential expires",
+    file: 'src/apiserver/proxy/revocable.ts',
+    find: 'Math.min(remainingMs(credential, now), MAX_TIMER_MS)',
+    replace: 'MAX_TIMER_MS',
+    test: `${REVOCATION} > expiry ends a proxied response`,
+  },
+  {
+    guard: 'revocation ends a proxied response',
+    file: 'src/apiserver/proxy/backend.ts',
+    find: 'reach(revocableOutbound(ctx),',
+    replace: 'reach(ctx.outbound,',
+    test: `${REVOCATION} > revocation ends a proxied response`,
+  },
+  {
+    guard: 'revocation ends the response to a refused upgrade',
+    file: 'src/apiserver/proxy/backend.ts',
+    find: 'const outbound = revocableOutbound(ctx);',
+    replace: 'const { outbound } = ctx;',
+    test: `${REVOCATION} > revocation ends a refused upgrade`,
+  },
+  {
+    guard: 'revocation ends a log',
+    file: 'src/apiserver/proxy/log.ts',
+    find: 'const outbound = revocableOutbound(ctx);',
+    replace: 'const { outbound } = ctx;',
+    test: `${REVOCATION} > revocation ends a log`,
+  },
+  {
+    guard: 'revocation ends a response of an aggregated API',
+    file: 'src/apiserver/aggregation/serve.ts',
+    find: 'revocableOutbound(ctx)(',
+    replace: 'ctx.outbound(',
+    test: `${REVOCATION} > revocation ends a response of an aggregated API`,
+  },
+  {
+    guard: 'revocation ends a watch',
+    file: 'src/apiserver/registry/watch.ts',
+    find: 'if (issued) pump.endOn(',
+    replace: 'if (false) pump.endOn(',
+    test: `${REVOCATION} > revocation ends a watch`,
+  },
+  {
+    guard: "a Tunnel object closes its agent's socket",
+    file: 'durable-objects/tunnel/index.ts',
+    find: '    this.#drop(reason);\n',
+    replace: '',
+    test: `${TUNNELS} > a Tunnel object closes its agent's socket when it is told to`,
+  },
+  {
+    guard: "a node's application tunnel is closed too",
+    file: 'src/apiserver/nodes/tunnel.ts',
+    find: ', close(applicationTunnelOf(one))]',
+    replace: ']',
+    test: `${TUNNELS} > revoking a node's credential closes its tunnels`,
+  },
+  {
+    guard: "revoking a node's credential closes its tunnels",
+    file: 'src/management/credentials/store.ts',
+    find: 'await tunnels.disconnect(',
+    replace: 'void (',
+    test: `${TUNNELS} > revoking a node's credential closes its tunnels`,
+  },
+  {
+    guard: 'deleting a cluster closes its streams',
+    file: 'src/management/lifecycle/teardown.ts',
+    find: "closeStreams(deployment, tenant, 'the cluster was deleted')",
+    replace: 'Promise.resolve()',
+    test: `${TUNNELS} > deleting a cluster closes its tunnels and its calls through the egress service`,
+  },
+  {
+    guard: 'deleting a cluster closes its tunnels',
+    file: 'src/management/lifecycle/streams.ts',
+    find: 'disconnect(await agentsOf(tenant),',
+    replace: 'disconnect([],',
+    test: `${TUNNELS} > deleting a cluster closes its tunnels and its calls through the egress service`,
+  },
+  {
+    guard: 'deleting a cluster closes its calls through the egress service',
+    file: 'src/management/lifecycle/streams.ts',
+    find: ', closeEgressCalls(env, uid)]',
+    replace: ']',
+    test: `${TUNNELS} > deleting a cluster closes its tunnels and its calls through the egress service`,
+  },
+  {
+    guard: "a cluster's calls name it to the egress service",
+    file: 'src/apiserver/nodes/outbound.ts',
+    find: 'config.egress, config.tenant.uid)',
+    replace: 'config.egress)',
+    test: `${EGRESS} > a cluster's calls name it to the egress service`,
+  },
+  {
+    guard: "the egress service closes a cluster's responses",
+    file: 'src/egress/index.ts',
+    find: '    calls.add(target.tenant, response, () => response.destroy());\n',
+    replace: '',
+    test: `${EGRESS} > the egress service closes one cluster's responses`,
+  },
+  {
+    guard: "the egress service closes a cluster's upgraded connections",
+    file: 'src/egress/index.ts',
+    find: '      calls.add(target.tenant, client, () => upgrade.close());\n',
+    replace: '',
+    test: `${EGRESS} > the egress service closes one cluster's upgraded connections`,
+  },
+  {
+    guard: "the egress service closes no other cluster's calls",
+    file: 'src/egress/calls.ts',
+    find: 'of this.#byTenant.get(tenant) ?? []) close();',
+    replace: 'of [...this.#byTenant.values()].flatMap((calls) => [...calls])) close();',
+    test: `${EGRESS} > the egress service closes one cluster's responses`,
+  },
+  {
+    guard: 'a confirmation of the policy holds for 5 s at most',
+    file: 'src/keyspace/layers/policy-confirmation.ts',
+    find: 'elapsedSince(this.#confirmed.at) < VALID_MS',
+    replace: 'this.#confirmed.policy > 0',
+    test: `${LEASES} > a revoked user's renewal of a lease is denied within 5 s`,
+  },
+  {
+    guard: 'a write of a lease needs a recent confirmation of the policy',
+    file: 'src/keyspace/layers/side-shard.ts',
+    find: 'this.isExpendable ? 0 : this.#confirmation.recent()',
+    replace: '0',
+    test: `${LEASES} > a revoked user's renewal of a lease is denied within 5 s`,
+  },
+  {
+    guard: 'a read of a lease needs a recent confirmation of the policy',
+    file: 'src/keyspace/layers/side-shard.ts',
+    find: 'this.#confirmation.forRead(consistency)',
+    replace: '0',
+    test: `${LEASES} > a revoked user's read of a lease is denied within 5 s`,
+  },
+  {
+    guard: 'a repeated change of policy that gets 404 puts the first in force',
+    file: 'src/apiserver/routes/dispatch.ts',
+    find: '[404, 409].includes(error.status.code)',
+    replace: 'false',
+    test: `${LEASES} > a repeated change that finds 404 puts the first in force in the shard`,
+  },
+  {
+    guard: 'a repeated change of policy that changes nothing puts the first in force',
+    file: 'src/apiserver/routes/dispatch.ts',
+    find: '  await policy.enforce();\n  return response;',
+    replace: '  return response;',
+    test: `${LEASES} > a repeated change that finds nothing to change puts the first in force in the shard`,
+  },
+];
