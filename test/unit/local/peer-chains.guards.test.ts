@@ -47,8 +47,9 @@ test("the TLS proxy does not describe a client's chain", async () => {
     worker.close();
   });
   using described = vi.spyOn(TLSSocket.prototype, 'getPeerCertificate');
-  expect(await statusOf({ port: front.port, ca: ca.certificate, ...pair })).toBe(200);
-  expect(described.mock.contexts.filter((socket) => (socket as TLSSocket).localPort === front.port)).toEqual([]);
+  // A client that verified the proxy would describe its chain.
+  expect(await statusOf({ port: front.port, rejectUnauthorized: false, ...pair })).toBe(200);
+  expect(described).not.toHaveBeenCalled();
 });
 
 test("the command and the agent describe only a server's own certificate", async () => {
