@@ -1,5 +1,6 @@
 /** A deploy logs no credential, and opens no address that the operator has closed. */
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import { generateRootKey } from '../../../../src/apiserver/tenants/root-key.ts';
@@ -10,7 +11,7 @@ import { planDeploy } from '../../../../src/cli/deploy/plan.ts';
 const WORKER = { name: 'gunwale', main: 'worker.ts' };
 
 test('wrangler.toml turns invocation logs off, and redacts queries', () => {
-  const toml = readFileSync(new URL('../../../../wrangler.toml', import.meta.url), 'utf8');
+  const toml = readFileSync(join(import.meta.dirname, '../../../../wrangler.toml'), 'utf8');
   const observability = toml.split('\n[').find((table) => table.startsWith('observability]'));
   expect(observability).toMatch(/^redact_query_string = true$/m);
   expect(observability).toMatch(/^logs = .*\binvocation_logs = false\b/m);
