@@ -28,6 +28,7 @@ import { isolateMemory } from '../../util/memory-budget.ts';
 import { workForAllClusters } from '../lifecycle/install.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { withSpec, withSpecExceptVersion } from '../lifecycle/spec-settings.ts';
+import { hasHadNodes, revokeOrphans } from '../nodes/revocation.ts';
 import { repeatIfSuperseded, startOperation } from '../run.ts';
 import { withProtections } from '../settings/resolve.ts';
 import { type Entry, entryOf } from '../snapshots/entries.ts';
@@ -163,6 +164,8 @@ async function release(deployment: Deployment, progress: Progress, lines: number
   );
   // Adds nothing unless a plain snapshot came without the marker.
   await bootstrap(await tenant.config(), tenant.ref.uid, tenant.keyspace(), deployment.now());
+  // The backup may have the credentials of nodes whose host has been revoked since.
+  if (cluster !== undefined && hasHadNodes(cluster)) await revokeOrphans({ deployment, cluster, tenant });
   const suspended = cluster === undefined ? value.suspended : cluster.spec.suspended === true;
   const marker: Operation = suspended ? touch(SUSPENDED_KEY) : { type: 'delete', key: SUSPENDED_KEY };
   const released = ({ state: _state, interrupted: _interrupted, ...stored }: StoredSettings): StoredSettings =>

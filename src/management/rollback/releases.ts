@@ -6,11 +6,13 @@
 import { SERVE_UNPROTECTED } from '../../apiserver/ingress/protections.ts';
 import { type ClusterObject, secretFormatOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { conditionOf, progressOf } from '../../apiserver/tenants/conditions.ts';
+import { LOCAL_HOST } from '../../apiserver/tenants/node-hosts.ts';
 import type { OwnerQuota } from '../../apiserver/tenants/owner-quota.ts';
 import type { RollbackIssue } from '../../apiserver/tenants/rollback.ts';
 import { protectionsOf, type StoredSettings, underlyingState } from '../../apiserver/tenants/settings.ts';
 import type { ShardSpec } from '../../keyspace/shared/shards.ts';
 import { someNames } from '../../util/some-names.ts';
+import { localHostRemedy, nodesAskedBy } from '../nodes/placement.ts';
 
 export interface StoredCluster {
   name: string;
@@ -96,6 +98,25 @@ const noContainerNodes: Check<StoredCluster> = ({ name, object }) => {
     'ContainerNodes',
     'The release serves no node host, so its nodes would not start again, and it would stop the workload controllers.',
     `Save what their volumes hold, and run "gunwale cluster update ${name} --nodes 0". Revoke the credentials of all hosts, which the release takes for ordinary users.`,
+  );
+};
+
+const noUnapprovedNodes: Check<StoredCluster> = ({ name, object }) => {
+  if (object === undefined || nodesAskedBy(object) === undefined) return undefined;
+  return error(
+    'UnapprovedNodes',
+    "The release would let a local server run its nodes, which the operator has not allowed on the server's machine.",
+    `Save what their volumes hold, and run "gunwale cluster update ${name} --nodes 0". ${localHostRemedy(name)}.`,
+  );
+};
+
+const noHostedNodes: Check<StoredCluster> = ({ object }) => {
+  const host = object?.status?.nodeHost?.name;
+  if (host === undefined || host === LOCAL_HOST) return undefined;
+  return warning(
+    'HostedNodes',
+    `The release does not end the access of its nodes and their pods when the host ${host} is revoked.`,
+    'To revoke that host after the rollback, also revoke its nodes and delete their pods.',
   );
 };
 
@@ -201,6 +222,7 @@ const withoutQuotaFields =
 
 /** Newest first. The checks of a row also hold for the rows below it. */
 export const EARLIER_RELEASES: readonly EarlierRelease[] = [
+  { version: '0.4.0', deployment: [], cluster: [noUnapprovedNodes, noHostedNodes], quota: [] },
   {
     version: '0.3.0',
     deployment: [],

@@ -4,6 +4,13 @@ const ROLLBACK = 'test/unit/management/rollback.guards.test.ts';
 
 export const guards: Guard[] = [
   {
+    guard: "nodes that are not allowed on the server's machine prevent a rollback",
+    file: 'src/management/rollback/releases.ts',
+    find: '[noUnapprovedNodes, ',
+    replace: '[',
+    test: `${ROLLBACK} > each release names what it cannot read or does not honor`,
+  },
+  {
     guard: 'an unfinished operation prevents a rollback',
     file: 'src/management/rollback/releases.ts',
     find: '      noOperation,\n',

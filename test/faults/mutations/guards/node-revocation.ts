@@ -4,6 +4,13 @@ const REVOCATION = 'test/unit/management/nodes/revocation.guards.test.ts';
 
 export const guards: Guard[] = [
   {
+    guard: 'a restored backup does not revive the nodes of a revoked host',
+    file: 'src/management/backup/rebuild.ts',
+    find: 'cluster !== undefined && hasHadNodes(cluster)',
+    replace: 'false',
+    test: 'test/unit/management/nodes/backup.guards.test.ts > a restored backup revives the nodes of a valid host, and not those of a revoked one',
+  },
+  {
     guard: 'a revocation in system reaches the nodes of hosts',
     file: 'src/management/credentials/subresources.ts',
     find: "tenant.ref.name === 'system'",

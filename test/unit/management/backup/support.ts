@@ -10,7 +10,7 @@ import { ApiError } from '../../../../src/cli/client.ts';
 import { reconcileEncryption } from '../../../../src/management/encryption/step.ts';
 import type { Bindings } from '../../../../src/protocol/bindings.ts';
 import type { Answer } from '../../../support/app.ts';
-import { MemoryDeployment, MemoryStorage } from '../../../support/memory-deployment.ts';
+import { MemoryDeployment, type MemoryStorage } from '../../../support/memory-deployment.ts';
 import { fileFolder } from '../../../support/temporary.ts';
 import { CLUSTERS, manifest, reconcileCluster } from '../lifecycle/support.ts';
 
@@ -20,20 +20,30 @@ export const newPath = (): string => join(fileFolder(), crypto.randomUUID());
 
 /** A deployment in memory, as `gunwale deploy` leaves it. Its controller runs only in {@link settle}. */
 export class Site {
-  readonly storage: MemoryStorage = new MemoryStorage();
+  readonly storage: MemoryStorage;
   readonly env: Bindings;
-  deployment!: MemoryDeployment;
+  deployment: MemoryDeployment;
   adminToken = '';
   /** The path of the operator's latest request. */
   lastPath = '';
 
-  private constructor(env: Bindings) {
-    this.env = env;
-    this.restart();
+  private constructor(deployment: MemoryDeployment) {
+    this.env = deployment.env;
+    this.storage = deployment.storage;
+    this.deployment = deployment;
+  }
+
+  static of(deployment: MemoryDeployment): Site {
+    return new Site(deployment);
   }
 
   static async deploy(rootKey: string = generateRootKey(), locations: string[] = ['wnam']): Promise<Site> {
-    const site = new Site({ GUNWALE_ROOT_KEY: rootKey, GUNWALE_PLACEMENT: JSON.stringify({ replicas: 3, locations }) });
+    const site = new Site(
+      new MemoryDeployment({
+        GUNWALE_ROOT_KEY: rootKey,
+        GUNWALE_PLACEMENT: JSON.stringify({ replicas: 3, locations }),
+      }),
+    );
     site.adminToken = (await site.must('PUT', CLUSTER_PATH, { settings: {} })).adminToken;
     return site;
   }
