@@ -30,8 +30,9 @@ test("responses in progress count against the budget, and one tenant's do not fi
   };
   const [hostile, other] = [new MemoryShare(), new MemoryShare()];
   const pending = [receive(hostile), receive(hostile)];
-  await expect(receive(hostile)).rejects.toThrow(MemoryExhaustedError);
-  ends.pop();
+  const third = receive(hostile);
+  ends.pop()!();
+  await expect(third).rejects.toThrow(MemoryExhaustedError);
   expect(isolateMemory.usage.reserved).toBe(10 << 20);
   pending.push(receive(other));
   for (const end of ends) end();
