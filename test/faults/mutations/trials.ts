@@ -81,7 +81,7 @@ export async function tryAlone(copy: string, guard: Guard): Promise<string[]> {
 export async function tryTogether(copy: string, guards: readonly Guard[]): Promise<Guard[]> {
   const files = new Map<string, string>();
   for (const [file, edits] of Map.groupBy(guards.entries(), ([, guard]) => guard.file))
-    files.set(file, withSwitches(readFileSync(join(copy, file), 'utf8'), new Map(edits)));
+    if (file.endsWith('.ts')) files.set(file, withSwitches(readFileSync(join(copy, file), 'utf8'), new Map(edits)));
   const tests = [...new Set(guards.map(({ test }) => test))];
   const trials = [...guards.map(({ test }) => test), ...tests].map((test, index) => {
     const [file, ...titles] = test.split(' > ');
