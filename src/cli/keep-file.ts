@@ -1,4 +1,5 @@
 import { closeSync, constants, copyFileSync, fsyncSync, linkSync, openSync, statSync } from 'node:fs';
+import { isWindows } from '../local/platform/system.mjs';
 import { say } from './output.ts';
 
 /** Changes when the file is replaced or written. Undefined if there is none. */
@@ -34,7 +35,7 @@ function linkOrCopy(from: string, to: string): void {
 
 /** The copy must be on disk before the original is replaced. Windows flushes only a file that is open for writing. */
 function flush(path: string): void {
-  const descriptor = openSync(path, process.platform === 'win32' ? 'r+' : 'r');
+  const descriptor = openSync(path, isWindows ? 'r+' : 'r');
   try {
     fsyncSync(descriptor);
   } finally {

@@ -3,8 +3,8 @@ import { crc32 } from 'node:zlib';
 import { spend } from '../../util/work-meter.ts';
 import { cookieValues } from './cookies.ts';
 import type { Route } from './plan.ts';
-import type { PodRequest } from './pod-request.ts';
 import { type Endpoint, portFor, type Services } from './services.ts';
+import type { PodRequest } from './target.ts';
 import { expand } from './variables.ts';
 
 /** Services behind one host may share a cookie, so it lists several pods, the latest first. */

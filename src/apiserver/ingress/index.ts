@@ -21,7 +21,7 @@ import { openLink, requireLink, type Visit } from './links.ts';
 import { overloaded, Page, unknownHost } from './page.ts';
 import { newPatternMeter } from './patterns.ts';
 import type { Route } from './plan.ts';
-import { type PodRequest, podRequestOf } from './pod-request.ts';
+import { podRequestOf } from './pod-request.ts';
 import { answerPreflight, markPrivate, requireWelcomeSender, revealOrigin } from './private.ts';
 import { SERVE_UNPROTECTED } from './protections.ts';
 import { RateLimit } from './rate-limit.ts';
@@ -38,7 +38,7 @@ import { type Found, Routes } from './routes.ts';
 import { type Match, protectionOf, routeFor } from './rules.ts';
 import { senderOf, withBody } from './sender.ts';
 import { answerAnonymously, WORKER_TARGET, workerScript } from './service-worker.ts';
-import { mergeSlashes, type Target, unescaped } from './target.ts';
+import { mergeSlashes, type PodRequest, type Target, unescaped } from './target.ts';
 
 /** For each WebSocket the agent makes a request of the API, so they get only a part of that limit. */
 const WEBSOCKET_SHARE = 0.1;

@@ -4,15 +4,7 @@ import type { ClientRequest } from '../request/client-request.ts';
 import { acceptEncodingOf } from '../request/compression.ts';
 import { applicationCookies } from './cookies.ts';
 import { ANONYMOUS_HEADER } from './headers.ts';
-import { hasLink, parseTarget, type Target } from './target.ts';
-
-export interface PodRequest {
-  /** With the port. */
-  host: string;
-  target: Target;
-  /** By name in lower case. */
-  headers: Readonly<Record<string, string>>;
-}
+import { hasLink, type PodRequest, parseTarget } from './target.ts';
 
 /** Those of one hop, those that the edge sets anew, and the credentials of Cloudflare Access. */
 const REPLACED =

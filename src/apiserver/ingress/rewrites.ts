@@ -2,9 +2,8 @@
 import { asciiLowerCase } from '../../machinery/meta/ingress.ts';
 import { spend } from '../../util/work-meter.ts';
 import { isRewritten, type Route } from './plan.ts';
-import type { PodRequest } from './pod-request.ts';
 import type { Match, Rules, Site } from './rules.ts';
-import { escapeArgument, escapePath, requireOneReading } from './target.ts';
+import { escapeArgument, escapePath, type PodRequest, requireOneReading } from './target.ts';
 import { expand, requireWithinLimit } from './variables.ts';
 
 const AUTHORITY = /^(?:https?:)?\/\/([^/?#\\@:]*)(?::\d*)?(?=[/?#]|$)/i;

@@ -12,6 +12,15 @@ export interface Target {
   matched: string;
 }
 
+/** A visitor's request as a pod may see it. `pod-request.ts` makes it. */
+export interface PodRequest {
+  /** With the port. */
+  host: string;
+  target: Target;
+  /** By name in lower case. */
+  headers: Readonly<Record<string, string>>;
+}
+
 /** For a request's path and query, and for each text that an annotation makes of a request. Twice Cloudflare's limit for a URL. */
 export const MAX_TARGET_LENGTH = 32_768;
 

@@ -3,8 +3,7 @@ import { ownValue } from '../../util/own.ts';
 import { spend } from '../../util/work-meter.ts';
 import { cookieValues } from './cookies.ts';
 import { Page } from './page.ts';
-import type { PodRequest } from './pod-request.ts';
-import { escapePath, MAX_TARGET_LENGTH, printable } from './target.ts';
+import { escapePath, MAX_TARGET_LENGTH, type PodRequest, printable } from './target.ts';
 
 /** The steps for each character that a variable is read from. */
 const READ_STEPS = 10;

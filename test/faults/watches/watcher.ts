@@ -32,7 +32,7 @@ export interface WatchPlan extends Query {
   habit: 'steady' | 'deprecated path' | 'drops its connection' | 'slow reader' | 'times out';
 }
 
-export interface Received {
+interface Received {
   type: string;
   revision: number;
   /** Empty for a bookmark. */

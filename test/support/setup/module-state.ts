@@ -23,6 +23,7 @@ export const STATE: Readonly<Record<string, readonly string[]>> = {
   'src/local/kubeconfig-reader.ts': ['warned'],
   'src/protocol/multiplexer.ts': ['growth'],
   'src/protocol/platform-errors.ts': ['sources', 'bursts'],
+  'src/protocol/spending-limit.ts': ['seenAt'],
   'src/util/compiled-cache.ts': ['entries', 'account'],
   'src/util/memory-budget.ts': ['isolateMemory'],
   'src/util/shutdown.ts': ['shutdown'],

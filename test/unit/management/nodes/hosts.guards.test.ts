@@ -135,16 +135,12 @@ test('a wait for changes ends by itself, and reveals no cluster of another owner
   await m.create('foreign', { nodes: 1 }, 'bob');
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
-  const cancel = new AbortController();
-  const results: boolean[] = [];
-  const waiting = awaitChange(keyspace, LOCAL_GRANT, revision, cancel.signal).then(({ changed }) =>
-    results.push(changed),
-  );
-  await vi.advanceTimersByTimeAsync(0);
+  const watch = vi.spyOn(keyspace, 'watch');
+  const waiting = awaitChange(keyspace, LOCAL_GRANT, revision, new AbortController().signal);
+  const close = vi.spyOn(await watch.mock.results[0]!.value, 'close');
   await vi.advanceTimersByTimeAsync(HOST_WAIT_MS);
-  expect(results).toEqual([false]);
-  cancel.abort();
-  await waiting;
+  expect(close).toHaveBeenCalled();
+  expect((await waiting).changed).toBe(false);
 });
 
 test('an offline cluster gets no token, even before its status says that it is offline', async () => {
