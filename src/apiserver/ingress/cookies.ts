@@ -28,7 +28,10 @@ export const cookieValues = (header: string | null | undefined, wanted: string):
     .map(parseCookie)
     .flatMap(({ name, value }) => (name === wanted ? [value] : []));
 
-const isLikePrefixed = (text: string): boolean => LIKE_PREFIX.test(unescaped(text).normalize('NFKC'));
+/** One character at a time, because sorting a run of combining marks takes quadratic time. */
+const normalized = (text: string): string => text.replace(/\P{ASCII}/gu, (one) => one.normalize('NFKC'));
+
+const isLikePrefixed = (text: string): boolean => LIKE_PREFIX.test(normalized(unescaped(text)));
 
 /** Whether a pod or a browser could read the cookie under a name that its author was not allowed to set. */
 function isDisguised(pair: string): boolean {

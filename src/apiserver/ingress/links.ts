@@ -14,6 +14,7 @@ import { Page } from './page.ts';
 import { isTopLevel } from './private.ts';
 import type { Found } from './routes.ts';
 import { installerPage } from './service-worker.ts';
+import { unescaped } from './target.ts';
 
 /** While a link visits the other hosts of its Ingress: the label at which it began, and will end. */
 const START_PARAMETER = `${LINK_PARAMETER}-start`;
@@ -98,7 +99,7 @@ function nextUrl({ config, url, label }: Visit, token: string, labels: readonly 
   const tour = [start, ...labels.filter((one) => one !== start)];
   const next = labels.includes(label) ? tour[tour.indexOf(label) + 1] : undefined;
   const isOwn = (pair: string): boolean =>
-    [LINK_PARAMETER, START_PARAMETER].some((name) => new URLSearchParams(pair).has(name));
+    [LINK_PARAMETER, START_PARAMETER].includes(unescaped(pair.split('=', 1)[0]!));
   const kept = url.search
     .slice(1)
     .split('&')

@@ -119,8 +119,8 @@ export const guards: Guard[] = [
   {
     guard: 'a prefix is recognized when it is escaped',
     file: 'src/apiserver/ingress/cookies.ts',
-    find: 'unescaped(text).normalize',
-    replace: 'text.normalize',
+    find: 'normalized(unescaped(text))',
+    replace: 'normalized(text)',
     test: `${HEADERS} > a pod gets no cookie that it could take for another`,
   },
   {
@@ -136,6 +136,13 @@ export const guards: Guard[] = [
     find: "value.includes('=') || ",
     replace: '',
     test: `${HEADERS} > a pod gets no cookie that it could take for another`,
+  },
+  {
+    guard: "the work on a cookie's name is linear",
+    file: 'src/apiserver/ingress/cookies.ts',
+    find: '{ASCII}/gu',
+    replace: '{ASCII}+/gu',
+    test: `${HEADERS} > a run of combining marks is never normalized as a whole`,
   },
   {
     guard: 'a cookie cannot hide a prefixed one after a separator',

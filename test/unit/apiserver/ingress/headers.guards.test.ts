@@ -75,6 +75,19 @@ test('a pod gets no cookie that it could take for another', async () => {
   for (const cookie of [...ORDINARY, '\u2000session=x']) expect(await cookieOf(cookie)).toBe(cookie);
 });
 
+test('a run of combining marks is never normalized as a whole', async () => {
+  const { edge, url } = await started();
+  // That would join the first mark to the letter, and make the name look like a disguised prefix.
+  const cookie = `\uff45${'\u0301'.repeat(50)}${'\u0316'.repeat(50)}Host-a=1`;
+  expect((await edge.delivered(url, { headers: { cookie } })).headers.cookie).toBe(cookie);
+});
+
+test('a link leaves the URL in any spelling, and the rest of the query stays', async () => {
+  const { edge, url } = await started();
+  const response = await edge.visit(`${url}/?a=1&&gunwale%2Dlink=x&gunwale-link-start&b=gunwale-link`);
+  expect(response.headers.get('location')).toBe(`${url}/?a=1&&b=gunwale-link`);
+});
+
 test('a name is read without trimming other white space', async () => {
   const { edge, url } = await started({ 'x-forwarded-prefix': '/$cookie_user' });
   const cookie = '\u2000user=planted; user; User=other;\t user = own';
@@ -125,10 +138,10 @@ test('a capture or a variable cannot leave the rewritten path', async () => {
 
 test('an annotation with white space or an unknown variable is ignored and reported', async () => {
   const { edge, url, warnings } = await started({
-    'permanent-redirect': '/a\r\nb: c',
+    'rewrite-target': '/a\r\nb: c',
     'x-forwarded-prefix': '/$secret',
   });
-  expect(warnings).toMatch(/\$secret is not supported.*must be a URL or a path/);
+  expect(warnings).toMatch(/must be a URL or a path.*\$secret is not supported/);
   expect((await edge.delivered(url)).headers['x-forwarded-prefix']).toBeUndefined();
 });
 
