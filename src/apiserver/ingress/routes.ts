@@ -43,8 +43,10 @@ export interface NamespaceRoutes extends Rules {
   services: Services;
   /** Those that the endpoints name. */
   pods: Map<string, PodSummary>;
-  /** Of the records that it was made of, apart from pods. */
+  /** Of the Ingresses, classes and Services that the rules were made of. */
   version: string;
+  /** Of the EndpointSlices. They change far more often, and the rules do not depend on them. */
+  slicesVersion: string;
   /** Estimated memory of the paths' and annotations' text. */
   textBytes: number;
   /** Set if the namespace exceeds a limit. It then has no rules. */
@@ -95,6 +97,7 @@ const refused = (namespace: string, refusal: Page): NamespaceRoutes => ({
   services: new Map(),
   pods: new Map(),
   version: '',
+  slicesVersion: '',
   textBytes: 0,
   refusal,
 });
@@ -194,6 +197,7 @@ export class Routes {
         this.#uidOf(namespace),
         previous?.pods.size ? this.#podRevisions(namespace) : undefined,
       ]);
+      if (itemsIn(planned) > MAX_ITEMS) throw new TooLarge();
       const unchanged = [...(previous?.pods ?? [])].filter(([name, { revision }]) => revisions?.get(name) === revision);
       return { ...planned, uid, pods: await this.#readPods(namespace, planned.services, new Map(unchanged)) };
     } catch (error) {
@@ -222,10 +226,16 @@ export class Routes {
       holder.collect(this.#records('/registry/ingressclasses/')),
       this.#readServices(namespace, [...expected], holder),
     ]);
-    const versionWith = (read: StoredRecord[][]): string => versionOf([records, classes, ...read].flat());
-    if (previous?.refusal === undefined && previous?.version === versionWith(early)) return previous;
+    const versionWith = (read: StoredRecord[]): string => versionOf([records, classes, read].flat());
     const meter = newMeter();
     const compute = <T>(work: () => T): T => budget.compute(meter, work, () => new TooLarge());
+    const summarize = (services: StoredRecord[], slices: StoredRecord[]): Services =>
+      servicesOf(services, slices, this.#deps.config.serviceClusterIPRange);
+    if (previous?.refusal === undefined && previous?.version === versionWith(early[0])) {
+      const slicesVersion = versionOf(early[1]);
+      if (previous.slicesVersion === slicesVersion) return previous;
+      return { ...previous, slicesVersion, services: compute(() => summarize(...early)) };
+    }
     // Decoded objects are not held while the Services are read.
     const named = compute(() => [...new Set(servedIngresses(records, classes).flatMap(serviceNamesOf))]);
     const late = await this.#readServices(
@@ -238,12 +248,10 @@ export class Routes {
       [...early[1], ...late[1]],
     ];
     const planned = compute(() => {
-      const summaries = servicesOf(services, slices, this.#deps.config.serviceClusterIPRange);
+      const summaries = summarize(services, slices);
       return { ...this.#plan(servedIngresses(records, classes), summaries), services: summaries };
     });
-    const result = { ...planned, namespace, named, version: versionWith([services, slices]) };
-    if (itemsIn(result) > MAX_ITEMS) throw new TooLarge();
-    return result;
+    return { ...planned, namespace, named, version: versionWith(services), slicesVersion: versionOf(slices) };
   }
 
   #plan(ingresses: KubeObject[], services: Services): Rules & Pick<Planned, 'hasSeveralNames' | 'textBytes'> {

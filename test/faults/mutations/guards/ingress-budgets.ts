@@ -253,15 +253,29 @@ export const guards: Guard[] = [
   {
     guard: "a namespace's endpoints have a limit",
     file: 'src/apiserver/ingress/routes.ts',
-    find: 'itemsIn(result) > MAX_ITEMS',
+    find: 'itemsIn(planned) > MAX_ITEMS',
     replace: 'false',
     test: `${BUDGETS} > ports that multiply the endpoints are refused`,
   },
   {
     guard: 'unchanged routes are not planned again',
     file: 'src/apiserver/ingress/routes.ts',
-    find: 'previous?.version === versionWith(early)',
+    find: 'previous?.version === versionWith(early[0])',
     replace: 'false',
+    test: `${BUDGETS} > routes are planned again only after a change`,
+  },
+  {
+    guard: 'a changed EndpointSlice takes effect',
+    file: 'src/apiserver/ingress/routes.ts',
+    find: 'previous.slicesVersion === slicesVersion',
+    replace: 'true',
+    test: `${BUDGETS} > routes are planned again only after a change`,
+  },
+  {
+    guard: "a Service's new protection takes effect",
+    file: 'src/apiserver/ingress/routes.ts',
+    find: '[records, classes, read]',
+    replace: '[records, classes]',
     test: `${BUDGETS} > routes are planned again only after a change`,
   },
   {

@@ -272,6 +272,12 @@ test('routes are planned again only after a change', async () => {
   vi.advanceTimersByTime(5_000);
   await edge.delivered(url);
   expect([first > 0, count()]).toEqual([true, first]);
+  const endpoints = [{ addresses: ['10.1.0.7'], conditions: { ready: false } }];
+  await edge.call('PATCH', '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/web', { endpoints });
+  expect([await edge.page(url), count()]).toEqual([expect.stringMatching(/^503 .*no ready pod/), first]);
+  const annotations = { 'konghq.com/plugins': 'key-auth' };
+  await edge.call('PATCH', '/api/v1/namespaces/default/services/web', { metadata: { annotations } });
+  expect(await edge.page(url)).toMatch(/^403 /);
 });
 
 test('planning stops when its meter runs out', async () => {
