@@ -154,12 +154,18 @@ function affinityCookieOf(reader: Reader): Options['affinityCookie'] {
   return { name: name ?? 'INGRESSCOOKIE', attributes: attributes.filter(Boolean).join('; ') };
 }
 
-function redirectOf(reader: Reader): Options['redirect'] {
-  for (const [name, status] of Object.entries({ 'temporal-redirect': 302, 'permanent-redirect': 301 })) {
+const REDIRECTS = { 'temporal-redirect': 302, 'permanent-redirect': 301 };
+
+function redirectOf(reader: Reader, { metadata }: KubeObject): Options['redirect'] {
+  for (const [name, status] of Object.entries(REDIRECTS)) {
     const location = reader.readTemplate(name, isLocation);
     if (location !== undefined)
       return { location, annotation: name, status: Number(reader.read(`${name}-code`, isStatus) ?? status) };
   }
+  // A redirect keeps every visitor from the pods, so ignoring it would open them.
+  for (const name of Object.keys(REDIRECTS))
+    if (trimmed(metadata.annotations?.[NGINX + name] ?? ''))
+      reader.found.protections.push(`annotation "${NGINX}${name}"`);
   return undefined;
 }
 
@@ -198,7 +204,7 @@ export function readAnnotations(ingress: KubeObject): Unhonored & { options: Opt
     rewriteTarget: reader.readTemplate('rewrite-target', isLocation),
     forwardedPrefix: reader.readTemplate('x-forwarded-prefix', template(/^[/$]/, 'a path')),
     appRoot: reader.read('app-root', isPath),
-    redirect: redirectOf(reader),
+    redirect: redirectOf(reader, ingress),
     proxyRedirect: proxyRedirectOf(reader),
     scheme: schemeOf(reader, ingress),
     affinityCookie: affinityCookieOf(reader),

@@ -41,7 +41,7 @@ const NGINX_CODE = /^(?:configuration|server|location)-snippets?$/;
 const HAPROXY_CODE = /^(?:config-(?:backend|frontend)|(?:backend|frontend)-config-snippet)$/;
 /** The subjects of other controllers' annotations that do not decide who may send a request. */
 const HARMLESS = [
-  /^(?:(?:force-|https?-|ssl-|app-|permanent-|temporal-)*redirect|rewrite|app-root|strip-path|preserve-host)/,
+  /^(?:(?:force-|https?-|ssl-|app-)*redirect(?!-to)|rewrite|app-root|strip-path|preserve-host)/,
   /^(?:path-(?:handling|type|regex)|pathmatcher|use-regex|regex-priority|priority)/,
   /^(?:tls(?:$|\.certresolver|\.domains|-acme|-minimum))/,
   /^(?:ssl-(?:policy|ciphers|services|certificate|passthrough|proxy-headers)|hsts|cors|enable-cors|frame-)/,
@@ -56,6 +56,8 @@ const HARMLESS = [
   /^(?:(?:https-)?(?:forwarding-rule|target-proxy)|url-map|ssl-cert$|static-ip|backend-(?:hostname|path-prefix))/,
   /^(?:connection-draining|canary|mergeable-ingress-type|service-upstream|path-rewrite|check(?:$|-)|forwarded-for)/,
   /^(?:pod-maxconn|cookie_name|termination|rule-type|actions\.ssl-redirect$|v1beta1\.FrontendConfig)/,
+  /^(?:class|provider|force-https|proxy-max-temp-file-size|upstream-zone-size|disable_cookies)$/,
+  /^(?:observability\.|destination-ca-certificate-secret$)/,
 ];
 const PUBLIC_ENTRY_POINTS = /^(?:web|websecure|https?)$/;
 /** Rate limits, retries and balancing share words with protections. */

@@ -54,19 +54,20 @@ function parseNginx(code: string): Directive[] | undefined {
 
 /** They change a response's headers or encoding, tune buffers, caches and timeouts, or log. */
 const TUNING =
-  /^(?:add_(?:header|trailer)|more_(?:set|clear)_headers|expires|etag|charset(?:_types)?|default_type|(?:gzip|brotli|sub_filter|keepalive|opentracing|opentelemetry|limit_(?:req|conn|rate))(?:_\w+)?|(?:access|error|rewrite)_log|log_not_found|server_tokens|chunked_transfer_encoding|(?:absolute|port_in)_redirect|client_(?:max_body_size|(?:body|header)_(?:buffer_size|timeout))|large_client_header_buffers|underscores_in_headers|ignore_invalid_headers|http2_\w+|tcp_no(?:delay|push)|sendfile|send_timeout|(?:proxy|grpc|fastcgi)_(?:(?:connect|read|send)_timeout|buffer\w+|busy_buffers_size|request_buffering|max_temp_file_size|http_version|(?:hide|pass)_header|ignore_headers|cookie_(?:path|domain|flags)|redirect|cache(?:_\w+)?|no_cache|next_upstream\w*|socket_keepalive|ssl_(?:name|server_name)))$/;
+  /^(?:add_(?:header|trailer)|more_(?:set|clear)_headers|expires|etag|charset(?:_types)?|default_type|(?:gzip|brotli|sub_filter|keepalive|opentracing|opentelemetry|limit_(?:req|conn|rate))(?:_\w+)?|(?:access|error|rewrite)_log|log_not_found|server_tokens|chunked_transfer_encoding|(?:absolute|port_in)_redirect|client_(?:max_body_size|(?:body|header)_(?:buffer_size|timeout))|large_client_header_buffers|underscores_in_headers|ignore_invalid_headers|http2_\w+|proxy_headers_hash_\w+|ssl_(?:protocols|ciphers|prefer_server_ciphers)|tcp_no(?:delay|push)|sendfile|send_timeout|(?:proxy|grpc|fastcgi)_(?:(?:connect|read|send)_timeout|buffer\w+|busy_buffers_size|request_buffering|max_temp_file_size|http_version|(?:hide|pass)_header|ignore_headers|cookie_(?:path|domain|flags)|redirect|cache(?:_\w+)?|no_cache|next_upstream\w*|socket_keepalive|ssl_(?:name|server_name)))$/;
 
 /** Request headers that the edge sets or removes itself, or that grant nothing. */
 const PLAIN_HEADER =
   /^(?:host|upgrade|connection|origin|accept-encoding|forwarded|proxy|x-real-ip|x-scheme|x-forwarded-[\w-]+|x-original-ur[il]|x-(?:request|correlation)-id|sec-websocket-[\w-]+|l5d-dst-override)$/i;
-const IDENTITY =
-  /auth|user|role|group|admin|token|key|secret|cert|ssl|mail|tenant|remote|client|verif|trust|internal|cookie|session|id$/i;
+/** They tell an application where it is served, or concern only caching and timing. */
+const DESCRIPTIVE_HEADER =
+  /^(?:x-(?:script-name|base-(?:url|path)|prefix|ingress-path|url-scheme|nginx-proxy|original-(?:host|forwarded-[\w-]+)|(?:request|queue)-start|accel-buffering|frame-options)|front-end-https|accept-language|cache-control|pragma|access-control-[\w-]+)$/i;
 
-/** Overwriting or clearing a header can be what keeps a visitor from forging it. */
-function isHarmlessHeader(name = '', value = ''): boolean {
-  if (PLAIN_HEADER.test(name) || value === `$http_${name.toLowerCase().replaceAll('-', '_')}`) return true;
-  return /^[\w-]+$/.test(name) && /^[^$]+$/.test(value) && !IDENTITY.test(name);
-}
+/** Setting or clearing any other header can limit what a visitor may do, or keep them from forging it. */
+const isHarmlessHeader = (name = '', value = ''): boolean =>
+  PLAIN_HEADER.test(name) ||
+  DESCRIPTIVE_HEADER.test(name) ||
+  value === `$http_${name.toLowerCase().replaceAll('-', '_')}`;
 
 /** Paths that are public by convention. */
 const PUBLIC_PATH = /^\^?\/(?:\\?\.well-known\/|(?:robots\\?\.txt|favicon\\?\.ico)\$?$)/;
@@ -74,6 +75,7 @@ const PUBLIC_PATH = /^\^?\/(?:\\?\.well-known\/|(?:robots\\?\.txt|favicon\\?\.ic
 /** Any other rewrite may hide a path, or confine visitors to a part of the application. */
 function isHarmlessRewrite([pattern = '', target = '', flag = 'last']: string[]): boolean {
   if (pattern === '^/$' || (PUBLIC_PATH.test(pattern) && !pattern.includes('|'))) return true;
+  if (/^\/[\w/-]+$/.test(target) && `^${target}$` === pattern.replace(/\$$/, '/$')) return true;
   if (target === '$1/') return /^\^\([^()]*\)\$$/.test(pattern);
   // It removes a prefix. As a redirect, that would hide all paths below it.
   return /^\/\$[1-9]$/.test(target) && /\(\.[*+]\)\$?$/.test(pattern) && /^(?:last|break)$/.test(flag);
@@ -84,7 +86,8 @@ const IS_PREFLIGHT = /^(?:\$request_method (?:=|~\*?) \^?OPTIONS\$?|\$cors\w* = 
 const IS_CLEAR_TEXT = /^\$(?:scheme|http_x_forwarded_proto) (?:= http|!= https)$/;
 const IS_ALIAS = /^\$host = [\w.-]+$/;
 /** The same request under another scheme or host. */
-const SAME_REQUEST = /^30[1278] (?:https|\$scheme):\/\/(?:[\w.-]+|\$host|\$server_name)\$request_uri$/;
+const SAME_REQUEST =
+  /^(?:return 30[1278]|rewrite \^) (?:https|\$scheme):\/\/(?:[\w.-]+|\$host|\$server_name)\$request_uri\??(?: permanent)?$/;
 
 /** What may end a request in the body of an `if`. */
 function endingsUnder(args: string[]): (directive: Directive) => boolean {
@@ -92,7 +95,7 @@ function endingsUnder(args: string[]): (directive: Directive) => boolean {
   if (IS_PREFLIGHT.test(condition))
     return ({ name, args: [status] }) => name === 'return' && /^20[04]$/.test(status ?? '');
   const isRedirect = IS_CLEAR_TEXT.test(condition) || IS_ALIAS.test(condition);
-  return ({ name, args: given }) => isRedirect && name === 'return' && SAME_REQUEST.test(given.join(' '));
+  return ({ name, args: given }) => isRedirect && SAME_REQUEST.test([name, ...given].join(' '));
 }
 
 /** A location of its own takes its paths from the application, so it must be the root or a public path. */

@@ -245,8 +245,8 @@ export const guards: Guard[] = [
   {
     guard: 'a redirect leads to the same request',
     file: 'src/apiserver/ingress/snippets.ts',
-    find: " && SAME_REQUEST.test(given.join(' '))",
-    replace: '',
+    find: " && SAME_REQUEST.test([name, ...given].join(' '))",
+    replace: " && name === 'return'",
     test: `${PROTECTIONS} > any other snippet is a protection`,
   },
   {
@@ -292,18 +292,32 @@ export const guards: Guard[] = [
     test: `${PROTECTIONS} > any other snippet is a protection`,
   },
   {
-    guard: 'a snippet overwrites no header of identity',
+    guard: 'a snippet sets no unknown header',
     file: 'src/apiserver/ingress/snippets.ts',
-    find: ' && !IDENTITY.test(name)',
-    replace: '',
+    find: 'DESCRIPTIVE_HEADER.test(name)',
+    replace: "value !== ''",
     test: `${PROTECTIONS} > any other snippet is a protection`,
   },
   {
     guard: 'a snippet clears no header',
     file: 'src/apiserver/ingress/snippets.ts',
-    find: ' && /^[^$]+$/.test(value)',
-    replace: '',
+    find: 'PLAIN_HEADER.test(name)',
+    replace: "PLAIN_HEADER.test(name) || value === ''",
     test: `${PROTECTIONS} > any other snippet is a protection`,
+  },
+  {
+    guard: 'a redirect that cannot be honored is a protection',
+    file: 'src/apiserver/ingress/annotations.ts',
+    find: 'Object.keys(REDIRECTS)',
+    replace: '[]',
+    test: `${PROTECTIONS} > other controllers' annotations are protections unless they are known to be harmless`,
+  },
+  {
+    guard: "another controller's redirect of all requests is a protection",
+    file: 'src/apiserver/ingress/protections.ts',
+    find: '(?!-to)',
+    replace: '',
+    test: `${PROTECTIONS} > other controllers' annotations are protections unless they are known to be harmless`,
   },
   {
     guard: "a snippet sets none of the controller's variables",

@@ -79,7 +79,7 @@ test.each<[Given, RegExp]>([
   [{ annotations: { 'use-regex': 'yes' } }, /^InvalidAnnotation: .*"true" or "false"/],
   [{ annotations: { 'backend-protocol': 'GRPC' } }, /only HTTP\/1.1/],
   [{ annotations: { 'upstream-hash-by': '$client_ip' } }, /\$client_ip is not supported/],
-  [{ annotations: { 'permanent-redirect': '/a\r\nb: c' } }, /^InvalidAnnotation/],
+  [{ annotations: { 'rewrite-target': '/a\r\nb: c' } }, /^InvalidAnnotation/],
   [{ annotations: { 'rewrite-target': `/${'a'.repeat(3_000)}` } }, /exceeds 2048/],
   [{ annotations: { 'use-regex': 'true' }, spec: paths('/((?!api).*)') }, /^InvalidPath: .*RE2/],
   [{ spec: paths('/*') }, /matched literally/],

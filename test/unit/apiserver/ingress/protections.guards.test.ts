@@ -167,6 +167,10 @@ test('common harmless snippets are served', () => {
     'rewrite ^(/app)$ $1/ redirect; rewrite ^/app/(.*)$ /$1 break; rewrite ^/.well-known/webfinger /index.php last;',
     `sub_filter '</head>' '<script>a();{}</script>\n</head>'; sub_filter_once on;`,
     `if ($host = 'www.a.example') { return 301 https://a.example$request_uri; }`,
+    `if ($host = 'www.a.example') { rewrite ^ https://a.example$request_uri permanent; }`,
+    'rewrite ^/app$ /app/ redirect;',
+    'proxy_set_header X-Request-Start "t=$msec"; proxy_set_header X-Url-Scheme $scheme;',
+    'proxy_headers_hash_max_size 512; ssl_protocols TLSv1.3;',
   ];
   expect(snippets.filter((snippet) => protects({ 'configuration-snippet': snippet }))).toEqual([]);
 });
@@ -189,6 +193,9 @@ test('any other snippet is a protection', () => {
     'if ($cookie_session = "") { rewrite ^/$ /login redirect; }',
     'proxy_set_header X-Remote-User nobody;',
     'proxy_set_header X-Debug "";',
+    'proxy_set_header X-Access-Level readonly;',
+    'rewrite ^/admin$ /login/ redirect;',
+    'if ($cookie_session = "") { rewrite ^ https://login.example$request_uri permanent; }',
     'set $proxy_upstream_name other;',
     'allow 10.0.0.0/8;',
     'unknown_directive on;',
@@ -218,6 +225,11 @@ test("other controllers' annotations are protections unless they are known to be
     'haproxy.org/timeout-server': '5s',
     'haproxy.org/backend-config-snippet': '  http-response set-header A b\n# deny\noption forwardfor',
     'kubernetes.io/ingress.allow-http': 'false',
+    'kubernetes.io/ingress.provider': 'nginx',
+    'projectcontour.io/ingress.class': 'contour',
+    'ingress.cilium.io/force-https': 'enabled',
+    'traefik.ingress.kubernetes.io/router.observability.metrics': 'true',
+    'permanent-redirect': 'https://b.example$request_uri',
     'whitelist-source-range': '0.0.0.0/0',
     'enable-global-auth': 'false',
   };
@@ -229,6 +241,9 @@ test("other controllers' annotations are protections unless they are known to be
     'zalando.org/skipper-predicate': 'Source("10.0.0.0/8")',
     'ingress.pomerium.io/allow_public_unauthenticated_access': 'false',
     'haproxy.org/backend-config-snippet': 'option forwardfor\nhttp-request redirect location /login',
+    'haproxy-ingress.github.io/redirect-to': 'https://login.example',
+    'ingress.kubernetes.io/permanent-redirect': 'https://login.example',
+    'temporal-redirect': 'https://login.example/?rd=$escaped_request_uri',
     'stream-snippet': 'server {}',
     'auth-url': 'https://login.example',
   };
