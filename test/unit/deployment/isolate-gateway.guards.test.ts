@@ -1,5 +1,7 @@
 /** What a cluster's isolate can reach through its only binding, and what its responses can carry. */
-import { beforeEach, expect, test, vi } from 'vitest';
+
+import { setImmediate } from 'node:timers/promises';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { isIsolateStopped } from '../../../src/deployment/index.ts';
 import { ClusterGateway } from '../../../src/deployment/isolates/gateway.ts';
 import { TARGET_HEADER } from '../../../src/deployment/isolates/protocol.ts';
@@ -66,4 +68,36 @@ test('the isolate of a stopped cluster reaches nothing', async () => {
   await expect(call('TUNNEL', `${OWN}/tunnel`)).rejects.toThrow('suspended or deleted');
   await expect(callReplica(OWN)).rejects.toThrow('suspended or deleted');
   expect(reached).toEqual([]);
+});
+
+class MockSocket extends EventTarget {
+  readonly send = vi.fn();
+  readonly close = vi.fn();
+  readonly accept = vi.fn();
+}
+
+test('an open socket to a replica passes on no call of a stopped cluster', async () => {
+  const [replica, isolate] = [new MockSocket(), new MockSocket()];
+  onTestFinished(() => {
+    vi.unstubAllGlobals();
+    vi.restoreAllMocks();
+  });
+  vi.stubGlobal(
+    'WebSocketPair',
+    class {
+      1 = isolate;
+    },
+  );
+  // Node's Response refuses the status 101.
+  vi.stubGlobal('Response', class {});
+  vi.spyOn(namespace, 'getByName').mockReturnValue({ fetch: async () => ({ webSocket: replica }) });
+  await call('REPLICA', `${OWN}/main/1`, `/${OWN}/main/1/calls`);
+  const send = (data: string): Promise<void> => {
+    isolate.dispatchEvent(new MessageEvent('message', { data }));
+    return setImmediate();
+  };
+  await send('before');
+  vi.mocked(isIsolateStopped).mockResolvedValue(true);
+  await send('after');
+  expect([replica.send.mock.calls, replica.close.mock.calls.length]).toEqual([[['before']], 1]);
 });

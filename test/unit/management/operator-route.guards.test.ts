@@ -56,3 +56,12 @@ test('a deploy with another placement is refused', async () => {
   onTestFinished(async () => void (await tenant.updateSettings((stored) => ({ ...stored, placement }))));
   expect(await put({})).toMatchObject(rejected(409, 'cannot be moved by a deploy'));
 });
+
+test('too costly an expression is refused', async () => {
+  const claimValidationRules = [{ expression: `claims.sub.matches("${'a{1000}'.repeat(60)}")` }];
+  const issuer = { url: 'https://issuer.test', audiences: ['a'] };
+  const jwt = [{ issuer, claimMappings: { username: { expression: 'claims.sub' } }, claimValidationRules }];
+  const before = await tenant.settings();
+  expect(await put({ settings: { authentication: { jwt } } })).toMatchObject(rejected(400, 'is too large'));
+  expect(await tenant.settings()).toEqual(before);
+});

@@ -138,3 +138,23 @@ test('signing out ends the session and nothing else', async () => {
   expect([await close(token), (await open(token)).status, await close(session.token)]).toEqual([403, 403, 200]);
   expect([await api.status(session.token), await api.status(token)]).toEqual([401, 200]);
 });
+
+test('a permission that only the cached policy still has gives no link', async () => {
+  const [admin, metadata] = [(await api.issue()).token, { name: 'links' }];
+  const rbac = '/apis/rbac.authorization.k8s.io/v1';
+  await api.send(admin, `${rbac}/clusterroles`, {
+    metadata,
+    rules: [{ nonResourceURLs: [LINKS_PATH], verbs: ['post'] }],
+  });
+  const binding = {
+    metadata,
+    roleRef: { kind: 'ClusterRole', ...metadata },
+    subjects: [{ kind: 'User', name: 'sam' }],
+  };
+  await api.send(admin, `${rbac}/clusterrolebindings`, binding);
+  expect([(await ownLink('static')).status, await api.status('static')]).toEqual([201, 200]);
+  const operations = [{ type: 'delete', key: '/registry/clusterrolebindings/links' } as const];
+  await (await api.deployment.find('default'))!.keyspace().propose({ conditions: [], operations });
+  expect((await ownLink('static')).status).toBe(403);
+  expect((await api.operate('credentials')).body.items).toHaveLength(2);
+});

@@ -485,4 +485,11 @@ export const guards: Guard[] = [
     replace: 'true',
     test: `${CREDENTIALS} > a token is accepted only whole, and not by a tenant with a copy of its record`,
   },
+  {
+    guard: 'a sign-in link needs a permission that a quorum confirms',
+    file: 'src/management/routes/sign-in.ts',
+    find: '  await policy.confirm();\n',
+    replace: '',
+    test: `${SIGN_IN} > a permission that only the cached policy still has gives no link`,
+  },
 ];

@@ -242,4 +242,25 @@ export const guards: Guard[] = [
     replace: '',
     test: `${CONTROLLER} > deleting the Cluster deletes the Secret and ends its token`,
   },
+  {
+    guard: "a stalled run does not delete a later run's Secret",
+    file: 'src/management/kubeconfig-secret/step.ts',
+    find: '  if (surplus.length > 0) await managed.run.confirm();\n',
+    replace: '',
+    test: `${CONTROLLER} > a run that stalled before it listed the Secrets does not delete that of a later run`,
+  },
+  {
+    guard: 'no Secret is created for a cluster that is being deleted',
+    file: 'src/management/kubeconfig-secret/admission.ts',
+    find: ' && !cluster.metadata.deletionTimestamp',
+    replace: '',
+    test: `${CONTROLLER} > a late run creates no Secret for a cluster that is being deleted, or for its successor`,
+  },
+  {
+    guard: 'a late run does not create the Secret of a later cluster of that name',
+    file: 'src/management/kubeconfig-secret/admission.ts',
+    find: 'cluster?.metadata.uid === labels[CLUSTER_UID_LABEL]',
+    replace: 'cluster !== undefined',
+    test: `${CONTROLLER} > a late run creates no Secret for a cluster that is being deleted, or for its successor`,
+  },
 ];

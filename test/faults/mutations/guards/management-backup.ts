@@ -388,4 +388,18 @@ export const guards: Guard[] = [
     replace: '      labels,\n      ownerReferences,\n',
     test: `${REBUILD} > one cluster > returns with the operator's later restrictions, and without what is no longer authorized`,
   },
+  {
+    guard: 'a stalled part is not written into a cluster that serves again',
+    file: 'src/management/backup/rebuild.ts',
+    find: 'if (!(await progress.hasServed())) await act',
+    replace: 'await act',
+    test: `${REBUILD} > one cluster > is not written by a command that stalled until it served`,
+  },
+  {
+    guard: 'the loss of a side shard does not let a backup replace the objects',
+    file: 'src/management/backup/begin.ts',
+    find: 'missing?.includesMain === false && head',
+    replace: 'false && head',
+    test: `${REBUILD} > a local default keeps its objects if only a side shard is lost`,
+  },
 ];

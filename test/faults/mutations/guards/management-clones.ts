@@ -1,6 +1,7 @@
 import type { Guard } from '../guards.ts';
 
 const CLONES = 'test/unit/management/lifecycle/guards/clones.guards.test.ts';
+const AUTHORIZERS = 'test/unit/management/lifecycle/guards/authorizers.guards.test.ts';
 
 export const guards: Guard[] = [
   {
@@ -310,5 +311,12 @@ export const guards: Guard[] = [
     find: 'JSON.stringify(values)',
     replace: 'values.join()',
     test: `${CLONES} > a signature depends on a secret of the deployment, and on every value`,
+  },
+  {
+    guard: "an authorizer's failure does not end a clone",
+    file: 'src/management/lifecycle/clone-permission.ts',
+    find: '!status.allowed && status.evaluationError',
+    replace: 'false',
+    test: `${AUTHORIZERS} > a copy waits for an authorizer that fails, and is not refused for good`,
   },
 ];

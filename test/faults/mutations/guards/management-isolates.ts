@@ -138,4 +138,18 @@ export const guards: Guard[] = [
     replace: '    return',
     test: `${ISOLATE_GATEWAY} > the isolate of a stopped cluster reaches nothing`,
   },
+  {
+    guard: "an isolate's socket to a replica is relayed",
+    file: 'src/deployment/isolates/gateway.ts',
+    find: "response.webSocket === null || operation === 'watch'",
+    replace: 'true',
+    test: `${ISOLATE_GATEWAY} > an open socket to a replica passes on no call of a stopped cluster`,
+  },
+  {
+    guard: 'an open socket to a replica ends when the cluster is stopped',
+    file: 'src/deployment/isolates/streams.ts',
+    find: '!isOpen || (await isStopped())',
+    replace: '!isOpen',
+    test: `${ISOLATE_GATEWAY} > an open socket to a replica passes on no call of a stopped cluster`,
+  },
 ];

@@ -1,6 +1,7 @@
 import type { Guard } from '../guards.ts';
 
 const ACCESS = 'test/unit/management/lifecycle/guards/access.guards.test.ts';
+const AUTHORIZERS = 'test/unit/management/lifecycle/guards/authorizers.guards.test.ts';
 
 export const guards: Guard[] = [
   {
@@ -317,5 +318,12 @@ export const guards: Guard[] = [
     find: '{ month, owner, after }',
     replace: '{ month, after }',
     test: `${ACCESS} > usage > an owner sees only their own`,
+  },
+  {
+    guard: "an authorizer's denial overrides ownership",
+    file: 'src/apiserver/authz/cluster-owner.ts',
+    find: 'denied || !isForbidden',
+    replace: '!isForbidden',
+    test: `${AUTHORIZERS} > an authorizer's denial overrides ownership`,
   },
 ];

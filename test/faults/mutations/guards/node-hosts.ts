@@ -2,6 +2,7 @@ import type { Guard } from '../guards.ts';
 
 const HOSTS = 'test/unit/management/nodes/hosts.guards.test.ts';
 const PLACEMENT = 'test/unit/management/nodes/placement.guards.test.ts';
+const REVOCATION = 'test/unit/management/nodes/revocation.guards.test.ts';
 
 export const guards: Guard[] = [
   {
@@ -381,5 +382,12 @@ export const guards: Guard[] = [
     find: 'wanted === 0 && { nodeHost',
     replace: 'wanted < applied && { nodeHost',
     test: `${HOSTS} > a lower number ends the credentials of the removed nodes, also after a suspension`,
+  },
+  {
+    guard: "a quorum confirms a host's credential before it gets a join token",
+    file: 'src/management/routes/host.ts',
+    find: ', policy.confirm()]',
+    replace: ']',
+    test: `${REVOCATION} > a revocation that the cached policy lacks gives a host no join token`,
   },
 ];

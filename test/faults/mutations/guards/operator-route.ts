@@ -87,4 +87,11 @@ export const guards: Guard[] = [
     replace: 'false',
     test: `${OPERATOR_ROUTE} > a deploy with another placement is refused`,
   },
+  {
+    guard: 'the limits on expressions hold for default',
+    file: 'src/management/routes/cluster.ts',
+    find: 'expressionLimitError({ kubernetesVersion: before.kubernetesVersion, ...settings }, before.settings)',
+    replace: 'undefined',
+    test: `${OPERATOR_ROUTE} > too costly an expression is refused`,
+  },
 ];

@@ -19,6 +19,7 @@ import { joinLines, jsonLine } from '../../../../src/management/snapshots/format
 import { StorageLostError, UnavailableError } from '../../../../src/protocol/keyspace.ts';
 import { OPERATION_KEY } from '../../../../src/protocol/operation-record.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
+import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import { beginOtherOperation, entry } from '../bare-cluster.ts';
 import { CLUSTERS, manifest, reconcileCluster } from '../lifecycle/support.ts';
 import { CORE, Site } from './support.ts';
@@ -170,6 +171,18 @@ describe('one cluster', () => {
     expect(await configMaps('stalled')).toEqual(['a']);
   });
 
+  it('is not written by a command that stalled until it served', async () => {
+    const { head } = await create('served');
+    await begin('served', { head });
+    site.storage.intercept = async (_, method, [keys]) => {
+      if (method !== 'get' || !(keys as string[]).includes(OPERATION_KEY)) return;
+      site.storage.intercept = undefined;
+      await finish('served');
+    };
+    expect(await write('served', 0, configMap('late'))).toMatchObject({ phase: 'Done' });
+    expect(await configMaps('served')).toEqual([]);
+  });
+
   it("keeps its suspension, and gets a snapshot's protections", async () => {
     await create('copy', { settings: { authentication: { anonymous: { enabled: true } } } });
     await site.update('copy', { suspended: true });
@@ -267,4 +280,14 @@ describe('a whole deployment', () => {
     expect(await site.records('system', key)).toEqual({ [key]: 'newer' });
     expect(await site.records('system', '/registry/')).toEqual({});
   });
+});
+
+it('a local default keeps its objects if only a side shard is lost', async () => {
+  const shards = [{ name: 'volatile', resources: ['events', 'leases'], replicas: [1, 2, 3] }];
+  const tenant = { uid: 'local', name: 'default', replicas: [1, 2, 3], shards };
+  site = Site.of(await memoryDeployment({ GUNWALE_CONFIG: JSON.stringify({ tenant }) }));
+  await site.deployment.create('default');
+  const head = await headOf('default');
+  expect(site.storage.shards.delete('local/volatile')).toBe(true);
+  await expectRefusal(() => begin('default', { head }), 409, 'only its events and leases are lost');
 });

@@ -1,7 +1,7 @@
 import { afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { CLUSTER_UID_LABEL } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import { deleteSecrets, type Secret, writeSecret } from '../../../../src/management/kubeconfig-secret/secrets.ts';
-import { CLUSTERS, type Management } from '../lifecycle/support.ts';
+import { CLUSTERS, type Management, manifest, reconcileCluster } from '../lifecycle/support.ts';
 import {
   credentialCount,
   kubeconfigIn,
@@ -231,4 +231,35 @@ test('a Secret is not created if the spec ceases to name it just before the writ
     contents: { labels: {}, data: {} },
   };
   await expect(writeSecret(m.deployment, cluster, secret)).rejects.toThrow('no longer names it');
+});
+
+test('a run that stalled before it listed the Secrets does not delete that of a later run', async () => {
+  const run = () => reconcileCluster(m.deployment, 'a', m.steps);
+  const later = () => m.call('GET', `${SECRETS}/later`);
+  let written: unknown;
+  await m.call('POST', CLUSTERS, manifest('a', SPEC));
+  m.deployment.storage.intercept = async (uid, method, [request]) => {
+    if (uid !== 'system' || method !== 'list' || !JSON.stringify(request).includes('/registry/secrets/')) return;
+    m.deployment.storage.intercept = undefined;
+    await m.call('PATCH', `${CLUSTERS}/a`, { spec: { kubeconfigSecret: { name: 'later' } } });
+    await run();
+    written = (await later()).body;
+  };
+  await run();
+  expect(await later()).toMatchObject({ status: 200, body: written });
+});
+
+test('a late run creates no Secret for a cluster that is being deleted, or for its successor', async () => {
+  await m.create('a', SPEC);
+  const cluster = await m.get('a');
+  const ref = { namespace: 'default', name: 'a-kubeconfig' };
+  const write = async (): Promise<unknown> => {
+    await m.call('DELETE', `${SECRETS}/a-kubeconfig`);
+    return writeSecret(m.deployment, cluster, { ref, current: undefined, contents: { labels: {}, data: {} } });
+  };
+  await m.call('DELETE', `${CLUSTERS}/a`);
+  await expect(write()).rejects.toThrow('no longer names it');
+  await m.settle();
+  await m.create('a', SPEC);
+  await expect(write()).rejects.toThrow('no longer names it');
 });

@@ -7,6 +7,7 @@ import { rejected } from '../lifecycle/guards/support.ts';
 import { adminToken, CLUSTERS, type Management } from '../lifecycle/support.ts';
 import {
   beforeWrite,
+  HOST,
   idOf,
   join,
   MockHost,
@@ -216,4 +217,14 @@ test('a credential whose host 0.4.0 revoked ends, although the host has a newer 
   await MockHost.create(m, name, { clusters: [name] });
   await reconcile();
   expect(await statuses(node)).toEqual([401]);
+});
+
+test('a revocation that the cached policy lacks gives a host no join token', async () => {
+  const { host } = await start();
+  await host.sync();
+  const { uid } = (await m.get(name)).metadata;
+  const operations = [{ type: 'delete', key: credentialKey(host.credentialId) } as const];
+  await m.deployment.system.keyspace().propose({ conditions: [], operations });
+  const response = await m.call('POST', `${HOST}/token`, { id: 'id', cluster: name, uid, node: 2 }, host.token);
+  expect([response.status, (await remaining()).length]).toEqual([401, 1]);
 });
