@@ -29,6 +29,7 @@ interface Wanted {
   uid?: string | undefined;
   /** Whether it had never served when `system` was saved. One that is being restored after its deletion has. */
   isNew?: boolean;
+  isRestoring?: boolean;
   visit?: (line: Buffer) => void;
 }
 
@@ -40,8 +41,9 @@ export async function* backupChunks(operator: Operator, encoder: BackupEncoder):
     if (cluster === undefined) return;
     const { metadata } = cluster;
     const isNew = !isReady(cluster) && firstUidOf(cluster) === metadata.uid;
+    const isRestoring = !isNew && !isReady(cluster);
     if (!isBuiltIn(metadata.name) && metadata.deletionTimestamp === undefined)
-      created.set(metadata.name, { name: metadata.name, uid: metadata.uid, isNew });
+      created.set(metadata.name, { name: metadata.name, uid: metadata.uid, isNew, isRestoring });
   };
   yield* encoder.header();
   // The operator's first request creates `system`. If this fails, so does the next step, with the reason.
@@ -58,7 +60,7 @@ export async function* backupChunks(operator: Operator, encoder: BackupEncoder):
 async function* saveCluster(
   operator: Operator,
   encoder: BackupEncoder,
-  { name, uid = '', isNew, visit }: Wanted,
+  { name, uid = '', isNew, isRestoring, visit }: Wanted,
 ): AsyncGenerator<Uint8Array, void> {
   const state = initialSectionState();
   const progress = progressPrinter();
@@ -85,7 +87,9 @@ async function* saveCluster(
     if (isNew) return say(`Skipped cluster ${name}, which has not served yet.`);
     if (uid !== '' && (await isDeleted(operator, name, uid)))
       return say(`Skipped cluster ${name}, which was deleted meanwhile.`);
-    failure = error as Error;
+    failure = isRestoring
+      ? new Error('its restore is unfinished: wait for "gunwale backup restore", or repeat it')
+      : (error as Error);
   }
   if (failure !== undefined) encoder.manifest.missing.push({ name, reason: failure.message });
 }

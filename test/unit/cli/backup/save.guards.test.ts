@@ -141,6 +141,11 @@ describe('the save fails and leaves the file as it is', () => {
   });
 });
 
+it('a save names an unfinished restore as the cause', async () => {
+  beginRestore();
+  await expect(server.save(path)).rejects.toThrow('Cluster dev could not be saved: its restore is unfinished');
+});
+
 it('an incomplete file is kept if it has the last copy that can be restored', async () => {
   server.clusters.default!.isReadable = false;
   await expect(server.save(path)).rejects.toThrow('incomplete');
