@@ -23,6 +23,7 @@ const { values, positionals } = parseArgs({
   },
   allowPositionals: true,
 });
+if (!/^[1-9]\d*$/.test(values.jobs)) throw new Error(`--jobs must be a positive integer, not ${values.jobs}.`);
 const all = await readGuards(CHECKOUT);
 const unknown = positionals.find((area) => !all.some((guard) => guard.area === area));
 if (unknown !== undefined) throw new Error(`There is no area ${unknown} in test/faults/mutations/guards.`);
