@@ -4,6 +4,7 @@
  */
 
 import { requestAfter } from '../../keyspace/shared/pages.ts';
+import { wrap } from '../../keyspace/shared/view.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import {
   CompactedError,
@@ -20,6 +21,7 @@ import {
 import { holds } from '../../protocol/selector-match.ts';
 import type { RequestContext } from '../context/context.ts';
 import { fieldValue, META_FIELDS } from '../resources/meta.ts';
+import { whileUnchanged } from './definition-watch.ts';
 import { toObject } from './present.ts';
 
 /** Records to read at a time for a list with a smaller limit. */
@@ -32,8 +34,14 @@ export function withCustomFields(ctx: RequestContext, resource: Resource): Reque
   const { custom, fields } = resource;
   if (custom === undefined || fields.length === META_FIELDS.size) return ctx;
   const isIndexComplete = custom.generation === 1 && custom.schemas.size === 1;
-  if (isIndexComplete) return ctx;
   const { keyspace } = ctx;
+  if (isIndexComplete) {
+    const watch: Keyspace['watch'] = async (request, signal) => {
+      const stream = await keyspace.watch(request, signal);
+      return request.selector?.fields.some(isDeclared) ? whileUnchanged(stream, resource, ctx) : stream;
+    };
+    return { ...ctx, keyspace: wrap(keyspace, { watch }) };
+  }
   const filterOf = (selector: Selector | undefined): FieldFilter | undefined =>
     selector?.fields.some(isDeclared) ? new FieldFilter(keyspace, resource, selector) : undefined;
   return {

@@ -2,8 +2,14 @@ import { builtins, type Resource } from '../../machinery/api/resource.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import type { StoredRecord, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
+import { currentPolicy } from '../policy/bundle.ts';
 import { isCurrentDefinition } from '../resources/custom.ts';
 import { keyOf } from '../resources/keys.ts';
+
+function definitionKey({ resource, group }: Resource): string {
+  const definitions = builtins.get('apiextensions.k8s.io/v1')!.get('customresourcedefinitions')!;
+  return keyOf(definitions, '', `${resource}.${group}`);
+}
 
 /**
  * Waits until the definition of a custom resource is another than the one that made this row: its schema changed, the
@@ -15,8 +21,7 @@ export async function definitionChange(
   resource: Resource,
   signal: AbortSignal,
 ): Promise<number | undefined> {
-  const definitions = builtins.get('apiextensions.k8s.io/v1')!.get('customresourcedefinitions')!;
-  const prefix = keyOf(definitions, '', `${resource.resource}.${resource.group}`);
+  const prefix = definitionKey(resource);
   const keyspace = ctx.policy.bare.records;
   const stream = await keyspace.watch(
     { prefix, start: { type: 'initial', consistency: { type: 'linearizable' } } },
@@ -47,4 +52,39 @@ async function firstChange(stream: WatchStream, resource: Resource): Promise<num
   } finally {
     stream.close();
   }
+}
+
+/**
+ * For a stream that the index selects by declared fields. A changed definition may index others, and its first events can
+ * overtake {@link definitionChange}. An object that was written under this generation proves all events up to it. A later
+ * deletion or progress proves nothing, so it waits for a read of the policy, and the stream ends if the definition has changed.
+ */
+export function whileUnchanged(
+  stream: WatchStream,
+  resource: Resource,
+  { tenant, policy }: RequestContext,
+): WatchStream {
+  const { bare } = policy;
+  const { generation, conversion } = resource.custom!;
+  // A webhook's results all carry this generation.
+  const isProof = (event: WatchEvent): boolean =>
+    'record' in event && event.type !== 'deleted' && event.record.meta.tag.schema === generation && !conversion;
+  let proven = 0;
+  const check = async (events: WatchEvent[] | undefined): Promise<WatchEvent[] | undefined> => {
+    const last = events?.findLast(({ type }) => type !== 'compacted' && type !== 'future');
+    if (events === undefined || last === undefined) return events;
+    const revision = 'record' in last ? last.record.modRevision : last.revision;
+    if (revision > proven && !isProof(last)) {
+      const { resources, compiled } = await currentPolicy(tenant, bare);
+      const current = resources.get(resource.groupVersion)?.get(resource.resource);
+      // Once the definition is gone, the client could not resume to get the deletions of its objects.
+      if (current?.custom?.generation !== generation && compiled.has(definitionKey(resource))) {
+        stream.close();
+        return events.slice(0, events.findLastIndex(isProof) + 1);
+      }
+    }
+    proven = Math.max(proven, revision);
+    return events;
+  };
+  return { next: () => stream.next().then(check), progress: () => stream.progress(), close: () => stream.close() };
 }

@@ -34,18 +34,27 @@ function batching(stream: WatchStream): WatchStream {
   return { next, progress: () => stream.progress(), close: () => stream.close() };
 }
 
-/** As `testApp`, whose watches share nothing. `loseStreams` ends the streams from storage whose prefix ends so. */
+/**
+ * As `testApp`, whose watches share nothing. `loseStreams` ends the streams from storage whose prefix ends so, and
+ * `stallStreams` makes them deliver nothing more.
+ */
 export async function sharingApp(
   namespaces: string[],
   settings: object = {},
-): Promise<TestApp & { loseStreams(suffix?: string): void }> {
+): Promise<TestApp & { loseStreams(suffix?: string): void; stallStreams(suffix: string): void }> {
   const keyspace = memoryKeyspace();
   const streams: { prefix: string; stream: WatchStream }[] = [];
+  const stalled: string[] = [];
   const records = wrap(keyspace, {
     async watch(request, signal) {
       const stream = await keyspace.watch(request, signal);
       streams.push({ prefix: request.prefix, stream });
-      return batching(stream);
+      const isStalled = () => stalled.some((suffix) => request.prefix.endsWith(suffix));
+      const batches = batching(stream);
+      return {
+        ...batches,
+        next: () => batches.next().then((events) => (isStalled() ? new Promise(() => undefined) : events)),
+      };
     },
     async list(request) {
       const page = await keyspace.list(request);
@@ -65,7 +74,7 @@ export async function sharingApp(
     requests.push(request);
     return app.fetch(request);
   };
-  return { ...app, fetch, keyspace, loseStreams };
+  return { ...app, fetch, keyspace, loseStreams, stallStreams: (suffix) => void stalled.push(suffix) };
 }
 
 export async function memoryTarget(settings: object): Promise<Target> {

@@ -120,4 +120,32 @@ export const guards: Guard[] = [
     replace: ': [bytes]',
     test: `${TESTS} > encoded events > go over a WebSocket as one message each, which in protobuf has no length before it`,
   },
+  {
+    guard: 'a watch by a field confirms the definition that indexed its events',
+    file: 'src/apiserver/registry/custom-fields.ts',
+    find: 'whileUnchanged(stream, resource, ctx)',
+    replace: 'stream',
+    test: `${TESTS} > ends a watch by a field before it sends what a changed definition has indexed`,
+  },
+  {
+    guard: 'a deletion does not prove that the definition is unchanged',
+    file: 'src/apiserver/registry/definition-watch.ts',
+    find: " && event.type !== 'deleted'",
+    replace: '',
+    test: `${TESTS} > ends a watch by a field before it sends what a changed definition has indexed`,
+  },
+  {
+    guard: 'an object of another generation does not prove that the definition is unchanged',
+    file: 'src/apiserver/registry/definition-watch.ts',
+    find: ' && event.record.meta.tag.schema === generation',
+    replace: '',
+    test: `${TESTS} > ends a watch by a field before it sends what a changed definition has indexed`,
+  },
+  {
+    guard: 'a watch by a field gets the deletions of a definition that is gone',
+    file: 'src/apiserver/registry/definition-watch.ts',
+    find: ' && compiled.has(definitionKey(resource))',
+    replace: '',
+    test: `${TESTS} > sends a slow watch by a field the deletions that its definition took along`,
+  },
 ];

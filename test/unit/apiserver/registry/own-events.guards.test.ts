@@ -116,14 +116,36 @@ describe('watches with different field selectors on a changed definition', () =>
 
 it('sends a slow reader nothing that was written after its definition changed', async () => {
   const { path, change } = await define('late.test', { a: { node: 'n1' } });
-  const events = await watch(path, { fieldSelector: 'spec.node=n1' });
+  const events = await watch(path);
   await settle();
   await write('PATCH', `${path}/a`, { spec: { owner: 'ann' } });
   await change({ versions: [version('v1', ['node']), version('v2', [])] });
-  // The index loses the node, because this version does not declare it.
   await write('PATCH', '/apis/late.test/v2/widgets/a', { spec: { owner: 'bob' } });
   await settle();
   expect(await events()).toEqual(['ADDED a', 'MODIFIED a', 'the end']);
+});
+
+it('ends a watch by a field before it sends what a changed definition has indexed', async () => {
+  const { path, change } = await define('overtaken.test', { a: { node: 'n1' }, b: { node: 'n1' } });
+  const [on, off] = [
+    await watch(path, { fieldSelector: 'spec.node=n1' }),
+    await watch(path, { fieldSelector: 'spec.node!=n1' }),
+  ];
+  await write('PATCH', `${path}/b`, { spec: { node: 'n2' } });
+  expect([await on(), await off()]).toEqual([['ADDED a', 'ADDED b', 'DELETED b'], ['ADDED b']]);
+  app.stallStreams('/widgets.overtaken.test');
+  await change({ versions: [version('v1', ['node']), version('v2', [])] });
+  // The index loses the node, because this version does not declare it.
+  await write('PATCH', '/apis/overtaken.test/v2/widgets/a', { spec: { owner: 'bob' } });
+  expect([await on(), await off()]).toEqual([['the end'], ['the end']]);
+});
+
+it('sends a slow watch by a field the deletions that its definition took along', async () => {
+  const { path } = await define('gone.test', { a: { node: 'n1' } });
+  const events = await watch(path, { fieldSelector: 'spec.node=n1' });
+  await settle();
+  expect((await app.call('DELETE', `${DEFINITIONS}/widgets.gone.test`)).status).toBe(200);
+  expect(await events()).toEqual(['ADDED a', 'DELETED a', 'the end']);
 });
 
 it('ends a watch that can no longer learn of a change of its definition', async () => {
