@@ -5,6 +5,7 @@
  */
 
 import { holds } from '../../keyspace/layers/sharded.ts';
+import { withDeadlineOf } from '../../keyspace/shared/first-write.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
@@ -43,7 +44,10 @@ const queues = new Map<TenantUid, Queue>();
 export const policyKeepsChanging = (): Error => tooManyRequests('the policy keeps changing, please try again', 1);
 
 /** Resolves with `policyMoved` if the policy in force does not allow the write. Run it under `waitUntil`. */
-export async function commitPolicyWrite(tenant: TenantUid, write: PolicyWrite): Promise<ProposeResult> {
+export const commitPolicyWrite = (tenant: TenantUid, write: PolicyWrite): Promise<ProposeResult> =>
+  withDeadlineOf(write.keyspace.records, write.batch, (batch) => commitInTurn(tenant, { ...write, batch }));
+
+async function commitInTurn(tenant: TenantUid, write: PolicyWrite): Promise<ProposeResult> {
   const queue = queues.get(tenant) ?? { entries: [] };
   queues.set(tenant, queue);
   const entry: Entry = { ...write, expiresAt: Date.now() + QUEUE_MS };
@@ -88,9 +92,10 @@ async function runRound(tenant: TenantUid, entries: Entry[]): Promise<void> {
   try {
     result = await first.keyspace.records.propose({ conditions, operations, deadlines }, bundle.revision);
   } catch (error) {
-    // The next round leaves out the writes that are late.
-    if (error instanceof DeadlineExceededError && group.some(({ batch }) => isLate(batch))) return;
-    throw error;
+    if (!group.some(({ batch }) => isLate(batch))) throw error;
+    // The next round leaves out the writes that are late, and takes those that waited for this one.
+    if (!(error instanceof DeadlineExceededError)) fail(group, error);
+    return;
   }
   if (result.ok) {
     distribute(group, result);

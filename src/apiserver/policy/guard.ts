@@ -1,4 +1,5 @@
 import { SharedRound } from '../../keyspace/layers/shared-round.ts';
+import { firstWriteBy } from '../../keyspace/shared/first-write.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
@@ -106,7 +107,7 @@ export class RequestPolicy {
   /** The keyspace for the rest of the request: answers under a newer policy re-run the decisions. */
   readonly keyspace: Keyspace;
   /** The keyspace itself, for reads that decisions are made from. */
-  readonly bare: KeyspaceView;
+  bare: KeyspaceView;
   readonly nearbyReads: NearbyReads;
   readonly #chain: AuthorizerChain;
   readonly #records: Keyspace;
@@ -196,9 +197,10 @@ export class RequestPolicy {
     this.#requireSettings(this.#bundle);
   }
 
-  /** Gives the deadline to each later write that has none of its own. */
+  /** Gives the deadline to each later write that has none of its own. Through {@link bare}, only until one commits. */
   pinDeadline(deadline: Deadline): void {
     this.#deadlines = [deadline];
+    this.bare = { ...this.bare, records: firstWriteBy(deadline)(this.bare.records) };
   }
 
   /** Undefined if the request has none. */

@@ -1,4 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { commitPolicyWrite } from '../../../src/apiserver/policy/group-commit.ts';
 import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import { LayoutStore } from '../../../src/keyspace/admin/layout-store.ts';
 import { wrap } from '../../../src/keyspace/shared/view.ts';
@@ -7,7 +8,7 @@ import { publishUnlessSuperseded } from '../../../src/management/lifecycle/super
 import { beginningBy } from '../../../src/management/operation-deadline.ts';
 import { touch } from '../../../src/protocol/json-record.ts';
 import { type Batch, keysOf } from '../../../src/protocol/keyspace.ts';
-import { DeadlineExceededError } from '../../../src/protocol/write-deadline.ts';
+import { DeadlineExceededError, NO_DEADLINE } from '../../../src/protocol/write-deadline.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 import { CLUSTERS, Management } from './lifecycle/support.ts';
 
@@ -24,6 +25,36 @@ test('an operation on a cluster does not begin after its deadline', async () => 
   m.deployment.storage.intercept = (uid) => uid === tenant.ref.uid && vi.setSystemTime(Date.now() + 1_000);
   const issue = async (query: string) => (await m.call('POST', `${CLUSTERS}/prod/kubeconfig${query}`, {})).status;
   expect([await issue('?timeout=1s'), await issue('?timeout=30s')]).toEqual([504, 201]);
+  expect((await m.call('GET', `${CLUSTERS}/prod/credentials`)).body.items).toHaveLength(1);
+});
+
+test("an operation's write of policy has its own deadline in the queue, and no other write gets it", async () => {
+  const { tenant } = await withCluster();
+  let isLate = false;
+  const operation = () => beginningBy(() => isLate, tenant);
+  const commit = (handle: Tenant, index: number) => {
+    const batch = { conditions: [], operations: [touch(`/gunwale/test/${index}`)] };
+    return commitPolicyWrite(tenant.ref.uid, { batch, keyspace: handle.view(), allowedBy: async () => true }).then(
+      ({ ok }) => ok,
+      (error: Error) => error.constructor,
+    );
+  };
+  const sender = operation().keyspace();
+  const outcomes = [tenant, operation(), tenant, operation()].map(commit);
+  isLate = true;
+  expect(await Promise.all(outcomes)).toEqual([true, DeadlineExceededError, true, DeadlineExceededError]);
+  const ofOthers = { conditions: [], operations: [touch('/gunwale/test')], deadlines: [NO_DEADLINE] };
+  await expect(sender.propose(ofOthers)).resolves.toMatchObject({ ok: true });
+});
+
+test('a route outside the resource API does not begin to write after its deadline', async () => {
+  const { m, tenant } = await withCluster();
+  await m.update('prod', { settings: { staticTokens: 'ann,ann,,system:masters' } });
+  const link = async (timeout: string) =>
+    (await m.call('POST', `/clusters/prod/gunwale/console/links?timeout=${timeout}`, {}, 'ann')).status;
+  expect(await link('30s')).toBe(201);
+  m.deployment.storage.intercept = (uid) => uid === tenant.ref.uid && vi.setSystemTime(Date.now() + 1_000);
+  expect(await link('1s')).toBe(504);
   expect((await m.call('GET', `${CLUSTERS}/prod/credentials`)).body.items).toHaveLength(1);
 });
 

@@ -89,8 +89,8 @@ export const guards: Guard[] = [
   {
     guard: 'the deadline of one write of policy does not fail the others in its batch',
     file: 'src/apiserver/policy/group-commit.ts',
-    find: 'if (error instanceof DeadlineExceededError &&',
-    replace: 'if (false &&',
+    find: 'if (!(error instanceof DeadlineExceededError)) fail(',
+    replace: 'fail(',
     test: `${WRITES} > writes of policy outlast the deadline of another in their batch`,
   },
   {
@@ -137,7 +137,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'an operation that has written finishes',
-    file: 'src/management/operation-deadline.ts',
+    file: 'src/keyspace/shared/first-write.ts',
     find: 'if (result.ok) deadlines = undefined;',
     replace: '',
     test: `${OPERATIONS} > an operation that has written finishes after its deadline`,
@@ -169,5 +169,33 @@ export const guards: Guard[] = [
     find: 'attempt < ATTEMPTS',
     replace: '',
     test: `${OPERATIONS} > the update of a layout that keeps changing ends`,
+  },
+  {
+    guard: 'the deadline of a write of policy does not fail those that wait for it',
+    file: 'src/apiserver/policy/group-commit.ts',
+    find: 'fail(group, error)',
+    replace: 'throw error',
+    test: `${WRITES} > a write of policy outlasts the deadline of one that it waited for`,
+  },
+  {
+    guard: "an operation's queued write keeps its deadline",
+    file: 'src/keyspace/shared/first-write.ts',
+    find: 'senders.get(records)?.(batch, send) ?? ',
+    replace: '',
+    test: `${OPERATIONS} > an operation's write of policy has its own deadline in the queue, and no other write gets it`,
+  },
+  {
+    guard: "an operation's deadline does not end the writes of others",
+    file: 'src/keyspace/shared/first-write.ts',
+    find: 'if (batch.deadlines !== undefined) return send(batch);',
+    replace: '',
+    test: `${OPERATIONS} > an operation's write of policy has its own deadline in the queue, and no other write gets it`,
+  },
+  {
+    guard: 'joins and sign-ins do not begin after their deadline',
+    file: 'src/apiserver/policy/guard.ts',
+    find: 'firstWriteBy(deadline)(this.bare.records)',
+    replace: 'this.bare.records',
+    test: `${OPERATIONS} > a route outside the resource API does not begin to write after its deadline`,
   },
 ];

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { KeyLocking } from '../../../../src/keyspace/layers/key-locking.ts';
 import { realTime } from '../../../../src/keyspace/layers/write-queue.ts';
 import { wrap } from '../../../../src/keyspace/shared/view.ts';
-import { type Batch, keysOf } from '../../../../src/protocol/keyspace.ts';
+import { type Batch, keysOf, OutcomeUnknownError } from '../../../../src/protocol/keyspace.ts';
 import { DeadlineExceededError } from '../../../../src/protocol/write-deadline.ts';
 import { testApp } from '../../../support/app.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
@@ -171,6 +171,24 @@ test('writes of policy outlast the deadline of another in their batch', async ()
   expect((await Promise.all([first, ...responses])).map(({ status }) => status)).toEqual([201, 504, 201]);
   await settled();
   expect((await call('GET', `${ROLES}/late`)).status).toBe(404);
+});
+
+test('a write of policy outlasts the deadline of one that it waited for', async () => {
+  const { call, storage, hold } = await server();
+  const release = hold();
+  const first = call('POST', ROLES, named('first'));
+  await turns();
+  const late = call('POST', `${ROLES}?timeout=500ms`, named('same'));
+  await turns();
+  const patient = call('POST', ROLES, named('same'));
+  await turns();
+  // As the client does after an attempt without a response.
+  storage.before = async ({ deadlines }) => {
+    vi.setSystemTime(Date.now() + 500);
+    if (deadlines?.every((hasPassed) => hasPassed())) throw new OutcomeUnknownError('the write may have happened');
+  };
+  release();
+  expect((await Promise.all([first, late, patient])).map(({ status }) => status)).toEqual([201, 504, 201]);
 });
 
 test('the deletion of a collection stops at its deadline', async () => {
