@@ -15,6 +15,7 @@ export interface FilterVariables {
   /** Set if `user` is impersonated. */
   authenticated?: UserInfo;
   issued?: IssuedCredential;
+  obtainedWith?: IssuedCredential;
   /** Audit annotations from authentication, which precedes the record. */
   annotations?: Record<string, string>;
   /** For rate limits only: it has the credential, and a cluster's settings cannot hide a header from it. */

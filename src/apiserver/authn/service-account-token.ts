@@ -6,7 +6,7 @@ import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/
 import { ExpiringCache } from '../../util/cache.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import { issuersOf } from '../config/service-accounts.ts';
-import { credentialKey, remainingMs, type StoredCredential } from '../policy/issued-credentials.ts';
+import { credentialKey, parseCredential, remainingMs, type StoredCredential } from '../policy/issued-credentials.ts';
 import { apiAudiences } from './audiences.ts';
 import { checkLegacyToken, LEGACY_ISSUER } from './legacy-token.ts';
 import { perConfig } from './per-config.ts';
@@ -194,7 +194,7 @@ async function checkBoundToken(claims: Claims, deps: TokenDeps): Promise<Claims>
     throw new TokenFault('feature gate "APIServerWebhookAuthenticationToken" is disabled, but token is webhook bound');
   const { namespace, serviceAccount, subject, warnAfter } = claims;
   const bound = boundTo(claims);
-  await checkObjects(deps, {
+  const records = await checkObjects(deps, {
     keys: [
       keys.serviceAccount(namespace, serviceAccount.name),
       ...bound.map(({ key }) => key),
@@ -204,6 +204,7 @@ async function checkBoundToken(claims: Claims, deps: TokenDeps): Promise<Claims>
     faultOf: (objects) => faultOf(claims, objects, now),
     isFinal: () => true,
   });
+  if (claims.credentials.length > 0) deps.onObtainedWith?.(parseCredential(records.at(-1)!));
   if (warnAfter && now > warnAfter) {
     const stale = `subject: ${subject}, seconds after warning threshold: ${now - warnAfter}`;
     deps.annotate?.('authentication.k8s.io/stale-token', stale);

@@ -35,6 +35,7 @@ export const authentication: Filter<{ metrics: Metrics }> = (deps) => {
       annotate: (key, value) => c.set('annotations', { ...c.get('annotations'), [key]: value }),
       defer: isSingleOperation(c.get('info')) ? (credential) => c.set('credential', credential) : undefined,
       onIssued: (credential) => c.set('issued', credential),
+      onObtainedWith: (credential) => c.set('obtainedWith', credential),
       onInvalid: () => {
         invalid = true;
       },

@@ -25,6 +25,8 @@ export interface TokenDeps {
   defer?: (credential: UnverifiedCredential) => void;
   /** Takes over the check that an issued credential is not revoked; absent if that has to be made at once. */
   onIssued?: (credential: IssuedCredential) => void;
+  /** Receives the credential of the node that obtained a pod's token. */
+  onObtainedWith?: (credential: IssuedCredential) => void;
   /** Set where one replica's state may authenticate the request, without a quorum. */
   passive?: boolean;
   /** The runtime's `waitUntil`. */

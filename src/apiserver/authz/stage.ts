@@ -47,6 +47,7 @@ export const policy: Filter<{ settingsRevision?: number; loopback?: UserInfo }> 
       checkPolicyWrite,
       credential: c.get('credential'),
       issued: c.get('issued'),
+      obtainedWith: c.get('obtainedWith'),
       keep,
     };
     c.set('policy', await RequestPolicy.open(c.get('tenant'), c.get('keyspace'), chain, options));

@@ -88,6 +88,8 @@ export interface GuardOptions {
   budget?: TokenBucket;
   credential?: UnverifiedCredential;
   issued?: IssuedCredential;
+  /** For a pod's token: the credential of the node that obtained it. It gives the request no rights. */
+  obtainedWith?: IssuedCredential;
   /** The authorizers and the handler read with one quorum round. Only for a short request that writes nothing. */
   sharesRound?: boolean;
   /** The runtime's `waitUntil`. */
@@ -233,6 +235,11 @@ export class RequestPolicy {
   /** The issued credential that authenticated the request, if any. */
   get issued(): IssuedCredential | undefined {
     return this.#options.issued;
+  }
+
+  /** The issued credential with which the request's watch or stream ends, if any. */
+  get endsWith(): IssuedCredential | undefined {
+    return this.issued ?? this.#options.obtainedWith;
   }
 
   #requireIssued({ credentials }: PolicyBundle): void {

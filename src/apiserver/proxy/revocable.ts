@@ -18,11 +18,11 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** `ctx.outbound`, for a response that goes on to the client. */
 export function revocableOutbound({ outbound, policy, now, request }: RequestContext): Outbound {
-  if (policy.issued === undefined) return outbound;
-  const { issued, bare } = policy;
+  if (policy.endsWith === undefined) return outbound;
+  const { endsWith, bare } = policy;
   return async (sent) => {
     const backend = new AbortController();
-    const lifetime = lifetimeOf(issued, bare.records, now());
+    const lifetime = lifetimeOf(endsWith, bare.records, now());
     const end = (): void => lifetime.abort();
     const disconnect = (): void => backend.abort();
     lifetime.signal.addEventListener('abort', disconnect);

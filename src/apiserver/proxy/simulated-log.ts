@@ -72,7 +72,9 @@ function logOf(ctx: RequestContext, pod: KubeObject, container: string, options:
   const goesOn = previous !== true && whole.length < limit && runningId(pod, container) !== undefined;
   const follow = async (closed: AbortSignal): Promise<void> => {
     const { policy, request } = ctx;
-    const lifetime = policy.issued ? lifetimeOf(policy.issued, policy.bare.records, ctx.now()) : new AbortController();
+    const lifetime = policy.endsWith
+      ? lifetimeOf(policy.endsWith, policy.bare.records, ctx.now())
+      : new AbortController();
     const signal = AbortSignal.any([closed, request.signal, lifetime.signal]);
     await untilExit(policy.bare.records, pod, container, signal).catch(() => undefined);
     lifetime.abort();

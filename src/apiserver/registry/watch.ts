@@ -71,9 +71,9 @@ export async function serveWatch(ctx: RequestContext, resource: Resource): Promi
     ended: ctx.longRunning(resource),
   });
   if (resource.custom !== undefined) pump.endAt((signal) => definitionChange(ctx, resource, signal));
-  const { issued, bare } = ctx.policy;
+  const { endsWith, bare } = ctx.policy;
   if (isOptional(resource)) pump.endAt((signal) => apiChange(bare.records, ctx.config, signal));
-  if (issued) pump.endOn((signal) => revocationOf(issued, bare.records, signal));
+  if (endsWith) pump.endOn((signal) => revocationOf(endsWith, bare.records, signal));
   return isWebSocket(ctx.request)
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
     : pump.toStream(form.contentType, { shared: ctx.fanOut?.answerTo(ctx.request), compress, padding });
@@ -109,13 +109,13 @@ const isCompressed = ({ request, config }: RequestContext, options: ListOptions)
 
 function idleBytes({ url, policy }: RequestContext, resource: Resource): number {
   const conditions =
-    (resource.custom || isOptional(resource) ? DEFINITION_BYTES : 0) + (policy.issued ? CREDENTIAL_BYTES : 0);
+    (resource.custom || isOptional(resource) ? DEFINITION_BYTES : 0) + (policy.endsWith ? CREDENTIAL_BYTES : 0);
   return IDLE_BYTES + conditions + BYTES_PER_QUERY_CHARACTER * url.search.length;
 }
 
 function timeoutMs({ policy, now, config }: RequestContext, { timeoutSeconds }: ListOptions): number {
   const requested = 1000 * (timeoutSeconds || config.minRequestTimeoutSeconds * (1 + Math.random()) || Infinity);
-  return policy.issued ? Math.min(requested, remainingMs(policy.issued, now())) : requested;
+  return policy.endsWith ? Math.min(requested, remainingMs(policy.endsWith, now())) : requested;
 }
 
 /** The authorized name always becomes a field requirement: without a namespace, no key prefix can express it. */

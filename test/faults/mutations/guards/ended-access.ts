@@ -51,7 +51,7 @@ export const guards: Guard[] = [
   {
     guard: 'revocation ends a watch',
     file: 'src/apiserver/registry/watch.ts',
-    find: 'if (issued) pump.endOn(',
+    find: 'if (endsWith) pump.endOn(',
     replace: 'if (false) pump.endOn(',
     test: `${REVOCATION} > revocation ends a watch`,
   },

@@ -171,4 +171,11 @@ export const guards: Guard[] = [
     replace: 'false',
     test: `${REVOCATION} > the controller finishes a revocation that failed partway`,
   },
+  {
+    guard: "the watches and streams of a pod's token end with its node's credential",
+    file: 'src/apiserver/policy/guard.ts',
+    find: ' ?? this.#options.obtainedWith',
+    replace: '',
+    test: `${REVOCATION} > a watch that a pod's token has opened ends with its host`,
+  },
 ];

@@ -110,6 +110,27 @@ test('the tokens that a node obtained for its pods end with its host', async () 
   expect(await requests()).toEqual([401, 401, 401]);
 });
 
+test("a watch that a pod's token has opened ends with its host", async () => {
+  vi.stubGlobal('IdentityTransformStream', TransformStream);
+  const token = await podToken((await start()).node);
+  const binding = {
+    metadata: { name: 'app' },
+    roleRef: { kind: 'ClusterRole', name: 'cluster-admin' },
+    subjects: [{ kind: 'ServiceAccount', namespace: 'default', name: 'app' }],
+  };
+  await m.change('POST', `/clusters/${name}/apis/rbac.authorization.k8s.io/v1/clusterrolebindings`, binding, 'admin');
+  const secrets = `/clusters/${name}/api/v1/namespaces/default/secrets`;
+  const watch = (await m.fetch('GET', `${secrets}?watch=1`, undefined, token)).body!.getReader();
+  const eventOf = async (secret: string): Promise<string> => {
+    await m.change('POST', secrets, { metadata: { name: secret } }, 'admin');
+    return new TextDecoder().decode((await watch.read()).value);
+  };
+  expect(await eventOf('before')).toContain('"before"');
+  expect((await renew(m, name, token)).status).toBe(403);
+  await revokeHost();
+  expect(await eventOf('after')).toBe('');
+});
+
 test("a node and its pods' tokens expire with the host's credential", async () => {
   const { node } = await start();
   const token = await podToken(node);
