@@ -4,7 +4,8 @@ import type { Deadline } from '../protocol/keyspace.ts';
 import { requireInTime } from '../protocol/write-deadline.ts';
 
 /** An operation does not begin after its request's deadline. Once it may have written, it finishes or undoes its steps. */
-export function beginningBy(deadline: Deadline, tenant: Tenant): Tenant {
+export function beginningBy(deadline: Deadline | undefined, tenant: Tenant): Tenant {
+  if (deadline === undefined) return tenant;
   requireInTime({ deadlines: [deadline] });
   return tenant.withLayer(firstWriteBy(deadline));
 }

@@ -5,6 +5,7 @@ import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import type { ClusterCondition, ClusterObject, ClusterStatus } from '../apiserver/tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../apiserver/tenants/tenant.ts';
 import type { UserInfo } from '../machinery/api/identity.ts';
+import type { Deadline } from '../protocol/keyspace.ts';
 import type { Run } from './run.ts';
 
 export interface ManagedCluster {
@@ -26,6 +27,8 @@ export interface SubresourceRequest extends ManagedCluster {
   url: URL;
   user: UserInfo;
   systemConfig: Config;
+  /** `tenant` has it already. Give it to any other with `beginningBy`. */
+  deadline?: Deadline | undefined;
   /** Whether the user has the verb `escalate` on the cluster. */
   mayEscalate(): Promise<boolean>;
   /** Whether the user may take any identity in the cluster. */

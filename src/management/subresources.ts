@@ -67,7 +67,8 @@ export async function serveOperation(ctx: RequestContext, deployment: Deployment
   return handler({
     deployment,
     cluster,
-    tenant: ctx.policy.deadline === undefined ? tenant : beginningBy(ctx.policy.deadline, tenant),
+    tenant: beginningBy(ctx.policy.deadline, tenant),
+    deadline: ctx.policy.deadline,
     request,
     url,
     user,

@@ -2,11 +2,13 @@
  * The members of one of a cluster's shards. Like every non-resource path it needs a rule, which leaves `system:masters`
  * and cluster administrators. In a managed cluster only the operator's token passes, which arrives by the loopback entry.
  */
+
 import * as v from 'valibot';
 import { MembershipError, type ShardMembers } from '../../keyspace/admin/members.ts';
 import { shardNames } from '../../keyspace/shared/shards.ts';
 import { badRequest, forbidden, serviceUnavailable } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
+import { DeadlineExceededError } from '../../protocol/write-deadline.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { AppDeps, PathHandler } from './deps.ts';
 
@@ -34,12 +36,13 @@ export const showReplicas: PathHandler = async (ctx, _policy, deps) => {
 };
 
 /** `{"replace": ID}` puts a new replica in a member's place, and `{"transfer": ID}` moves leadership. Both are idempotent. */
-export const changeReplicas: PathHandler = async (ctx, _policy, deps) => {
+export const changeReplicas: PathHandler = async (ctx, policy, deps) => {
   const members = membersOf(ctx, deps);
   if (members === undefined) return undefined;
-  const deadline = Date.now() + WORK_MS;
+  const deadline = Math.min(Date.now() + WORK_MS, ctx.deadline ?? Infinity);
   const wanted = v.safeParse(schema, await new Response(ctx.request.body).json().catch(() => undefined));
   if (!wanted.success) throw badRequest('expected {"replace": ID} or {"transfer": ID}');
+  if (policy.deadline?.()) throw new DeadlineExceededError();
   try {
     if ('replace' in wanted.output) return Response.json(await members.replace(wanted.output.replace, deadline));
     return Response.json({ done: true, members: await members.transfer(wanted.output.transfer, deadline) });

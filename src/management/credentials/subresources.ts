@@ -95,7 +95,7 @@ export const credentials: Subresource = {
   async DELETE({ tenant, deployment, url }) {
     const selects = selectorOf(url.searchParams);
     if (tenant.ref.name === 'system')
-      return respondJson(await revokeInSystem(deployment, selects, url.searchParams.has('all')));
+      return respondJson(await revokeInSystem({ deployment, tenant }, selects, url.searchParams.has('all')));
     const tunnels = new Tunnels(deployment.env, tenant.ref.uid);
     return respondJson(await revokeCredentials(tenant, selects, deployment.now(), tunnels));
   },

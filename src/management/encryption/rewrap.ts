@@ -1,13 +1,15 @@
 /** `clusters/system/rewrap`: encrypts the settings record of every cluster with the first key of the root key ring. */
+
 import * as v from 'valibot';
 import { readJson, respondJson } from '../../apiserver/context/json-body.ts';
 import { CLUSTER_RESOURCE, CLUSTERS_PREFIX } from '../../apiserver/tenants/cluster-resource.ts';
 import { fingerprintOf, rootKeysOf, withAnyRootKey } from '../../apiserver/tenants/root-key.ts';
 import { decryptSettings, ifAbsent } from '../../apiserver/tenants/settings.ts';
-import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
+import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import { badRequest, conflict } from '../../machinery/status/status.ts';
 import { SETTINGS_KEY } from '../../protocol/keyspace.ts';
 import { initialRef, publishedTenant, readCluster } from '../lifecycle/objects.ts';
+import { beginningBy } from '../operation-deadline.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';
 
 /** Clusters of one request, which are woken together. */
@@ -38,8 +40,8 @@ export const rewrap: Subresource = {
     const { fingerprint, after } = await readJson(call.request, requestSchema);
     if (fingerprint !== (await fingerprintOf(ring)))
       throw conflict(CLUSTER_RESOURCE, 'system', 'this instance of the Worker has other root keys than expected');
-    if (after === '') await retireKeys(call.deployment.system, rootKeysOf(ring).slice(1));
-    return respondJson(await rewrapPage(call.deployment, rootKeysOf(ring)[0]!, after));
+    if (after === '') await retireKeys(call.tenant, rootKeysOf(ring).slice(1));
+    return respondJson(await rewrapPage(call, rootKeysOf(ring)[0]!, after));
   },
 };
 
@@ -53,8 +55,8 @@ async function retireKeys(system: Tenant, keys: string[]): Promise<void> {
   }));
 }
 
-async function rewrapPage(deployment: Deployment, key: string, after: string): Promise<RewrapPage> {
-  const { records, more } = await deployment.system.keyspace().list({
+async function rewrapPage(call: SubresourceRequest, key: string, after: string): Promise<RewrapPage> {
+  const { records, more } = await call.deployment.system.keyspace().list({
     prefix: CLUSTERS_PREFIX,
     after: CLUSTERS_PREFIX + after,
     limit: 0,
@@ -66,7 +68,7 @@ async function rewrapPage(deployment: Deployment, key: string, after: string): P
   const names = records.slice(0, PAGE_CLUSTERS).map((record) => record.key.slice(CLUSTERS_PREFIX.length));
   const clusters = await Promise.all(
     names.map((name) =>
-      rewrapCluster(deployment, name, key).then(
+      rewrapCluster(call, name, key).then(
         (rewrapped) => ({ name, rewrapped }),
         (error: Error) => ({ name, error: error.message }),
       ),
@@ -76,13 +78,17 @@ async function rewrapPage(deployment: Deployment, key: string, after: string): P
 }
 
 /** Whether the cluster used another key. One that is being created has settings before it is in the directory. */
-async function rewrapCluster(deployment: Deployment, name: string, key: string): Promise<boolean> {
+async function rewrapCluster(
+  { deployment, deadline }: SubresourceRequest,
+  name: string,
+  key: string,
+): Promise<boolean> {
   const cluster = await readCluster(deployment.system.keyspace(), name);
   if (cluster === undefined) return false;
   const tenant = (await publishedTenant(deployment, cluster)) ?? deployment.open(initialRef(cluster));
   const record = (await tenant.keyspace().get([SETTINGS_KEY], { type: 'linearizable' }).catch(ifAbsent))?.records[0];
   if (record === undefined) return false;
   if (await withAnyRootKey(key, () => decryptSettings(record.value, key, tenant.ref.uid))) return false;
-  await tenant.updateSettings((stored) => stored);
+  await beginningBy(deadline, tenant).updateSettings((stored) => stored);
   return true;
 }

@@ -134,9 +134,12 @@ async function recordRevocation(deployment: Deployment, revoked: readonly Creden
 }
 
 /** As `revokeCredentials`, for `system`. A request that finds no credential may repeat one that has revoked a host. */
-export async function revokeInSystem(deployment: Deployment, selects: Selector, isAll: boolean): Promise<Revocation> {
-  const { env, system } = deployment;
-  const tunnels = new Tunnels(env, system.ref.uid);
+export async function revokeInSystem(
+  { deployment, tenant: system }: Pick<ManagedCluster, 'deployment' | 'tenant'>,
+  selects: Selector,
+  isAll: boolean,
+): Promise<Revocation> {
+  const tunnels = new Tunnels(deployment.env, system.ref.uid);
   const revocation = await revokeCredentials(system, selects, deployment.now(), tunnels, (revoked) =>
     recordRevocation(deployment, revoked),
   );

@@ -26,6 +26,7 @@ import { OFFLINE_NODES } from '../nodes/conditions.ts';
 import { awaitChange, syncHost } from '../nodes/host-sync.ts';
 import { grantsOf, isClaimedBy, LOCAL_GRANT, serves } from '../nodes/placement.ts';
 import { CREDENTIAL_SECONDS, JOIN_USER } from '../nodes/subresource.ts';
+import { beginningBy } from '../operation-deadline.ts';
 import { readObject } from '../tenant-api.ts';
 
 const MAX_CAPACITY = 1_000;
@@ -111,12 +112,13 @@ export const serveHostToken: PathHandler = async (ctx, policy, deps) => {
   const requireTenant = async (): Promise<Tenant> => {
     const [cluster] = await Promise.all([readCluster(deployment.system.keyspace(), request.cluster), policy.confirm()]);
     const isDue = cluster !== undefined && runsNode(grant, request, cluster) && !isExpired(deployment, cluster);
-    const found = isDue ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
-    if (found !== undefined) return found;
+    const published = isDue ? await publishedTenant(deployment, cluster, 'asLastRead') : undefined;
+    if (published !== undefined) return published;
     throw forbidden(CLUSTER_RESOURCE, request.cluster, `this host does not run its node ${node}`);
   };
-  const tenant = await requireTenant();
-  const [config, existing] = await Promise.all([tenant.config(), readObject(tenant, `/api/v1/nodes/${node}`)]);
+  const found = await requireTenant();
+  const [config, existing] = await Promise.all([found.config(), readObject(found, `/api/v1/nodes/${node}`)]);
+  const tenant = beginningBy(policy.deadline, found);
   const refuse = (why: string): Error => conflict(CLUSTER_RESOURCE, request.cluster, why);
   if (config.offline) throw refuse(OFFLINE_NODES);
   if (config.clusterSigning === undefined) throw refuse('it has no CA to sign for agents: set clusterSigning');

@@ -5,12 +5,15 @@ import { LayoutStore } from '../../../src/keyspace/admin/layout-store.ts';
 import { wrap } from '../../../src/keyspace/shared/view.ts';
 import { readCluster } from '../../../src/management/lifecycle/objects.ts';
 import { publishUnlessSuperseded } from '../../../src/management/lifecycle/supersession.ts';
+import { reconcileNodes } from '../../../src/management/nodes/step.ts';
 import { beginningBy } from '../../../src/management/operation-deadline.ts';
 import { touch } from '../../../src/protocol/json-record.ts';
 import { type Batch, keysOf } from '../../../src/protocol/keyspace.ts';
 import { DeadlineExceededError, NO_DEADLINE } from '../../../src/protocol/write-deadline.ts';
+import { testApp } from '../../support/app.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 import { CLUSTERS, Management } from './lifecycle/support.ts';
+import { HOST, MockHost } from './nodes/support.ts';
 
 async function withCluster() {
   vi.useFakeTimers({ toFake: ['Date'] });
@@ -56,6 +59,42 @@ test('a route outside the resource API does not begin to write after its deadlin
   m.deployment.storage.intercept = (uid) => uid === tenant.ref.uid && vi.setSystemTime(Date.now() + 1_000);
   expect(await link('1s')).toBe(504);
   expect((await m.call('GET', `${CLUSTERS}/prod/credentials`)).body.items).toHaveLength(1);
+});
+
+test('a host gets no join token, and is not revoked, after the deadline', async () => {
+  const { m, tenant } = await withCluster();
+  m.steps = { nodes: reconcileNodes };
+  await m.update('prod', { nodes: 1 });
+  const host = await MockHost.create(m, 'build', { clusters: ['prod'] });
+  await host.sync();
+  const { uid } = (await m.get('prod')).metadata;
+  const requestToken = async (timeout: string) =>
+    (await m.call('POST', `${HOST}/token?timeout=${timeout}`, { id: 'id', cluster: 'prod', uid, node: 1 }, host.token))
+      .status;
+  const revoke = async (timeout: string) =>
+    (await m.call('DELETE', `${CLUSTERS}/system/credentials?all=true&timeout=${timeout}`)).status;
+  m.deployment.storage.intercept = (shard) => shard === tenant.ref.uid && vi.setSystemTime(Date.now() + 1_000);
+  expect(await requestToken('1s')).toBe(504);
+  expect((await m.call('GET', `${CLUSTERS}/prod/credentials`)).body.items).toEqual([]);
+  // The revocation lists the clusters just before it writes.
+  m.deployment.storage.intercept = (_, method) => method === 'list' && vi.setSystemTime(Date.now() + 1_000);
+  expect(await revoke('1s')).toBe(504);
+  m.deployment.storage.intercept = undefined;
+  expect([await requestToken('30s'), await revoke('30s'), await requestToken('30s')]).toEqual([201, 200, 401]);
+});
+
+test('a change of replicas does not begin after the deadline', async () => {
+  let clock = Date.now();
+  const transfer = vi.fn(async () => ({}));
+  const members = () => {
+    clock += 1_000;
+    return { transfer } as never;
+  };
+  const { call } = await testApp([], undefined, {}, { members, now: () => new Date(clock) });
+  const change = async (timeout: string) =>
+    (await call('POST', `/gunwale/shards/main/replicas?timeout=${timeout}`, { transfer: 2 })).status;
+  expect([await change('1s'), await change('30s')]).toEqual([504, 200]);
+  expect(transfer).toHaveBeenCalledTimes(1);
 });
 
 test('an operation that has written finishes after its deadline', async () => {

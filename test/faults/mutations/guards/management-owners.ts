@@ -29,8 +29,9 @@ export const guards: Guard[] = [
     guard: 'Clusters pass their admission',
     file: 'src/management/api.ts',
     find: '    clusterAdmission(deployment),\n',
-    replace: '',
-    test: `${ACCESS} > metadata > the label of the owner cannot be forged`,
+    // Without the defaults that it sets, the set-up of the test fails.
+    replace: '{ ...clusterAdmission(deployment), validate: async () => undefined },',
+    test: `${ACCESS} > the verb escalate > is needed for a change of egress`,
   },
   {
     guard: 'a kubeconfig Secret passes its admission',
@@ -134,7 +135,8 @@ export const guards: Guard[] = [
     guard: "the server sets a Cluster's metadata",
     file: 'src/management/lifecycle/admission.ts',
     find: 'await setMetadata(object, old, attributes.ctx.user);',
-    replace: "object.metadata.annotations ??= {};\n    object.metadata.labels ??= { [OWNER_LABEL]: '' };",
+    replace:
+      'if (object.metadata.labels?.[OWNER_LABEL]) object.metadata.annotations ??= {};\nelse await setMetadata(object, old, attributes.ctx.user);',
     test: `${ACCESS} > metadata > the label of the owner cannot be forged`,
   },
   {

@@ -136,6 +136,27 @@ export const guards: Guard[] = [
     test: `${OPERATIONS} > an operation on a cluster does not begin after its deadline`,
   },
   {
+    guard: 'a host gets no join token after the deadline',
+    file: 'src/management/routes/host.ts',
+    find: 'beginningBy(policy.deadline, found)',
+    replace: 'found',
+    test: `${OPERATIONS} > a host gets no join token, and is not revoked, after the deadline`,
+  },
+  {
+    guard: 'a revocation in system does not begin after the deadline',
+    file: 'src/management/credentials/subresources.ts',
+    find: 'revokeInSystem({ deployment, tenant }',
+    replace: 'revokeInSystem({ deployment, tenant: deployment.system }',
+    test: `${OPERATIONS} > a host gets no join token, and is not revoked, after the deadline`,
+  },
+  {
+    guard: 'a change of replicas does not begin after the deadline',
+    file: 'src/apiserver/routes/replicas.ts',
+    find: 'if (policy.deadline?.())',
+    replace: 'if (false)',
+    test: `${OPERATIONS} > a change of replicas does not begin after the deadline`,
+  },
+  {
     guard: 'an operation that has written finishes',
     file: 'src/keyspace/shared/first-write.ts',
     find: 'if (result.ok) deadlines = undefined;',

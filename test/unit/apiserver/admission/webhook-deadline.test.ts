@@ -58,5 +58,6 @@ test.each([200, 500])(
     const timedOut = { status: 504, told: ['30s'], isStored: false };
     expect(await create('?timeout=30s', [[30, 30_000, code]], [[5, 0]])).toEqual(timedOut);
     expect(await create('?timeout=30s', [], [[30, 30_000, code]])).toEqual(timedOut);
+    expect(await create('?timeout=30s&dryRun=All', [], [[30, 30_000, code]])).toEqual(timedOut);
   },
 );

@@ -13,6 +13,8 @@ test('a restored backup revives the nodes of a valid host, and not those of a re
   const [backup, keys] = [await site.save(), await rootKeysByFingerprint([site.rootKey])];
   // The controller does not run.
   const afterRestore = async () => {
+    // A restore takes its revisions from the clock.
+    m.elapsedMs += 1_000;
     await site.lose('team');
     await restoreCluster(site.operator, backup, 'team', keys);
     return statusesOf(m, 'team', node);
