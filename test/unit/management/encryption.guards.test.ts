@@ -92,7 +92,9 @@ it('a new root key is applied only through system, with the expected keys, and t
   const call = async (name: string, ring: string): Promise<unknown> => {
     const body = JSON.stringify({ fingerprint: await fingerprintOf(ring) });
     const request = new Request('https://test', { method: 'POST', body });
-    return (await rewrap.POST!({ deployment: own, cluster: { metadata: { name } }, request } as never)).json();
+    return (
+      await rewrap.POST!({ deployment: own, tenant: own.system, cluster: { metadata: { name } }, request } as never)
+    ).json();
   };
   await expect(call('new', own.env.GUNWALE_ROOT_KEY)).rejects.toMatchObject({ status: { code: 400 } });
   await expect(call('system', next)).rejects.toMatchObject({ status: { code: 409 } });
