@@ -1,8 +1,8 @@
-/** A deployment that mixes one of the last two releases with the current code. */
+/** A deployment that mixes one of the last three releases with the current code. */
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
-import { RELEASE_0_2_0, RELEASE_0_3_0 } from '../support/release.ts';
+import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0 } from '../support/release.ts';
 import { CORE, deploy, statusOf } from './api-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import { expectNothingLost, lead, switchObjects, versionsWith, watchLoad } from './rolling-support.ts';
@@ -13,6 +13,7 @@ describe.each([
   ['0.2.0', RELEASE_0_2_0, false],
   ['0.3.0', RELEASE_0_3_0, false],
   ['0.3.0, with an isolate per cluster', RELEASE_0_3_0, true],
+  ['0.4.0', RELEASE_0_4_0, false],
 ])('beside %s', (_, release, isolatesClusters) => {
   let rig: Rig;
 

@@ -7,6 +7,7 @@ export const FIRST_RELEASE = '4803aff7439e3d17ed793ff6f7593e125bdd11c5';
 export const RELEASE_0_1_0 = 'f110e012b771208ff53de5fee563940164e7efdc';
 export const RELEASE_0_2_0 = '282d5846a7e33e8465127f4cfd7c5ae0e3d779d9';
 export const RELEASE_0_3_0 = 'b41c2d2037b661ca732bfee20e28518e1ec470f4';
+export const RELEASE_0_4_0 = 'f1ed1190be0e3c48dfa132f59fc7b2cfe4a73338';
 
 const CHECKOUT = join(import.meta.dirname, '../..');
 /** Packages that the release opens by path. Its imports resolve upward to the checkout's node_modules. */
