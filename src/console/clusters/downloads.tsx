@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { stringify } from 'yaml';
 import type { CredentialRequest, KubeconfigResponse } from '../../apiserver/tenants/credentials.ts';
+import { stringifyYaml } from '../../machinery/codec/yaml-print.ts';
 import { toBase64 } from '../../util/base64.ts';
 import { clusterPath } from '../access.ts';
 import { asApiError } from '../api/client.ts';
@@ -34,7 +34,7 @@ function kubeconfigOf(name: string, { user, token, certificateAuthority }: Kubec
     contexts: [{ name, context: { cluster: name, user: `${user}@${name}` } }],
     'current-context': name,
   };
-  return stringify(config, { version: '1.1', lineWidth: 0 });
+  return stringifyYaml(config);
 }
 
 export function KubeconfigDialog({ access, cluster }: ClusterProps): VNode {

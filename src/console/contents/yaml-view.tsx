@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
-import { stringify } from 'yaml';
 import type { KubeObject } from '../../machinery/api/object.ts';
+import { stringifyYaml } from '../../machinery/codec/yaml-print.ts';
 import { apiVersionOf, type ResourceType } from '../api/resources.ts';
 import { CopyButton } from '../components/command.tsx';
 import { decodedValue, isSecret, redacted } from './redact.ts';
@@ -26,13 +26,7 @@ export function YamlView({ type, object }: { type: ResourceType; object: KubeObj
   const text = useMemo(() => {
     // The items of a list have no apiVersion and kind.
     const shown = { apiVersion: apiVersionOf(type), kind: type.kind, ...(revealed ? object : (hidden ?? object)) };
-    return stringify(shown, {
-      version: '1.1',
-      sortMapEntries: true,
-      indentSeq: false,
-      lineWidth: 0,
-      aliasDuplicateObjects: false,
-    });
+    return stringifyYaml(shown);
   }, [type, object, hidden, revealed]);
   const values = revealed && isSecret(type) ? Object.entries((object.data ?? {}) as Record<string, string>) : [];
   return (
