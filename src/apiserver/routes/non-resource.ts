@@ -1,14 +1,16 @@
 /** The handlers of the routes in `request/non-resource-routes.ts`. */
 
-import { methodNotAllowed } from '../../machinery/status/status.ts';
+import { methodNotAllowed, unauthorized } from '../../machinery/status/status.ts';
 import { ownValue } from '../../util/own.ts';
 import { serveConfiguration, serveKeys } from '../authn/issuer.ts';
 import { servedApis } from '../config/served-apis.ts';
 import { isDiscoverable } from '../config/service-accounts.ts';
+import { readBody } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
 import { unknownPath } from '../discovery/routes.ts';
 import { dumpOf } from '../flowcontrol/dump.ts';
 import type { RequestPolicy } from '../policy/guard.ts';
+import { remainingMs } from '../policy/issued-credentials.ts';
 import type { NonResourceRoute } from '../request/non-resource-routes.ts';
 import { byQuorum, type Confirmation, ifReachable, inBackground, passively } from './confirmation.ts';
 import type { AppDeps, PathHandler } from './deps.ts';
@@ -100,10 +102,18 @@ const ROUTES: Readonly<Record<NonResourceRoute, Route>> = {
   '/gunwale/v1/host/token': { serve: { POST: host('serveHostToken') } },
 };
 
+/** It precedes every confirmation, because a client could hold its body back until its access has ended. */
+async function awaitBody({ request, now }: RequestContext, { endsWith }: RequestPolicy): Promise<void> {
+  await readBody(request);
+  if (endsWith !== undefined && remainingMs(endsWith, now()) <= 0) throw unauthorized();
+}
+
 export async function serveNonResource(ctx: RequestContext, policy: RequestPolicy, deps: AppDeps): Promise<Response> {
   const { confirm, serve } = ownValue<Route>(ROUTES, ctx.info.route) ?? unknown;
-  await confirm?.(ctx, policy, deps);
   const handler = typeof serve === 'function' ? serve : ownValue(serve, ctx.request.method);
+  if (typeof serve !== 'function' && handler !== undefined && ctx.request.method === 'POST')
+    await awaitBody(ctx, policy);
+  await confirm?.(ctx, policy, deps);
   if (handler === undefined) throw methodNotAllowed();
   return (await handler(ctx, policy, deps)) ?? unknownPath(ctx.info.path, servedApis(deps.config));
 }

@@ -10,6 +10,7 @@ import { badRequest, forbidden, serviceUnavailable } from '../../machinery/statu
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { DeadlineExceededError } from '../../protocol/write-deadline.ts';
 import type { RequestContext } from '../context/context.ts';
+import { readJson } from '../context/json-body.ts';
 import type { AppDeps, PathHandler } from './deps.ts';
 
 /** How long one request works on a change; a client that finds it not done asks again. */
@@ -40,7 +41,7 @@ export const changeReplicas: PathHandler = async (ctx, policy, deps) => {
   const members = membersOf(ctx, deps);
   if (members === undefined) return undefined;
   const deadline = Math.min(Date.now() + WORK_MS, ctx.deadline ?? Infinity);
-  const wanted = v.safeParse(schema, await new Response(ctx.request.body).json().catch(() => undefined));
+  const wanted = v.safeParse(schema, await readJson(ctx.request, v.unknown()).catch(() => undefined));
   if (!wanted.success) throw badRequest('expected {"replace": ID} or {"transfer": ID}');
   if (policy.deadline?.()) throw new DeadlineExceededError();
   try {

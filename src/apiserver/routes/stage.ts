@@ -33,8 +33,8 @@ export const dispatch: Filter<AppDeps> = (deps) => {
     deployment === undefined ? serveOrdinary : (ctx) => management.serveSystem(ctx, deployment, serveOrdinary);
   return async (c) => {
     const ctx = contextOf(c, deps, plugins);
-    if (!ctx.info.isResourceRequest) return serveNonResource(ctx, c.get('policy'), deps);
     try {
+      if (!ctx.info.isResourceRequest) return await serveNonResource(ctx, c.get('policy'), deps);
       return await confirmedBy(() => c.get('policy').confirmResponse(), serve(ctx));
     } finally {
       releaseMemory(ctx.request);

@@ -10,6 +10,7 @@ import { replaceTunnel } from '../../../../src/management/nodes/store.ts';
 import { putJson } from '../../../../src/protocol/json-record.ts';
 import { type Operation, UnavailableError } from '../../../../src/protocol/keyspace.ts';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../../../src/protocol/tunnel.ts';
+import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { rejected } from '../lifecycle/guards/support.ts';
 import { adminToken, CLUSTERS, Management } from '../lifecycle/support.ts';
 import { beforeWrite, idOf, join, mockTunnels, renew, statusesOf } from './support.ts';
@@ -108,6 +109,35 @@ test('a revocation that the cached policy lacks opens no tunnel and signs nothin
     expect([(await request(node)).status, fetch.mock.calls, sign.mock.calls]).toEqual([401, [], []]);
     sign.mockRestore();
   }
+});
+
+/** Returns the status of a request for certificates whose body arrives only after `meanwhile`. */
+async function settingsAfter(token: string, meanwhile: () => unknown): Promise<number> {
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    await meanwhile();
+    controller.enqueue(new TextEncoder().encode(JSON.stringify({ publicKey })));
+    controller.close();
+  };
+  const body = new ReadableStream({ pull }, { highWaterMark: 0 });
+  const init = { method: 'POST', headers: { authorization: `Bearer ${token}` }, body, duplex: 'half' };
+  return (await m.deployment.fetch(new Request(`https://test/clusters/a${AGENT_PATH}/settings`, init))).status;
+}
+
+test('a node that holds its body back gets no certificates after its revocation or expiry', async () => {
+  const [revoked, expired] = [await joined('revoked'), await joined('expired', { credentialSeconds: 3_600 })];
+  expect(await settingsAfter(revoked, () => undefined)).toBe(200);
+  expect(await settingsAfter(revoked, () => revoke(revoked))).toBe(401);
+  expect(await settingsAfter(expired, () => vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_601_000 }))).toBe(
+    401,
+  );
+});
+
+test("an agent's request returns the memory of its body", async () => {
+  const [node, reserve] = [await joined('memory'), vi.spyOn(isolateMemory, 'reserve')];
+  const before = isolateMemory.usage.reserved;
+  const body = { publicKey, padding: 'a'.repeat(8_000) };
+  const { status } = await m.call('POST', `/clusters/a${AGENT_PATH}/settings`, body, node);
+  expect([status, reserve.mock.calls.length, isolateMemory.usage.reserved]).toEqual([200, 1, before]);
 });
 
 test('a renewal that loses the race with a revocation gets nothing', async () => {
