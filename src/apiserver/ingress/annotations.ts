@@ -14,6 +14,9 @@ const [MAX_COOKIE_NAME, MAX_COOKIE_PATH] = [256, 1_024];
 const UNREMARKABLE_REPEATS = 4;
 const CHARACTER_STEPS = 50;
 
+/** A `rewrite-target` to which the visitor is sent, instead of the request to a pod. */
+export const REDIRECTING_TARGET: RegExp = /^(?:https?|\$scheme):\/\//;
+
 export interface Options {
   usesRegex: boolean;
   rewriteTarget: string | undefined;
@@ -169,6 +172,14 @@ function redirectOf(reader: Reader, { metadata }: KubeObject): Options['redirect
   return undefined;
 }
 
+/** A target that is a URL redirects every visitor, so ignoring it would open the pods too. */
+function rewriteTargetOf(reader: Reader, { metadata }: KubeObject): string | undefined {
+  const [target, key] = [reader.readTemplate('rewrite-target', isLocation), `${NGINX}rewrite-target`];
+  if (target === undefined && REDIRECTING_TARGET.test(trimmed(metadata.annotations?.[key] ?? '')))
+    reader.found.protections.push(`annotation "${key}"`);
+  return target;
+}
+
 function proxyRedirectOf(reader: Reader): Options['proxyRedirect'] {
   const from = reader.readTemplate(
     'proxy-redirect-from',
@@ -201,7 +212,7 @@ export function readAnnotations(ingress: KubeObject): Unhonored & { options: Opt
   const reader = new Reader(ingress);
   const options: Options = {
     usesRegex: reader.isOn('use-regex'),
-    rewriteTarget: reader.readTemplate('rewrite-target', isLocation),
+    rewriteTarget: rewriteTargetOf(reader, ingress),
     forwardedPrefix: reader.readTemplate('x-forwarded-prefix', template(/^[/$]/, 'a path')),
     appRoot: reader.read('app-root', isPath),
     redirect: redirectOf(reader, ingress),

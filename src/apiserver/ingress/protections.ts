@@ -41,7 +41,9 @@ const NGINX_CODE = /^(?:configuration|server|location)-snippets?$/;
 const HAPROXY_CODE = /^(?:config-(?:backend|frontend)|(?:backend|frontend)-config-snippet)$/;
 /** The subjects of other controllers' annotations that do not decide who may send a request. */
 const HARMLESS = [
-  /^(?:(?:force-|https?-|ssl-|app-)*redirect(?!-to)|rewrite|app-root|strip-path|preserve-host)/,
+  /^(?:(?:force-)?(?:https|ssl)-redirect|(?:redirect|http)-to-https$|http-redirect-code$)/,
+  /^redirect-(?:entry-point|permanent|from(?:-code|-regex)?)$/,
+  /^(?:rewrite|app-root|strip-path|preserve-host)/,
   /^(?:path-(?:handling|type|regex)|pathmatcher|use-regex|regex-priority|priority)/,
   /^(?:tls(?:$|\.certresolver|\.domains|-acme|-minimum))/,
   /^(?:ssl-(?:policy|ciphers|services|certificate|passthrough|proxy-headers)|hsts|cors|enable-cors|frame-)/,

@@ -1,6 +1,7 @@
 /** What a route does to a request's path, and to the places that its responses lead to. */
 import { asciiLowerCase } from '../../machinery/meta/ingress.ts';
 import { spend } from '../../util/work-meter.ts';
+import { REDIRECTING_TARGET } from './annotations.ts';
 import { isRewritten, type Route } from './plan.ts';
 import type { Match, Rules, Site } from './rules.ts';
 import { escapeArgument, escapePath, type PodRequest, requireOneReading } from './target.ts';
@@ -43,7 +44,7 @@ export function destinationOf(match: Match, request: PodRequest): string | Redir
   }
   if (!isRewritten(path, options)) return request.target.path + request.target.query;
   const result = rewritten(options.rewriteTarget!, match, request);
-  const isRedirect = /^(?:https?|\$scheme):\/\//.test(options.rewriteTarget!);
+  const isRedirect = REDIRECTING_TARGET.test(options.rewriteTarget!);
   // A header or cookie may hold a `#`, at which a server would end the path.
   const target = isRedirect ? result : (result.startsWith('/') ? result : `/${result}`).replaceAll('#', '%23');
   requireWithinLimit('rewrite-target', target.length);

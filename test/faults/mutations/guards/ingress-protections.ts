@@ -315,8 +315,8 @@ export const guards: Guard[] = [
   {
     guard: "another controller's redirect of all requests is a protection",
     file: 'src/apiserver/ingress/protections.ts',
-    find: '(?!-to)',
-    replace: '',
+    find: '-to-https$|',
+    replace: '-to|',
     test: `${PROTECTIONS} > other controllers' annotations are protections unless they are known to be harmless`,
   },
   {

@@ -230,6 +230,12 @@ test("other controllers' annotations are protections unless they are known to be
     'ingress.cilium.io/force-https': 'enabled',
     'traefik.ingress.kubernetes.io/router.observability.metrics': 'true',
     'permanent-redirect': 'https://b.example$request_uri',
+    'rewrite-target': '/public/$1',
+    'nginx.org/redirect-to-https': 'true',
+    'k8s.apisix.apache.org/http-to-https': 'true',
+    'haproxy.org/ssl-redirect-code': '301',
+    'konghq.com/https-redirect-status-code': '301',
+    'traefik.ingress.kubernetes.io/redirect-entry-point': 'https',
     'whitelist-source-range': '0.0.0.0/0',
     'enable-global-auth': 'false',
   };
@@ -244,6 +250,9 @@ test("other controllers' annotations are protections unless they are known to be
     'haproxy-ingress.github.io/redirect-to': 'https://login.example',
     'ingress.kubernetes.io/permanent-redirect': 'https://login.example',
     'temporal-redirect': 'https://login.example/?rd=$escaped_request_uri',
+    'rewrite-target': 'https://login.example/?rd=$escaped_request_uri',
+    'k8s.apisix.apache.org/http-redirect': 'https://login.example',
+    'traefik.ingress.kubernetes.io/redirect-regex': '^https://a.example/admin',
     'stream-snippet': 'server {}',
     'auth-url': 'https://login.example',
   };
