@@ -7,6 +7,8 @@ const WINDOW_MS = 1_500;
 const MAX_CHARGE_MS = 250;
 /** Bounds how long a cluster is rejected after a burst of large transfers. */
 const MAX_DEBT_MS = 5_000;
+/** A smaller step back of the clock only makes requests wait that much longer, which fits in any window. */
+const MAX_STEP_BACK_MS = 250;
 const BYTES_PER_REQUEST = 64 << 10;
 const HALF_LIFE_MS = 5_000;
 /** A client below its share may wait for the debt of the others, and for a window of its own. */
@@ -90,8 +92,8 @@ export class Throttle {
   }
 
   #advance(now: number): void {
-    const hasSteppedBack = now < this.#now - MAX_DEBT_MS;
-    if (hasSteppedBack) this.#nextAt = now;
+    const hasSteppedBack = now < this.#now - MAX_STEP_BACK_MS;
+    if (hasSteppedBack) this.#nextAt -= this.#now - now;
     this.#now = now;
     for (const [at, ticket] of this.#waiting) {
       if (at - now >= 1 && !hasSteppedBack) break;

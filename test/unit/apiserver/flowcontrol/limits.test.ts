@@ -76,6 +76,15 @@ describe('request rate', () => {
       expect(times(7, () => delayOf(throttle, now))).toEqual([0, 0, 0, 0, 250, 500, undefined]);
   });
 
+  it.each([300, 1_500, 3_000, 5_000, 60_000])(
+    'neither adds nor forgives debt if the clock steps back %i ms',
+    (step) => {
+      const throttle = new Throttle(4);
+      times(3, () => delayOf(throttle, 100_000));
+      expect(times(4, () => delayOf(throttle, 100_000 - step))).toEqual([0, 250, 500, undefined]);
+    },
+  );
+
   it('counts large transfers, and forgives them after a while', () => {
     const throttle = new Throttle(100);
     throttle.charge(['a'], 4 * 65_536, 0);
