@@ -197,3 +197,27 @@ it('a group that is founded after the deletion of its cluster is erased', async 
   await expect(shard(['leases'])).rejects.toThrow('has been deleted');
   expect(await layout()).toEqual({});
 });
+
+it('a change is withdrawn if its new group keeps failing, but not after a single failure', async () => {
+  const failAfterStop = (failures: number) => async (): Promise<void> => {
+    storage.intercept = (name) => name === `${uid}/leases` && failures-- > 0 && Promise.reject(DOWN);
+  };
+  await expect(shard(['leases'], failAfterStop(1))).rejects.toBe(DOWN);
+  expect((await cluster.tenant.settings())?.resharding).toMatchObject({ to: [{ name: 'leases' }] });
+  await expect(shard(['leases'], failAfterStop(Infinity))).rejects.toBe(DOWN);
+  const { resharding, retiredShards } = (await cluster.tenant.settings())!;
+  expect([resharding, retiredShards, (await layout()).main]).toMatchObject([undefined, [{ name: 'leases' }], 'a']);
+  await shard(['leases']);
+  expect(await layout()).toMatchObject({ main: '', 'leases-2': 'a' });
+});
+
+it('a change is not withdrawn for the failure of a shard that it keeps', async () => {
+  await shard(['leases']);
+  const stop = async (): Promise<never> => {
+    fail('/leases');
+    throw DOWN;
+  };
+  await expect(shard(['events', 'leases'], stop)).rejects.toBe(DOWN);
+  expect((await cluster.tenant.settings())?.resharding?.to).toHaveLength(2);
+  expect((await layout()).leases).toBe('a');
+});

@@ -1,10 +1,13 @@
-import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import type { Release } from '../../../../src/machinery/api/releases.ts';
 import type { Entry } from '../../../../src/management/snapshots/entries.ts';
 import { apiSettingsOf } from '../../../../src/management/versions/change.ts';
 import { checkClone } from '../../../../src/management/versions/clone.ts';
 import { finishRollback } from '../../../../src/management/versions/leftovers.ts';
 import { adaptEntry } from '../../../../src/management/versions/objects.ts';
+import { removedApiWarnings } from '../../../../src/management/versions/removed-apis.ts';
 import { settingsBlockers } from '../../../../src/management/versions/settings.ts';
+import { kubeletSkew } from '../../../../src/management/versions/skew.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import { hold, TestCluster } from '../../../support/snapshots.ts';
 import { beforeWriteOf, useTinyPages } from '../../../support/tiny-pages.ts';
@@ -147,4 +150,49 @@ it('the removal keeps what users have chosen', async () => {
     entry(`${roles}/system:node`, { rules }),
   ];
   expect(kept.map(adapted)).toEqual(kept.map(({ object }) => object));
+});
+
+it('a copy into an older version leaves out the objects that only the newer control plane has', async () => {
+  await store(cluster, OWN_BUNDLE, entry('v1/configmaps/kept'));
+  const older = await bareCluster(deployment);
+  await older.restore(await cluster.save());
+  expect(await namesIn(older)).toEqual(['kept']);
+});
+
+it('a skew of a kubelet prevents only the change that increases it', () => {
+  const at = (kubernetesVersion: Release) => ({ kubernetesVersion, featureGates: {}, runtimeConfig: {} });
+  const blocks = (from: Release, to: Release, version: string): boolean | undefined =>
+    kubeletSkew({ from: at(from), to: at(to) }, kubelet('a', version).object)?.blocks;
+  expect(['v1.32.0', 'v1.36.0', 'v1.38.0'].map((each) => blocks('1.37', '1.36', each))).toEqual([
+    false,
+    undefined,
+    true,
+  ]);
+  expect(['v1.33.0', 'v1.34.0', 'v1.38.0'].map((each) => blocks('1.36', '1.37', each))).toEqual([
+    true,
+    undefined,
+    false,
+  ]);
+});
+
+it('a check does not wait for metrics that never arrive', async () => {
+  const from = apiSettingsOf(await cluster.tenant.config());
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const done = vi.fn();
+  const stalled = { api: () => new Promise(() => undefined) } as never;
+  void removedApiWarnings({ from, to: { ...from, kubernetesVersion: '1.36' } }, stalled).then(done);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(done).toHaveBeenCalledWith(expect.arrayContaining([expect.stringContaining('1.36 does not serve')]));
+});
+
+it('a rollback finds a field that the older release does not have', async () => {
+  const from = apiSettingsOf(await cluster.tenant.config());
+  const condition = { type: 'AbleToScale', status: 'True' };
+  const given = entry('autoscaling/v2/horizontalpodautoscalers/a', {
+    spec: (autoscaler('a', 1) as { spec: object }).spec,
+    status: { conditions: [{ ...condition, observedGeneration: 1 }] },
+  });
+  const adapted = JSON.stringify(adaptEntry({ from, to: { ...from, kubernetesVersion: '1.36' } }, given)?.object);
+  expect([adapted.includes('AbleToScale'), adapted.includes('observedGeneration')]).toEqual([true, false]);
 });

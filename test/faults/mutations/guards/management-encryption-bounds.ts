@@ -1,0 +1,141 @@
+import type { Guard } from '../guards.ts';
+
+const BOUNDS = 'test/unit/management/encryption-bounds.guards.test.ts';
+const DEADLINE = 'test/unit/management/operation-deadline.guards.test.ts';
+const LOST = 'test/unit/management/lost-replicas.guards.test.ts';
+
+export const guards: Guard[] = [
+  {
+    guard: 'a request of a rewrap wakes eight clusters at most',
+    file: 'src/management/encryption/rewrap.ts',
+    find: 'records.slice(0, PAGE_CLUSTERS)',
+    replace: 'records',
+    test: `${BOUNDS} > a rewrap > takes eight clusters for each request, lists few more, and misses none`,
+  },
+  {
+    guard: 'a request of a rewrap lists few clusters',
+    file: 'src/management/encryption/rewrap.ts',
+    find: '    maxBytes: 2 << 10,\n',
+    replace: '',
+    test: `${BOUNDS} > a rewrap > takes eight clusters for each request, lists few more, and misses none`,
+  },
+  {
+    guard: 'a rewrap continues after a full page of the list',
+    file: 'src/management/encryption/rewrap.ts',
+    find: 'more || records',
+    replace: 'records',
+    test: `${BOUNDS} > a rewrap > takes eight clusters for each request, lists few more, and misses none`,
+  },
+  {
+    guard: 'a rewrap continues with the clusters that it has only listed',
+    file: 'src/management/encryption/rewrap.ts',
+    find: ' || records.length > names.length',
+    replace: '',
+    test: `${BOUNDS} > a rewrap > takes eight clusters for each request, lists few more, and misses none`,
+  },
+  {
+    guard: 'a rewrap writes no cluster after its deadline',
+    file: 'src/management/encryption/rewrap.ts',
+    find: 'beginningBy(deadline, tenant)',
+    replace: 'tenant',
+    test: `${BOUNDS} > a rewrap > writes no cluster after its deadline, and none twice`,
+  },
+  {
+    guard: 'a rewrap writes no cluster that has the new key',
+    file: 'src/management/encryption/rewrap.ts',
+    find: 'if (await withAnyRootKey(',
+    replace: 'if (false && await withAnyRootKey(',
+    test: `${BOUNDS} > a rewrap > writes no cluster after its deadline, and none twice`,
+  },
+  {
+    guard: 'a rewrap reports a cluster that has failed',
+    file: 'src/management/encryption/rewrap.ts',
+    find: '({ name, error: error.message })',
+    replace: '({ name, rewrapped: false })',
+    test: `${BOUNDS} > a rewrap > writes no cluster after its deadline, and none twice`,
+  },
+  {
+    guard: "an operation's first write has the deadline",
+    file: 'src/management/operation-deadline.ts',
+    find: 'tenant.withLayer(firstWriteBy(deadline))',
+    replace: 'tenant',
+    test: `${DEADLINE} > an operation that has written finishes after its deadline`,
+  },
+  {
+    guard: 'a page of a rotation has a bounded size',
+    file: 'src/management/encryption/rewrite.ts',
+    find: ', maxBytes: PAGE_BYTES',
+    replace: '',
+    test: `${BOUNDS} > a page of a rotation > has at most 512 KiB and one record`,
+  },
+  {
+    guard: 'a batch of a rotation has a bounded number of records',
+    file: 'src/management/encryption/rewrite.ts',
+    find: 'old.splice(0, BATCH_RECORDS)',
+    replace: 'old.splice(0)',
+    test: `${BOUNDS} > a page of a rotation > is written in batches of 64, without the records that have the new key`,
+  },
+  {
+    guard: 'a rotation rewrites no record that has the new key',
+    file: 'src/management/encryption/rewrite.ts',
+    find: 'modRevision < revision',
+    replace: 'true',
+    test: `${BOUNDS} > a page of a rotation > is written in batches of 64, without the records that have the new key`,
+  },
+  {
+    guard: 'a run of a rotation has a bounded number of steps',
+    file: 'src/management/encryption/step.ts',
+    find: ' || steps >= WORK_STEPS',
+    replace: '',
+    test: `${BOUNDS} > a run of a rotation > ends after 32 steps while the clock stands still, or after 2 s, and the next one continues`,
+  },
+  {
+    guard: 'a run of a rotation has a bounded time',
+    file: 'src/management/encryption/step.ts',
+    find: ' || now() >= deadline',
+    replace: '',
+    test: `${BOUNDS} > a run of a rotation > ends after 32 steps while the clock stands still, or after 2 s, and the next one continues`,
+  },
+  {
+    guard: 'a rotation continues from its cursor',
+    file: 'src/management/encryption/migration.ts',
+    find: ', progress.cursor)',
+    replace: ')',
+    test: `${BOUNDS} > a run of a rotation > ends after 32 steps while the clock stands still, or after 2 s, and the next one continues`,
+  },
+  {
+    guard: 'a run of a rotation ends when it must wait for replicas',
+    file: 'src/management/encryption/step.ts',
+    find: 'if (waiting) return',
+    replace: 'if (false) return',
+    test: `${BOUNDS} > a run of a rotation > asks a busy replica once, and pauses before the next run`,
+  },
+  {
+    guard: 'a rotation pauses while it waits for replicas',
+    file: 'src/management/encryption/step.ts',
+    find: ', dueAt: now() + WAIT_MS',
+    replace: '',
+    test: `${BOUNDS} > a run of a rotation > asks a busy replica once, and pauses before the next run`,
+  },
+  {
+    guard: 'an encryption sweeps learners',
+    file: 'src/management/encryption/erase.ts',
+    find: ', ...learners]',
+    replace: ']',
+    test: `${LOST} > an encryption sweeps learners and outgoing voters too`,
+  },
+  {
+    guard: 'an encryption sweeps outgoing voters',
+    file: 'src/management/encryption/erase.ts',
+    find: ' ...votersOutgoing,',
+    replace: '',
+    test: `${LOST} > an encryption sweeps learners and outgoing voters too`,
+  },
+  {
+    guard: 'an encryption replaces every replica that held plaintext',
+    file: 'src/management/encryption/erase.ts',
+    find: 'replaceReplicas(managed, upToId)',
+    replace: 'replaceReplicas(managed, upToId - 1)',
+    test: `${LOST} > an encryption replaces the replica that held plaintext`,
+  },
+];

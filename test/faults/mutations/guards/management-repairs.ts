@@ -1,0 +1,148 @@
+import type { Guard } from '../guards.ts';
+
+const LOST = 'test/unit/management/lost-replicas.guards.test.ts';
+const REPAIRS = 'test/unit/management/repairs.guards.test.ts';
+const SHARDS = 'test/unit/management/shards.guards.test.ts';
+
+export const guards: Guard[] = [
+  {
+    guard: 'a change of shards is withdrawn if its new group is lost',
+    file: 'src/management/shards/reshard.ts',
+    find: 'if (await isTargetLost(job, stored, to))',
+    replace: 'if (false)',
+    test: `${SHARDS} > a change is withdrawn if its new group keeps failing, but not after a single failure`,
+  },
+  {
+    guard: 'a change of shards is not withdrawn after a single failure',
+    file: 'src/management/shards/reshard.ts',
+    find: '(await givenUpAmong(job, expendable)).length > 0',
+    replace: 'true',
+    test: `${SHARDS} > a change is withdrawn if its new group keeps failing, but not after a single failure`,
+  },
+  {
+    guard: 'a new group of leases can be given up',
+    file: 'src/management/shards/reshard.ts',
+    find: 'givenUpAmong(job, expendable)',
+    replace: 'givenUpAmong(job, targets)',
+    test: `${SHARDS} > a change is withdrawn if its new group keeps failing, but not after a single failure`,
+  },
+  {
+    guard: 'the group of a withdrawn change is retired',
+    file: 'src/management/shards/reshard.ts',
+    find: 'retiring(current, unused)',
+    replace: 'current',
+    test: `${SHARDS} > a change is withdrawn if its new group keeps failing, but not after a single failure`,
+  },
+  {
+    guard: 'only a new group counts as a lost target',
+    file: 'src/management/shards/reshard.ts',
+    find: 'without(planned, shardsOf(job.tenant.source, read))',
+    replace: 'planned',
+    test: `${SHARDS} > a change is not withdrawn for the failure of a shard that it keeps`,
+  },
+  {
+    guard: 'a deletion does not wait for fenced replicas',
+    file: 'src/management/placement/lost-replicas.ts',
+    find: ', ...(await fencedReplicas(deployment, ref))',
+    replace: '',
+    test: `${LOST} > a deletion gives up only the replicas that are declared lost or fenced, and stores them for its own Cluster`,
+  },
+  {
+    guard: 'a deletion does not give up the survivor of a recovery',
+    file: 'src/management/placement/lost-replicas.ts',
+    find: 'ids.filter((id) => isFenced(recovery, id, undefined))',
+    replace: 'ids',
+    test: `${LOST} > a deletion gives up only the replicas that are declared lost or fenced, and stores them for its own Cluster`,
+  },
+  {
+    guard: "a deletion gives up only the shard's own lost replicas",
+    file: 'src/management/placement/lost-replicas.ts',
+    find: 'lostReplicas(cluster, ref.shard)',
+    replace: "[...lostReplicas(cluster), ...lostReplicas(cluster, 'events')]",
+    test: `${LOST} > a deletion gives up only the replicas that are declared lost or fenced, and stores them for its own Cluster`,
+  },
+  {
+    guard: 'fenced replicas are stored before the purge',
+    file: 'src/management/placement/lost-replicas.ts',
+    find: 'if (lost.length === declared.length) return declared;',
+    replace: 'return lost;',
+    test: `${LOST} > a deletion gives up only the replicas that are declared lost or fenced, and stores them for its own Cluster`,
+  },
+  {
+    guard: 'fenced replicas are not stored in a later Cluster of the same name',
+    file: 'src/management/placement/lost-replicas.ts',
+    find: '{ uid, annotations:',
+    replace: '{ annotations:',
+    test: `${LOST} > a deletion gives up only the replicas that are declared lost or fenced, and stores them for its own Cluster`,
+  },
+  {
+    guard: "the fenced replicas of one shard are not overwritten by another's",
+    file: 'src/management/placement/lost-replicas.ts',
+    find: '  cluster.metadata.annotations = { ...cluster.metadata.annotations, ...metadata.annotations };\n',
+    replace: '',
+    test: `${LOST} > a deletion gives up only the replicas that are declared lost or fenced, and stores them for its own Cluster`,
+  },
+  {
+    guard: "a shard's members replace only its own",
+    file: 'src/management/shards/members.ts',
+    find: 'spec.name === shard ?',
+    replace: 'true ?',
+    test: `${REPAIRS} > a shard's new members replace only its own`,
+  },
+  {
+    guard: 'the recovery of a shard begins an epoch',
+    file: 'src/management/shards/members.ts',
+    find: 'beginEpoch(Date.now()), ',
+    replace: '',
+    test: `${REPAIRS} > the recovery of a shard begins an epoch`,
+  },
+  {
+    guard: "a repair does not change a namesake's members",
+    file: 'src/management/placement/members.ts',
+    find: 'await liveCluster(deployment, ref)',
+    replace: "await (await import('../lifecycle/objects.ts')).readCluster(deployment.system.keyspace(), ref.name)",
+    test: `${REPAIRS} > a cluster's new members reach its status, and not that of a namesake`,
+  },
+  {
+    guard: "a repair stores the cluster's members",
+    file: 'src/management/placement/members.ts',
+    find: 'if (isChanged) await',
+    replace: 'if (false) await',
+    test: `${REPAIRS} > a cluster's new members reach its status, and not that of a namesake`,
+  },
+  {
+    guard: 'giving up a shard begins an epoch',
+    file: 'src/management/shards/shard-map.ts',
+    find: 'beginEpoch(Date.now()), ',
+    replace: '',
+    test: `${REPAIRS} > a shard is given up in one write that stops the cluster, begins an epoch and retires the group`,
+  },
+  {
+    guard: 'giving up a shard stops the cluster',
+    file: 'src/management/shards/shard-map.ts',
+    find: 'stop(stored), kept',
+    replace: 'stored, kept',
+    test: `${REPAIRS} > a shard is given up in one write that stops the cluster, begins an epoch and retires the group`,
+  },
+  {
+    guard: 'a shard that leaves the map is retired',
+    file: 'src/management/shards/shard-map.ts',
+    find: '...retiring(stored, retired)',
+    replace: '...stored',
+    test: `${REPAIRS} > a shard is given up in one write that stops the cluster, begins an epoch and retires the group`,
+  },
+  {
+    guard: 'only a failing shard is given up',
+    file: 'src/management/shards/shard-map.ts',
+    find: 'without(shards, await givenUpAmong(owner, shards))',
+    replace: 'shards.slice(0, 0)',
+    test: `${REPAIRS} > a shard is given up in one write that stops the cluster, begins an epoch and retires the group`,
+  },
+  {
+    guard: 'a healthy cluster is not woken to probe its storage',
+    file: 'src/management/lifecycle/storage-loss.ts',
+    find: 'hasLostStorage(managed.cluster) ?',
+    replace: 'true ?',
+    test: `${REPAIRS} > the controller wakes a cluster to probe its storage only if that was reported lost`,
+  },
+];
