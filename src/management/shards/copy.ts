@@ -26,6 +26,7 @@ import { type ShardOwner, unlessGivenUp } from './availability.ts';
 import { currentRef, homeOf } from './shard-map.ts';
 
 export const POSITION_KEY = '/gunwale/resharding';
+const CLOSE_ATTEMPTS = 10;
 
 export interface Resharding extends ShardOwner {
   deployment: Deployment;
@@ -95,8 +96,11 @@ export async function* checkRoom(job: Resharding, change: MapChange): Steps<bool
 export async function closeShard(source: Tenant, prefix: string): Promise<Revision> {
   const { records: keyspace, policy } = source.view();
   const operations: Operation[] = [{ type: 'compact', key: prefix, advanceTo: 1 }];
-  const { ok } = await keyspace.propose({ conditions: [], operations }, await policy.policyRevision());
-  return ok ? revisionAt(keyspace, prefix) : closeShard(source, prefix);
+  for (let attempt = 0; attempt < CLOSE_ATTEMPTS; attempt++) {
+    const { ok } = await keyspace.propose({ conditions: [], operations }, await policy.policyRevision());
+    if (ok) return revisionAt(keyspace, prefix);
+  }
+  throw new Error("the cluster's policy keeps changing");
 }
 
 /** Continues from the stored position. Every new resourceVersion exceeds every old one. */

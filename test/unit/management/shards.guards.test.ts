@@ -2,6 +2,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { LOST_REPLICAS_ANNOTATION } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { startRun } from '../../../src/management/lifecycle/supersession.ts';
 import { ifGivenUp } from '../../../src/management/shards/availability.ts';
+import { closeShard } from '../../../src/management/shards/copy.ts';
 import { nextShard, purgeAllShards } from '../../../src/management/shards/groups.ts';
 import { reshard } from '../../../src/management/shards/reshard.ts';
 import { shardsStep } from '../../../src/management/shards/step.ts';
@@ -220,4 +221,15 @@ it('a change is not withdrawn for the failure of a shard that it keeps', async (
   await expect(shard(['events', 'leases'], stop)).rejects.toBe(DOWN);
   expect((await cluster.tenant.settings())?.resharding?.to).toHaveLength(2);
   expect((await layout()).leases).toBe('a');
+});
+
+it('closing a shard stops after ten changes of policy', async () => {
+  const view = cluster.tenant.view();
+  const propose = vi.fn(async () => {
+    if (propose.mock.calls.length > 100) throw new Error('no bound');
+    return { ok: false, policyMoved: true, policyRevision: 1 } as const;
+  });
+  const tenant = { view: () => ({ ...view, records: { ...view.records, propose } }) };
+  await expect(closeShard(tenant as never, '/registry/leases/')).rejects.toThrow('policy keeps changing');
+  expect(propose).toHaveBeenCalledTimes(10);
 });

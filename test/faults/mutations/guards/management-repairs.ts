@@ -6,6 +6,13 @@ const SHARDS = 'test/unit/management/shards.guards.test.ts';
 
 export const guards: Guard[] = [
   {
+    guard: 'the attempts to close a shard have a bound',
+    file: 'src/management/shards/copy.ts',
+    find: 'attempt < CLOSE_ATTEMPTS',
+    replace: 'true',
+    test: `${SHARDS} > closing a shard stops after ten changes of policy`,
+  },
+  {
     guard: 'a change of shards is withdrawn if its new group is lost',
     file: 'src/management/shards/reshard.ts',
     find: 'if (await isTargetLost(job, stored, to))',
