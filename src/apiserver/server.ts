@@ -56,13 +56,13 @@ export function instrumentsOf(env: Bindings, shards: () => ShardedTenant, keep: 
 
 export interface ServerOptions
   extends Instruments,
-    Pick<AppDeps, 'config' | 'stored' | 'keyspace' | 'settingsRevision' | 'fanOut' | 'onError'>,
+    Pick<AppDeps, 'config' | 'stored' | 'keyspace' | 'settingsRevision' | 'onError'>,
     Pick<AppDeps, 'management' | 'deployment'> {
   shards: () => ShardedTenant;
   keep: Keep;
 }
 
-export function createServer(env: Bindings, { fanOut, ...options }: ServerOptions): Server {
+export function createServer(env: Bindings, options: ServerOptions): Server {
   const { config, stored, metrics, shards, keep } = options;
   const seats = config.maxRequestsInflight + config.maxMutatingRequestsInflight;
   const claim = seatClaimer(env, shards());
@@ -84,7 +84,7 @@ export function createServer(env: Bindings, { fanOut, ...options }: ServerOption
     auditor: auditorOf(env, options, outbound),
   };
   const loopback = lazyApp(() => createLoopbackApp(deps, SERVER_USER));
-  const fetch = lazyApp(() => createApp({ ...deps, fanOut, loopbackFetch: loopback }));
+  const fetch = lazyApp(() => createApp({ ...deps, loopbackFetch: loopback }));
   let proxy: IngressProxy | undefined;
   const ingress: Fetch = async (request) => {
     const loaded = proxy ? undefined : await import('./ingress/index.ts');

@@ -1,6 +1,5 @@
 /** Reads the deployment's settings from the Worker's bindings. */
 
-import type { FanOut } from '../apiserver/context/fan-out.ts';
 import { isRootKeyRing } from '../apiserver/tenants/root-key.ts';
 import { SYSTEM_TENANT } from '../apiserver/tenants/settings.ts';
 import type { SettingsSource } from '../apiserver/tenants/settings-source.ts';
@@ -43,7 +42,6 @@ export interface RoutedTenant {
 export interface Platform {
   env: Bindings;
   keep(work: Promise<unknown>): void;
-  fanOut?: FanOut | undefined;
   connect(tenant: ShardedTenant): () => KeyspaceView;
   /** Erases a tenant's Durable Objects. */
   purge(ref: TenantRef, lost?: readonly number[]): Promise<void>;

@@ -2,7 +2,6 @@
 
 import { exports, waitUntil } from 'cloudflare:workers';
 import type { AuditTarget } from '../../durable-objects/telemetry/audit-queue.ts';
-import type { FanOut } from '../apiserver/context/fan-out.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import type { Deployment } from '../apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../controllers/runtime/connection.ts';
@@ -24,12 +23,6 @@ import { errorResponse, Router } from './router.ts';
 
 /** Bindings never change while an isolate lives, except by {@link replaceRootKey} and {@link replaceConfig}. */
 const routers = new WeakMap<Bindings, Router>();
-let fanOut: FanOut | undefined;
-
-/** For the local entry point, before the first request. */
-export function useFanOut(local: FanOut): void {
-  fanOut = local;
-}
 
 function isolatesOf(env: Bindings): Isolates | undefined {
   const [loader, script] = [env.CLUSTER_LOADER, clusterScript.text];
@@ -53,7 +46,6 @@ function routerOf(env: Bindings): Router {
   if (router === undefined) {
     const deployment = new IsolateDeployment({
       env,
-      fanOut,
       keep: waitUntil,
       connect: (tenant) => keyspaceClient(env, tenant, waitUntil),
       purge: (ref, lost) => purge(env, ref, lost),

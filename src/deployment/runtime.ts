@@ -48,7 +48,7 @@ const RECHECK_MS = 5000;
 const SETTINGS_ATTEMPTS = 20;
 
 export interface RuntimeDeps {
-  platform: Pick<Platform, 'env' | 'keep' | 'connect' | 'fanOut'>;
+  platform: Pick<Platform, 'env' | 'keep' | 'connect'>;
   environment: DeploymentConfig;
   /** For `system` only. */
   deployment?: Deployment;
@@ -274,7 +274,7 @@ export class TenantRuntime {
 
   #build(config: Config, stored: StoredSettings | undefined, revision: Revision): Server {
     const { platform, deployment } = this.#deps;
-    const { env, keep, fanOut } = platform;
+    const { env, keep } = platform;
     this.#instruments ??= instrumentsOf(env, this.shards, keep);
     return createServer(env, {
       ...this.#instruments,
@@ -286,7 +286,6 @@ export class TenantRuntime {
       onError: this.noteError,
       management,
       deployment,
-      fanOut,
       keep,
     });
   }

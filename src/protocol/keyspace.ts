@@ -266,11 +266,6 @@ export type WatchEvent =
 export interface WatchStream {
   /** The next events in order, at least one; `undefined` once closed. Taking them gives credit back to the replica. */
   next(): Promise<WatchEvent[] | undefined>;
-  /**
-   * Offers widely shared events to `take` in the request that received them, without waking the reader for those it
-   * takes. `take` is called only while the reader waits in {@link next}, which preserves the order.
-   */
-  offer?(take: (events: WatchEvent[]) => boolean): void;
   /** Asks for a `progress` event: it comes through {@link next} once the stream has everything. */
   progress(): void;
   /** Closes the socket to the replica. Idempotent. */

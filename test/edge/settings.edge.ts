@@ -138,9 +138,9 @@ describe('request.cf', () => {
     expect(await send(MAPS, request)).toEqual(result(200));
   });
 
-  it('cannot switch on the local shortcuts', async () => {
-    for (const cf of [{ fanOut: { isStream: true, header: 'x' } }, { sharedRequests: { cfHeader: 'x' } }])
-      expect(await send(MAPS, { token: null, cf })).toEqual(result(403, 'system:anonymous'));
+  it('cannot switch on the local shortcut', async () => {
+    const cf = { sharedRequests: { cfHeader: 'x' } };
+    expect(await send(MAPS, { token: null, cf })).toEqual(result(403, 'system:anonymous'));
   });
 });
 

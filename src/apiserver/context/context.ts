@@ -12,7 +12,6 @@ import type { RequestPolicy } from '../policy/guard.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import type { DeleteOptions } from '../request/options.ts';
 import type { Observed } from '../request/stage.ts';
-import type { FanOut } from './fan-out.ts';
 
 /** What every stage may read, and the earlier stages fill in. */
 export interface RequestContext {
@@ -58,8 +57,6 @@ export interface RequestContext {
   readonly answered: (body: Uint8Array, contentType: string) => void;
   /** Records what a list read, and how many objects followed. The cost of the next list is estimated from that. */
   readonly listed: (page: Extent, more: number) => void;
-  /** Lets the local proxy copy an event to many watches. */
-  readonly fanOut?: FanOut;
   /** Counts a long-running request (watch, log, exec) in the metrics until the returned function is called. */
   readonly longRunning: (resource: Resource) => () => void;
   /** Counts events sent to a watcher. */

@@ -41,7 +41,6 @@ class AwaitedStream implements WatchStream {
   #stream: WatchStream | undefined;
   #closed = false;
   #wantsProgress = false;
-  #take: ((events: WatchEvent[]) => boolean) | undefined;
 
   constructor(open: () => Promise<WatchStream>) {
     this.opened = this.#keepOpening(open);
@@ -50,11 +49,6 @@ class AwaitedStream implements WatchStream {
 
   async next(): Promise<WatchEvent[] | undefined> {
     return (this.#stream ?? (await this.opened)).next();
-  }
-
-  offer(take: (events: WatchEvent[]) => boolean): void {
-    this.#take = take;
-    this.#stream?.offer?.(take);
   }
 
   progress(): void {
@@ -71,7 +65,6 @@ class AwaitedStream implements WatchStream {
     for (;;) {
       try {
         this.#stream = await open();
-        if (this.#take !== undefined) this.#stream.offer?.(this.#take);
         if (this.#closed) this.#stream.close();
         else if (this.#wantsProgress) this.#stream.progress();
         return this.#stream;

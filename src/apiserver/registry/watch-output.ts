@@ -48,7 +48,7 @@ export class WatchOutput {
     const slice = bytes.length <= sliceBytes ? bytes : bytes.subarray(this.#offset, this.#offset + sliceBytes);
     this.#offset += slice.length;
     this.#memory.resize(Math.min(slice.length, SLICE_BYTES));
-    this.#memory.stalled(() => this.drop(new MemoryExhaustedError()), this.#transport.graceMs);
+    this.#memory.stalled(() => this.drop(new MemoryExhaustedError()));
     this.#transport.write(slice).then(
       () => this.#next(),
       (error) => this.drop(error),

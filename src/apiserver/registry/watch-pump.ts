@@ -5,7 +5,6 @@ import type { WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
-import type { SharedAnswer } from '../context/fan-out.ts';
 import { gzipInit } from '../request/compression.ts';
 import { FILLER, type Padding } from '../request/padding.ts';
 import { Encoded } from './encoded-events.ts';
@@ -38,10 +37,8 @@ export interface PumpOptions {
 }
 
 export interface StreamOptions {
-  /** Where the front takes once what many watches get. */
-  shared?: SharedAnswer | undefined;
   compress?: boolean;
-  /** Not for a stream that is shared or compressed. With `bookmark`, bookmarks are its padding. */
+  /** Not for a stream that is compressed. With `bookmark`, bookmarks are its padding. */
   padding?: Padding | 'bookmark' | undefined;
 }
 
@@ -63,16 +60,13 @@ export class WatchPump {
     this.#options = options;
   }
 
-  toStream(contentType: string, { shared, compress = false, padding }: StreamOptions = {}): Response {
+  toStream(contentType: string, { compress = false, padding }: StreamOptions = {}): Response {
     const { readable, writable } = new IdentityTransformStream();
     const Transport = compress ? GzipTransport : padding === 'gzip' ? StoredGzipTransport : HttpTransport;
-    const transport = new Transport(writable, shared);
     this.#padding = padding;
-    if (shared !== undefined) this.#options.stream.offer?.((events) => this.#share(transport, events));
-    this.#run(transport);
+    this.#run(new Transport(writable));
     const headers = { 'Content-Type': contentType };
-    const all = [...Object.entries(headers), ...(shared ? [[...shared.header]] : [])];
-    return new Response(readable, compress || padding === 'gzip' ? gzipInit(all) : { headers: all });
+    return new Response(readable, compress || padding === 'gzip' ? gzipInit(headers) : { headers });
   }
 
   toWebSocket(text: boolean, protocol: string | undefined): Response {
@@ -172,7 +166,7 @@ export class WatchPump {
   #send(parts: readonly Encoded[]): void {
     if (parts.length === 0) return;
     this.#lastSent = 'event';
-    this.#count(parts);
+    for (const { events } of parts) if (events > 0) this.#options.countEvents?.(events);
     if (this.#output?.append(parts)) return;
     const output = new WatchOutput(this.#transport!, parts);
     this.#output = output;
@@ -191,19 +185,6 @@ export class WatchPump {
       this.#send([new Encoded(FILLER[this.#padding], 0)]);
       this.#lastSent = 'padding';
     }
-  }
-
-  /** Nothing may be encoded that is not taken now: a bookmark would tell of it. */
-  #share(transport: HttpTransport, events: WatchEvent[]): boolean {
-    if (this.#done || this.#last !== undefined || this.#output !== undefined || !transport.canShare) return false;
-    const parts = this.#options.encoder.encode(events);
-    this.#count(parts);
-    transport.share(parts.map(({ bytes }) => bytes));
-    return true;
-  }
-
-  #count(parts: readonly Encoded[]): void {
-    for (const { events } of parts) if (events > 0) this.#options.countEvents?.(events);
   }
 
   /** One timer serves bookmarks, padding, the lease and the time limit. */

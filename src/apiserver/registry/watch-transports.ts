@@ -2,21 +2,10 @@
 
 import { sleep } from '../../util/delay.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
-import type { SharedAnswer } from '../context/fan-out.ts';
 import { gzipMember, StoredGzip } from '../request/gzip-source.ts';
 
 /** The runtime copies each write, so this is what a client that stops reading holds of its own. */
 export const SLICE_BYTES = 64 << 10;
-/**
- * The front lets go of a shared answer when it has read its end on the common stream. For so long nothing else ends it, since
- * that would seem to be its end to a front that has not read yet that it is shared.
- */
-const LINGER_MS = 5_000;
-/**
- * A shared write waits for other watches' bytes, never for its client: the proxy ends a slow client itself. This is less
- * than the 15 s that a request waits for memory.
- */
-const SHARED_GRACE_MS = 10_000;
 const MAX_POLL_MS = 500;
 /** The length that precedes each event of a protobuf stream. */
 const LENGTH_BYTES = 4;
@@ -24,8 +13,6 @@ const LENGTH_BYTES = 4;
 export interface WatchTransport {
   /** Most bytes for one write. */
   readonly sliceBytes: number;
-  /** How long a write may wait while other work needs the memory, if not the budget's default. */
-  readonly graceMs?: number | undefined;
   /** Resolves when the client can take more. */
   write(bytes: Uint8Array): Promise<void>;
   close(): void;
@@ -36,51 +23,25 @@ export interface WatchTransport {
 export class HttpTransport implements WatchTransport {
   readonly sliceBytes = SLICE_BYTES;
   readonly #writer: WritableStreamDefaultWriter;
-  /** Where the local front takes once what many watches get. */
-  readonly #shared: SharedAnswer | undefined;
-  #written = 0;
 
-  constructor(writable: WritableStream, shared: SharedAnswer | undefined) {
+  constructor(writable: WritableStream) {
     this.#writer = writable.getWriter();
-    this.#shared = shared;
-  }
-
-  get graceMs(): number | undefined {
-    return this.#shared?.isShared ? SHARED_GRACE_MS : undefined;
-  }
-
-  get canShare(): boolean {
-    return this.#shared?.hasRoom === true;
-  }
-
-  /** Unlike {@link write}, this works from any request. */
-  share(parts: readonly Uint8Array[]): void {
-    this.#shared?.send(parts, this.#written);
   }
 
   write(bytes: Uint8Array): Promise<void> {
-    if (this.#shared?.isShared) return this.#shared.write([bytes]);
-    this.#written += bytes.length;
     return this.#writer.write(bytes);
   }
 
   close(): void {
-    this.#shared?.end();
-    if (this.#shared?.isShared) setTimeout(() => this.#writer.close().catch(() => undefined), LINGER_MS);
-    else this.#writer.close().catch(() => undefined);
+    this.#writer.close().catch(() => undefined);
   }
 
   abort(): void {
-    this.#shared?.end();
     this.#writer.abort(new Error('the client stopped reading its watch')).catch(() => undefined);
   }
 }
 
 export class GzipTransport extends HttpTransport {
-  override share(parts: readonly Uint8Array[]): void {
-    super.share(parts.map(gzipMember));
-  }
-
   override write(bytes: Uint8Array): Promise<void> {
     return super.write(gzipMember(bytes));
   }

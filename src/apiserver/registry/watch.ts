@@ -76,7 +76,7 @@ export async function serveWatch(ctx: RequestContext, resource: Resource): Promi
   if (endsWith) pump.endOn((signal) => revocationOf(endsWith, bare.records, signal));
   return isWebSocket(ctx.request)
     ? pump.toWebSocket(form.mediaType === 'application/json', protocols[0])
-    : pump.toStream(form.contentType, { shared: ctx.fanOut?.answerTo(ctx.request), compress, padding });
+    : pump.toStream(form.contentType, { compress, padding });
 }
 
 const endpointOf = ({ custom }: Resource): Endpoint => (custom ? endpoints.custom : endpoints.collection);

@@ -5,7 +5,6 @@ import type { DocumentCache } from '../aggregation/documents.ts';
 import type { FilterDeps } from '../audit/filter.ts';
 import type { Config } from '../config/index.ts';
 import type { Plugin, RequestContext } from '../context/context.ts';
-import type { FanOut } from '../context/fan-out.ts';
 import type { FlowControl } from '../flowcontrol/index.ts';
 import type { Metrics } from '../metrics/metrics.ts';
 import type { Reporters } from '../metrics/reporters.ts';
@@ -43,8 +42,6 @@ export interface AppDeps extends FilterDeps, Reporters {
   flowControl: FlowControl;
   /** Discovery and OpenAPI of aggregated API servers, as they were answered last; absent: they are left out. */
   documents?: DocumentCache;
-  /** Where the events of many watches go once; absent where no front could take them. */
-  fanOut?: FanOut;
   /** Absent where no agent can connect. */
   tunnels?: Tunnels;
   /** In `system` only. */

@@ -109,7 +109,6 @@ function contextOf(c: Context<Env>, deps: AppDeps, plugins: readonly Plugin[]): 
     watchEvents,
     listed,
     answered,
-    ...(deps.fanOut && { fanOut: deps.fanOut }),
     ...(record && { audit: record, annotate: (key: string, value: string) => record.annotate(key, value) }),
   };
 }

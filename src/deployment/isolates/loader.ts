@@ -61,9 +61,7 @@ export class ClusterIsolates implements Isolates {
     const grant = await this.#grantOf(runtime, environment);
     const headers = new Headers([...request.headers]);
     if (environment.rootKey !== undefined) await replaceOperatorToken(headers, environment.rootKey, grant);
-    // With the local proxy's offer, a response could claim the events of another cluster's watch.
-    const cf = request.cf && { ...request.cf, fanOut: undefined };
-    const props: CallProps = { ref, grant, access, url: request.url, cf, method: request.method };
+    const props: CallProps = { ref, grant, access, url: request.url, cf: request.cf, method: request.method };
     // An application's paths are not the API's, and its streams have no end.
     const info = access === 'ingress' ? undefined : peekRequestInfo(request);
     const cpuMs = access === 'ingress' ? undefined : cpuLimitOf(request.method, info);

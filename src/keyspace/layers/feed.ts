@@ -22,8 +22,6 @@ const PAUSE_PER_FOLLOWER_MS = 0.5;
 const MAX_PAUSE_MS = 50;
 /** A batch of this size is worth its writes. */
 const FULL_BATCH_BYTES = 64 << 10;
-/** The threshold for `many` in {@link Follower.take}. */
-const MANY = 8;
 
 export type FeedEnd = { type: 'lost' } | { type: 'compacted'; revision: Revision };
 
@@ -31,8 +29,8 @@ export type FeedEnd = { type: 'lost' } | { type: 'compacted'; revision: Revision
 export interface Follower {
   /** The only key that it wants; undefined: all of the feed. */
   readonly key: string | undefined;
-  /** Hands events to an idle follower; `many`: many others get them too. Returns whether that woke its request. */
-  take(events: ChangeEvent[], many: boolean): boolean;
+  /** Hands events to an idle follower. Returns whether any was new to it. */
+  take(events: ChangeEvent[]): boolean;
   /** Ends its wait. It has missed nothing up to `revision`. */
   wake(revision: Revision): void;
 }
@@ -284,7 +282,7 @@ export class Feed {
     const same = this.#idle.get(key);
     if (same === undefined) return 0;
     const count = same.size;
-    for (const follower of same) if (follower.take(events, count >= MANY)) this.#wake(follower);
+    for (const follower of same) if (follower.take(events)) this.#wake(follower);
     return count - same.size;
   }
 

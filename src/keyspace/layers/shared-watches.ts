@@ -76,7 +76,6 @@ class SharedWatch implements WatchStream, Follower {
   #wantsProgress = false;
   #closed = false;
   #wakeReader: (() => void) | undefined;
-  #fastPath: ((events: WatchEvent[]) => boolean) | undefined;
   #beat: ReturnType<typeof setInterval> | undefined;
 
   constructor(source: Source, feeds: Feeds, deps: FeedDependencies, request: WatchRequest, signal: AbortSignal) {
@@ -107,10 +106,6 @@ class SharedWatch implements WatchStream, Follower {
     return events;
   }
 
-  offer(take: (events: WatchEvent[]) => boolean): void {
-    this.#fastPath = take;
-  }
-
   progress(): void {
     if (this.#own !== undefined) this.#own.progress();
     else if (this.#feed !== undefined) this.#feed.progress();
@@ -128,11 +123,10 @@ class SharedWatch implements WatchStream, Follower {
     this.#wakeReader?.();
   }
 
-  take(batch: ChangeEvent[], many: boolean): boolean {
+  take(batch: ChangeEvent[]): boolean {
     const events = above(batch, this.#position);
     if (events.length === 0) return false;
     this.#position = this.#reported = events.at(-1)!.record.modRevision;
-    if (many && this.#fastPath?.(events)) return false;
     this.#handed = events;
     return true;
   }
@@ -185,7 +179,7 @@ class SharedWatch implements WatchStream, Follower {
   #follow(feed: Feed): Promise<void> | undefined {
     const covered = feed.covers(this.#position);
     const missed = covered ? feed.after(this.#position, this.key) : undefined;
-    if (missed !== undefined) this.take(missed, false);
+    if (missed !== undefined) this.take(missed);
     else if (!covered) this.#leave();
     else if (feed.end !== undefined) this.#ended(feed.end);
     else {

@@ -18,10 +18,6 @@ export class ClientResponse implements ResponseSink {
     for (const event of ['aborted', 'error', 'close']) output.on(event, () => this.exchange?.abort());
   }
 
-  get unsent(): number {
-    return this.#output.writableLength;
-  }
-
   head(head: ResponseHead): void {
     this.#headSent = true;
     try {

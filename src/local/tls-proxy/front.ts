@@ -75,9 +75,8 @@ export function startFront(options: FrontOptions): Promise<Front> {
   });
   server.on('secureConnection', (socket) => {
     socket.on('error', () => socket.destroy());
-    const offer = { header: pool.fanOut.header };
     const address = normalizeAddress(socket.remoteAddress ?? '');
-    const fields = clientFields(cfBlobHeader, certificatesOf(socket), address, offer);
+    const fields = clientFields(cfBlobHeader, certificatesOf(socket), address);
     if (options.fixedHost !== undefined) fields.push({ name: 'host', value: options.fixedHost });
     const connection = connections.add(socket, { api: fields, application: clientFields(cfBlobHeader, [], address) });
     if (http2 && socket.alpnProtocol === 'h2') {

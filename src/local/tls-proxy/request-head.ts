@@ -1,6 +1,5 @@
 import { joinable } from '../../apiserver/request/repeated.ts';
 import { LOCAL_INGRESS_DOMAIN, labelBelow } from '../../machinery/meta/ingress.ts';
-import type { FanOutOffer } from '../../protocol/fan-out.ts';
 import { trim } from '../../util/go-strings.ts';
 
 /** A header. Its name is in lower case. */
@@ -159,17 +158,13 @@ export function clientFields(
   cfBlobHeader: string,
   certificates: readonly Buffer[],
   address: string,
-  fanOut?: FanOutOffer,
 ): Field[] {
-  return fieldsOf([cfBlobHeader, cfBlob(certificates, fanOut), 'cf-connecting-ip', address]);
+  return fieldsOf([cfBlobHeader, cfBlob(certificates), 'cf-connecting-ip', address]);
 }
 
-/**
- * What the Worker finds as `request.cf`, of a client with these certificates (DER): its own and its chain. `fanOut`: where
- * the answer may go on over the common stream.
- */
-export const cfBlob = (certificates: readonly Buffer[], fanOut?: FanOutOffer): string =>
-  JSON.stringify({ tlsClientAuth: tlsClientAuth(certificates), fanOut });
+/** What the Worker finds as `request.cf`, of a client with these certificates (DER): its own and its chain. */
+export const cfBlob = (certificates: readonly Buffer[]): string =>
+  JSON.stringify({ tlsClientAuth: tlsClientAuth(certificates) });
 
 /** The longest certificate and the longest chain that Cloudflare's edge hands on, in bytes of their RFC 9440 forms. */
 const MAX_CERTIFICATE_BYTES = 10 * 1024;

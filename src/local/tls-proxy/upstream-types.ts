@@ -8,15 +8,11 @@ export interface ResponseHead {
 
 /** What happens to one request: exactly one of `end` and `fail` comes last, and nothing after `abort`. */
 export interface ResponseSink {
-  /** Bytes of the answer that wait for the client. */
-  readonly unsent: number;
   head(head: ResponseHead): void;
   body(bytes: Buffer): void;
   end(): void;
   /** The upstream broke off; with `failure`, what the client may be told if it got no answer yet. */
   fail(failure: Refusal | undefined): void;
-  /** The request was let go of: nothing more comes. */
-  released?(): void;
 }
 
 /** A request in flight. */

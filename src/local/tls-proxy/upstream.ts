@@ -2,7 +2,6 @@ import { type Agent, type ClientRequest, type IncomingMessage, request } from 'n
 import { assetPathOf, staticAsset } from '../static-assets.ts';
 import { agentFor, type Endpoint } from '../transport/endpoint.ts';
 import { ignoreWriteErrors } from './early-response.ts';
-import { FanOut } from './fan-out.ts';
 import { Pacer } from './pacer.ts';
 import {
   CONNECTION_HEADERS,
@@ -33,7 +32,6 @@ const TOO_LARGE: Refusal = {
 export class UpstreamPool {
   /** Bytes of all buffered request bodies. */
   heldBytes = 0;
-  readonly fanOut: FanOut;
   readonly pacer = new Pacer();
   readonly #shared: SharedRequests;
   readonly #agent: Agent;
@@ -44,10 +42,6 @@ export class UpstreamPool {
     this.#agent = agentFor(address, { keepAlive: true, timeout: MAX_IDLE_MS });
     this.#singleUse = agentFor(address);
     this.#shared = new SharedRequests(address, cfBlobHeader, () => this.pacer.noteSmall());
-    this.fanOut = new FanOut((fanOut, sink) => {
-      const fields = fieldsOf(['host', 'localhost', cfBlobHeader, JSON.stringify({ fanOut })]);
-      return this.send({ method: 'GET', path: '/', fields }, Buffer.alloc(0), sink);
-    });
   }
 
   /** Sends a complete request, multiplexed if possible. */
@@ -79,7 +73,6 @@ export class UpstreamPool {
   }
 
   close(): void {
-    this.fanOut.close();
     this.#shared.close();
     this.#agent.destroy();
   }
@@ -136,11 +129,11 @@ export class HttpExchange implements Exchange {
   }
 
   abort(): void {
-    this.#detach()?.released?.();
+    this.#detach();
     if (!this.#response?.readableEnded || !this.request.writableEnded) this.request.destroy();
   }
 
-  #receive(response: IncomingMessage, { fanOut, pacer }: UpstreamPool): void {
+  #receive(response: IncomingMessage, { pacer }: UpstreamPool): void {
     this.#response = response;
     let remaining = Number(response.headers['content-length'] ?? 0);
     if (isStreamedList(this.request, response)) remaining = Infinity;
@@ -157,12 +150,7 @@ export class HttpExchange implements Exchange {
     });
     response.on('end', () => this.#detach()?.end());
     response.on('error', () => this.#detach()?.fail(undefined));
-    const shared = response.headers[fanOut.header];
-    if (shared !== undefined && this.#sink !== undefined)
-      this.#sink = fanOut.sinkOf(Number(shared), this.#sink, () => this.abort());
-    const fields = fieldsOf(response.rawHeaders).filter(
-      ({ name }) => name !== fanOut.header && !CONNECTION_HEADERS.has(name),
-    );
+    const fields = fieldsOf(response.rawHeaders).filter(({ name }) => !CONNECTION_HEADERS.has(name));
     this.#sink?.head({ status: response.statusCode!, fields });
   }
 

@@ -1,16 +1,15 @@
-/** The entry point of `gunwale start`: the deployed Worker plus request multiplexing and fan-out for the local TLS proxy. */
+/** The entry point of `gunwale start`: the deployed Worker plus request multiplexing for the local TLS proxy. */
 
 import '../../util/freeze-prototypes.ts';
 import type { ClientRequest } from '../../apiserver/request/client-request.ts';
 import { VERSION_PATH } from '../../apiserver/tenants/management.ts';
-import { serve, useFanOut } from '../../deployment/index.ts';
+import { serve } from '../../deployment/index.ts';
 import { clusterScript } from '../../deployment/isolates/script.ts';
 import { RunningCluster } from '../../deployment/running.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import { watchQuota } from '../../util/watch-quota.ts';
 import { ControlLoops as DeployedLoops } from '../../worker.ts';
-import { FanOut, isForFanOut } from './fan-out.ts';
 import { launcherBindings } from './launcher-bindings.ts';
 import { handleLauncherMessage } from './launcher-messages.ts';
 import { serveSharedRequests, sharedRequestsOffer } from './shared-requests.ts';
@@ -19,8 +18,6 @@ import { untilReleased } from './suspend-at-start.ts';
 export { ClusterGateway } from '../../deployment/isolates/gateway.ts';
 export * from '../../worker.ts';
 
-const fanOut = new FanOut();
-useFanOut(fanOut);
 // This one isolate takes the watches that Cloudflare spreads over many.
 watchQuota.disable();
 shutdown.enabled = true;
@@ -57,7 +54,6 @@ export class ControlLoops {
 
 export default {
   async fetch(request, env): Promise<Response> {
-    if (isForFanOut(request)) return fanOut.serve(request.signal);
     // Only the launcher can set `cf`.
     if (request.cf?.launcher === true) return handleLauncherMessage(await request.json(), env);
     const offer = sharedRequestsOffer(request);

@@ -21,7 +21,6 @@ const NAMED = '/api/v1/namespaces/default/configmaps/a';
 
 /** A client at the front: what it was given, and how it ended. */
 class Client implements ResponseSink {
-  readonly unsent = 0;
   answer: ResponseHead | undefined;
   bytes = Buffer.alloc(0);
   over: 'ended' | 'failed' | undefined;
@@ -172,7 +171,7 @@ describe('requests that share a connection', () => {
       found.push(cf);
       return new WholeResponse(Buffer.from('ok'), {});
     };
-    const cf = { tlsClientAuth: { certPresented: '1', certRFC9440: ':QUJD:' }, fanOut: { header: 'x-1' } };
+    const cf = { tlsClientAuth: { certPresented: '1', certRFC9440: ':QUJD:' } };
     const client = new Client();
     await send(client, headOf('GET', NAMED, `${CF_HEADER}: ${JSON.stringify(cf)}\r\n`));
     await send(new Client(), headOf('GET', NAMED, `x-other: ${JSON.stringify(cf)}\r\n`));
