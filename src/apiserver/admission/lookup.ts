@@ -51,6 +51,8 @@ export const isKeyName = (name: string): boolean => name !== '' && !name.include
 
 /** Starts at once the reads that the plugins make for a new pod, each of which would be a round trip to the leader. */
 export function prefetchForPod(ctx: RequestContext, namespace: string, pod: KubeObject): void {
+  // What an earlier attempt left unused is no longer checked by the leader.
+  prefetched.delete(ctx);
   if (!isKeyName(namespace)) return;
   const spec = mapOf(pod.spec);
   const priority = text(spec.priorityClassName);

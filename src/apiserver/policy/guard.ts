@@ -33,7 +33,7 @@ import type { IssuedCredential } from './issued-credentials.ts';
 import { NearbyReads } from './nearby-reads.ts';
 
 /** How often a write is decided anew because the policy moved under it: writers of policy do that to each other. */
-const ATTEMPTS = 60;
+export const POLICY_ATTEMPTS = 60;
 
 /** What a request did by a part of the policy has to be done anew: that part changed meanwhile. */
 export class PolicyChangedError extends Error {
@@ -43,37 +43,6 @@ export class PolicyChangedError extends Error {
     super(`the policy changed: ${part}`);
     this.part = part;
   }
-}
-
-/**
- * Does something by the policy, and anew where a part that it went by changed meanwhile. Once it is done, the parts that
- * it followed bind the request no longer. A part that was followed before is for the caller, who has to do more anew.
- * Throws 429 where that does not end. `warnings` loses what was added in vain.
- */
-export async function byPolicy<T>(
-  { warnings, policy }: { warnings: string[]; policy: RequestPolicy },
-  act: () => Promise<T>,
-): Promise<T> {
-  const { length } = warnings;
-  const before = new Set(policy.followed);
-  for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-    try {
-      return await act();
-    } catch (error) {
-      if (!(error instanceof PolicyChangedError) || before.has(error.part)) throw error;
-      warnings.length = length;
-    } finally {
-      policy.followOnly(before);
-    }
-  }
-  throw policyKeepsChanging();
-}
-
-/** As {@link byPolicy}, for the write of one object, which may read from a nearby follower. */
-export function decideWrite<T>(ctx: { warnings: string[]; policy: RequestPolicy }, act: () => Promise<T>): Promise<T> {
-  const { length } = ctx.warnings;
-  const attempt = (): Promise<T> => byPolicy(ctx, act);
-  return ctx.policy.nearbyReads.decide(attempt, () => ctx.warnings.splice(length));
 }
 
 const writesPolicy = ({ operations }: Batch): boolean =>
@@ -411,7 +380,7 @@ export class RequestPolicy {
   }
 
   async #propose(batch: Batch, policyRevision?: Revision): Promise<ProposeResult> {
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+    for (let attempt = 0; attempt < POLICY_ATTEMPTS; attempt++) {
       const added = [
         ...this.#causes,
         ...(this.#credential?.conditions ?? []),

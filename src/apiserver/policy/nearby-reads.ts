@@ -4,7 +4,7 @@ import type { Batch, Condition, Consistency, Keyspace, Revision } from '../../pr
 const NEARBY: Consistency = { type: 'leader', nearby: true };
 
 /** A follower's data was out of date. */
-class StaleReadError extends Error {}
+export class StaleReadError extends Error {}
 
 /**
  * Lets a write read what it depends on from a nearby follower. The leader checks those reads when it gets the proposal, or
@@ -41,21 +41,32 @@ export class NearbyReads {
     };
   }
 
-  /** Calls may nest, but must not run side by side. `again` prepares the second attempt. */
-  async decide<T>(act: () => Promise<T>, again: () => void): Promise<T> {
-    if (this.#state !== 'idle') return act();
+  /** Starts a write's nearby reads. False if an enclosing write has started them, or they have ended. */
+  begin(): boolean {
+    if (this.#state !== 'idle') return false;
     this.#state = 'deciding';
-    try {
-      return await this.#verified(act);
-    } catch (error) {
-      if (!(error instanceof StaleReadError)) throw error;
-      this.end();
-    } finally {
-      if (this.#state === 'deciding') this.#state = 'idle';
-      this.#revisions.clear();
-    }
-    again();
-    return act();
+    return true;
+  }
+
+  /** Holds back a result or a rejection until the reads are known to be current. Throws {@link StaleReadError}. */
+  async verified<T>(outcome: Promise<T>): Promise<T> {
+    const result = await outcome.catch(async (error: unknown) => {
+      if (error instanceof StatusError) await this.#verify();
+      throw error;
+    });
+    await this.#verify();
+    return result;
+  }
+
+  /** Nothing depends on the reads so far. */
+  discard(): void {
+    this.#revisions.clear();
+  }
+
+  /** The counterpart of {@link begin}. */
+  finish(): void {
+    if (this.#state === 'deciding') this.#state = 'idle';
+    this.discard();
   }
 
   /** Leaves out the records whose version the batch checks itself. */
@@ -89,15 +100,6 @@ export class NearbyReads {
     // A write that waits for a quorum may be about to respond without a proposal, so the check runs beside that read.
     if (consistency.type === 'linearizable') this.#isCurrent().catch(() => undefined);
     return consistency.type === 'leader' && !consistency.cached;
-  }
-
-  async #verified<T>(act: () => Promise<T>): Promise<T> {
-    const result = await act().catch(async (error: unknown) => {
-      if (error instanceof StatusError) await this.#verify();
-      throw error;
-    });
-    await this.#verify();
-    return result;
   }
 
   async #verify(): Promise<void> {

@@ -3,7 +3,7 @@ import type { Resource } from '../../machinery/api/resource.ts';
 import { badRequest } from '../../machinery/status/status.ts';
 import { admit, validate } from '../admission/chain.ts';
 import type { RequestContext } from '../context/context.ts';
-import { byPolicy } from '../policy/guard.ts';
+import { decideWrite } from '../policy/decide-write.ts';
 import { attributesOf } from '../resources/scope.ts';
 
 /** Admits a connection to an object; `options` of that kind is what the client asks of it. Gives what plugins made of it. */
@@ -16,7 +16,7 @@ export async function admitConnect(
   if (ctx.url.searchParams.has('dryRun')) throw badRequest('dryRun is not supported');
   const { namespace, name, subresource } = ctx.info;
   const scope = { ctx, resource, subresource, namespace, name, options: { dryRun: false } };
-  return byPolicy(ctx, async () => {
+  return decideWrite(ctx, async () => {
     const asked = { kind, apiVersion: 'v1', metadata: {}, ...deepCopy(options) } as KubeObject;
     const attributes = attributesOf(scope, 'CONNECT', asked, undefined);
     await admit(ctx.plugins, attributes);

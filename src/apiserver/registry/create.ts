@@ -12,7 +12,7 @@ import { deviceAccessFaults } from '../admission/device-access.ts';
 import { prefetchForPod } from '../admission/lookup.ts';
 import { namespaceRefusal } from '../admission/namespace-lifecycle.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
-import { decideWrite } from '../policy/guard.ts';
+import { decideWrite, Retry } from '../policy/decide-write.ts';
 import type { WriteOptions } from '../request/options.ts';
 import { keyOf } from '../resources/keys.ts';
 import { managed } from '../resources/managers.ts';
@@ -42,13 +42,7 @@ import { dropVersion } from './resource-version.ts';
 import { warningsAbout } from './warnings/index.ts';
 import { ingressWarnings, isReviewed } from './warnings/ingresses.ts';
 
-/** Names that are tried before the client is told that none was free. */
-const NAME_ATTEMPTS = 8;
-/** Allocations that are tried while others take what was chosen. */
-const ALLOCATIONS = 50;
-
-/** What was chosen for an object has been taken meanwhile: choose again. */
-export class AllocationLost extends Error {}
+const ALLOCATIONS_LOST = 'other objects keep taking the chosen address or port';
 
 /** Drops the metadata of a new object that only the server may set. */
 export function wipeSystemMetadata({ metadata }: KubeObject): void {
@@ -77,16 +71,13 @@ export function managedForCreate(
 export async function createObject(scope: Scope, asked: KubeObject, allocate?: Allocate): Promise<Written> {
   const { ctx } = scope;
   const warned = ctx.warnings.length;
+  let admitted: KubeObject;
+  const attempt = async (keepsAdmission: boolean): Promise<Written> => {
+    if (!keepsAdmission) admitted = await admitNew(scope, asked);
+    return createNamed(scope, admitted, allocate);
+  };
   try {
-    return await decideWrite(ctx, async () => {
-      if (scope.resource.group === '' && scope.resource.resource === 'pods')
-        prefetchForPod(ctx, scope.namespace, asked);
-      const admitted = deepCopy(asked); // whoever does this anew begins with what the client sent
-      await admit(ctx.plugins, attributesOf(scope, 'CREATE', admitted, undefined));
-      dedupOwnerReferences(admitted, ctx.warnings, true);
-      await checkEscalation(ctx, scope.resource, admitted, undefined);
-      return createNamed(scope, admitted, allocate);
-    });
+    return await decideWrite(ctx, attempt, { nearby: true });
   } catch (error) {
     if (!(error instanceof StatusError)) throw error;
     const isTaken = error.status.reason === 'AlreadyExists';
@@ -95,6 +86,17 @@ export async function createObject(scope: Scope, asked: KubeObject, allocate?: A
     if (refusal !== undefined) ctx.warnings.length = warned;
     throw refusal ?? error;
   }
+}
+
+/** Runs mutating admission on a copy of what the client sent. */
+async function admitNew(scope: Scope, asked: KubeObject): Promise<KubeObject> {
+  const { ctx, resource } = scope;
+  if (resource.group === '' && resource.resource === 'pods') prefetchForPod(ctx, scope.namespace, asked);
+  const admitted = deepCopy(asked);
+  await admit(ctx.plugins, attributesOf(scope, 'CREATE', admitted, undefined));
+  dedupOwnerReferences(admitted, ctx.warnings, true);
+  await checkEscalation(ctx, resource, admitted, undefined);
+  return admitted;
 }
 
 async function refusalOfNamespace(scope: Scope): Promise<StatusError | undefined> {
@@ -113,19 +115,14 @@ const namespaceErrors = new WeakSet<StatusError>();
 async function createNamed(scope: Scope, object: KubeObject, allocate: Allocate | undefined): Promise<Written> {
   const base = object.metadata.generateName ?? '';
   const generates = base !== '' && (object.metadata.name ?? '') === '';
-  const repeats = generates || allocate !== undefined;
-  let names = 0;
-  for (let attempt = 1; ; attempt++) {
-    try {
-      const candidate = repeats ? deepCopy(object) : object;
-      const name = generates ? generatedName(base) : candidate.metadata.name || defaultName(scope.resource);
-      if (name !== undefined) candidate.metadata.name = name;
-      return await createOnce({ ...scope, name: candidate.metadata.name ?? '' }, candidate, allocate);
-    } catch (error) {
-      if (error instanceof AllocationLost && attempt < ALLOCATIONS) continue;
-      const taken = error instanceof StatusError && error.status.reason === 'AlreadyExists';
-      if (!generates || !taken || ++names === NAME_ATTEMPTS) throw error;
-    }
+  const candidate = generates || allocate !== undefined ? deepCopy(object) : object;
+  const name = generates ? generatedName(base) : candidate.metadata.name || defaultName(scope.resource);
+  if (name !== undefined) candidate.metadata.name = name;
+  try {
+    return await createOnce({ ...scope, name: candidate.metadata.name ?? '' }, candidate, allocate);
+  } catch (error) {
+    const isTaken = error instanceof StatusError && error.status.reason === 'AlreadyExists';
+    throw generates && isTaken ? new Retry('nameTaken', () => error) : error;
   }
 }
 
@@ -168,7 +165,7 @@ async function createOnce(scope: Scope, object: KubeObject, allocate: Allocate |
   return commitNew(scope, keyOf(scope.resource, scope.namespace, scope.name), object, companions);
 }
 
-/** Commits a prepared object where nothing is. Throws {@link AllocationLost} to have it allocated anew. */
+/** Commits a prepared object where nothing is. Throws {@link Retry} if its allocation was taken meanwhile. */
 export async function commitNew(
   scope: Scope,
   key: string,
@@ -198,7 +195,7 @@ export async function commitNew(
   if (ofNamespace.includes(result.failed))
     throw remember(namespaceRefusal(result.current, scope.namespace, subject(scope), scope.name));
   if (result.failed === absent) throw remember(nameTaken(scope, object, result.current));
-  throw companions?.refused(result.failed) ?? new AllocationLost();
+  throw companions?.refused(result.failed) ?? new Retry('allocationLost', () => new Error(ALLOCATIONS_LOST));
 }
 
 const remember = (error: StatusError): StatusError => {

@@ -9,8 +9,6 @@ import { NO_DEADLINE } from '../../protocol/write-deadline.ts';
 import { runWrites } from '../../util/write-pool.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { builtinRow } from '../admission/lookup.ts';
-import { byPolicy, decideWrite } from '../policy/guard.ts';
-import { LONGEST_WRITE_MS } from '../request/deadline.ts';
 import type { DeleteOptions } from '../request/options.ts';
 import {
   deletionFinalizers,
@@ -35,6 +33,7 @@ import {
 } from '../resources/scope.ts';
 import { releasesOf } from './allocation.ts';
 import { toObject } from './present.ts';
+import { decideOnRecord, type Outdated, retryWith } from './record-write.ts';
 
 /** What a delete did. */
 export interface Deleted {
@@ -140,26 +139,15 @@ export async function deleteObject(
 ): Promise<Deleted> {
   const { ctx, resource } = scope;
   const key = keyOf(resource, scope.namespace, scope.name);
-  const deadline = Date.now() + LONGEST_WRITE_MS;
-  let record = known ?? (await ctx.keyspace.get([key], { type: 'leader', cached: 'unlessNearby' })).records[0];
-  let confirmed = false;
-  for (;;) {
-    const act = () => attempt(scope, options, key, record, confirmed || isConfirmed);
+  const first = known ?? (await ctx.keyspace.get([key], { type: 'leader', cached: 'unlessNearby' })).records[0];
+  const deleted = await decideOnRecord<Deleted>(
+    scope,
     // The deletes of a collection run side by side.
-    const outcome = await (known ? byPolicy : decideWrite)(ctx, act).catch(async (error: unknown) => {
-      if (confirmed || !(error instanceof StatusError)) throw error;
-      const current = await readConfirmed(ctx, key);
-      if (current?.modRevision === record?.modRevision) throw error;
-      return { retry: current };
-    });
-    if (!('retry' in outcome)) {
-      if (outcome.gone && !outcome.withEndpoints) await deleteEndpointsOf(scope);
-      return outcome;
-    }
-    if (Date.now() > deadline) throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
-    record = outcome.retry;
-    confirmed = true;
-  }
+    { record: first, confirm: () => readConfirmed(ctx, key), isConcurrent: known !== undefined },
+    ({ record, confirmed }) => attempt(scope, options, key, record, confirmed || isConfirmed),
+  );
+  if (deleted.gone && !deleted.withEndpoints) await deleteEndpointsOf(scope);
+  return deleted;
 }
 
 /** Undefined unless a Service is being deleted, and its Endpoints go with it. */
@@ -235,7 +223,7 @@ async function attempt(
   key: string,
   record: StoredRecord | undefined,
   confirmed: boolean,
-): Promise<Deleted | { retry: StoredRecord | undefined }> {
+): Promise<Deleted | Outdated> {
   const { ctx, resource } = scope;
   if (record === undefined) throw notFound(subject(scope), scope.name);
   const old = toObject(resource, record, ctx.request.objects);
@@ -257,7 +245,7 @@ async function attempt(
   if (step.type === 'none' || same || options.dryRun) {
     if (!confirmed) {
       const current = await readConfirmed(ctx, key);
-      if (current?.modRevision !== record.modRevision) return { retry: current };
+      if (current?.modRevision !== record.modRevision) return retryWith(current);
     }
     const gone = step.type === 'delete' || step.type === 'markAndDelete';
     return { object, gone, marked: step.type === 'mark' || (step.type === 'none' && isNamespace(scope)) };
@@ -275,7 +263,7 @@ async function attempt(
   });
   if (!result.ok) {
     if ('policyMoved' in result) throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
-    return { retry: result.failed.key === key ? result.current : record };
+    return retryWith(result.failed.key === key ? result.current : record);
   }
   const revision = result.revisions[operations.indexOf(step.type === 'mark' ? put! : remove)]!;
   object.metadata.resourceVersion = String(revision);

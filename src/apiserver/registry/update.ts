@@ -13,8 +13,7 @@ import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';
 import type { Attributes } from '../context/context.ts';
-import { decideWrite } from '../policy/guard.ts';
-import { LONGEST_WRITE_MS } from '../request/deadline.ts';
+import { Retry } from '../policy/decide-write.ts';
 import { keyOf } from '../resources/keys.ts';
 import {
   type Allocate,
@@ -40,11 +39,12 @@ import { checkPodCertificateSigner } from './auth/pod-certificate-signer.ts';
 import { assessCharge, proposeCharged } from './charged.ts';
 import { dryRunResult } from './conversion/dry-run.ts';
 import { isInStorageVersion } from './conversion/keyspace.ts';
-import { AllocationLost, commitNew, prepareNew, wipeSystemMetadata } from './create.ts';
+import { commitNew, prepareNew, wipeSystemMetadata } from './create.ts';
 import { deleteEndpointsOf } from './delete.ts';
 import { conditionsOf, type NamespaceCheck, namespaceCheck } from './live-namespace.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';
+import { type Basis, decideOnRecord, type Outdated, retryWith } from './record-write.ts';
 import { sentVersion } from './resource-version.ts';
 import { storageConflict } from './storage-conflict.ts';
 import { warningsAbout } from './warnings/index.ts';
@@ -94,28 +94,10 @@ type Decision =
  * does gets the 409. Refusals and answers that write nothing are only given on a confirmed record.
  */
 export async function updateObject(scope: Scope, update: Update): Promise<Written & { created: boolean }> {
-  const { ctx, resource } = scope;
-  const key = keyOf(resource, scope.namespace, scope.name);
-  const deadline = Date.now() + LONGEST_WRITE_MS;
-  const read = (): Promise<StoredRecord | undefined> => readUnconfirmed(scope, key, update);
-  let record = await read();
-  let confirmed = false;
-  for (;;) {
-    const warned = ctx.warnings.length;
-    const outcome: Outcome = await decideWrite(ctx, () => attempt(scope, update, key, record, confirmed)).catch(
-      async (error: unknown): Promise<Outcome> => {
-        if (confirmed || !(error instanceof StatusError)) throw error;
-        const current = await confirm(scope, update, key);
-        if (current?.modRevision === record?.modRevision) throw error;
-        return { retry: current };
-      },
-    );
-    if ('object' in outcome) return outcome;
-    if (Date.now() > deadline) throw conflict(subject(scope), scope.name, OPTIMISTIC_LOCK);
-    ctx.warnings.length = warned;
-    confirmed = 'retry' in outcome;
-    record = 'retry' in outcome ? outcome.retry : await read();
-  }
+  const key = keyOf(scope.resource, scope.namespace, scope.name);
+  const record = await readUnconfirmed(scope, key, update);
+  const options = { record, confirm: (): Promise<StoredRecord | undefined> => confirm(scope, update, key) };
+  return decideOnRecord(scope, options, (basis) => attempt(scope, update, key, basis));
 }
 
 function namespaceCheckOf(scope: Scope, { admittedAs, internal, raw }: Update): NamespaceCheck | undefined {
@@ -142,16 +124,9 @@ async function readUnconfirmed({ ctx }: Scope, key: string, update: Update): Pro
   return isOutdatedCopy ? (await ctx.keyspace.get([key], { type: 'leader', nearby: true })).records[0] : records[0];
 }
 
-/** `lost`: another change came first, and it takes another turn to decide again; `retry`: on that confirmed record. */
-type Outcome = (Written & { created: boolean }) | { retry: StoredRecord | undefined } | { lost: true };
+type Outcome = (Written & { created: boolean }) | Outdated;
 
-async function attempt(
-  scope: Scope,
-  update: Update,
-  key: string,
-  record: StoredRecord | undefined,
-  confirmed: boolean,
-): Promise<Outcome> {
+async function attempt(scope: Scope, update: Update, key: string, { record, confirmed }: Basis): Promise<Outcome> {
   const { resource, options } = scope;
   const decision = await decide(scope, update, record);
   const { object, companions } = decision;
@@ -169,7 +144,7 @@ async function attempt(
       [deleteOf(scope, key, old), ...releasesOf(scope, old)],
       undefined,
     );
-    if (!outcome.ok) return again(update, outcome.current);
+    if (!outcome.ok) return afterConflict(scope, update, key, outcome.current);
     await deleteEndpointsOf(scope);
     return { object, created: false };
   }
@@ -181,14 +156,14 @@ async function attempt(
     if (!same && attributes !== undefined) await assessCharge(attributes);
     if (!confirmed) {
       const current = await confirm(scope, update, key);
-      if (current?.modRevision !== record!.modRevision) return { retry: current };
+      if (current?.modRevision !== record!.modRevision) return retryWith(current);
     }
     object.metadata.resourceVersion = String(record!.modRevision);
     if (!same) return { object: await dryRunResult(scope, object), created: false };
     return { object: toObject(resource, record!), record: record!, created: false };
   }
   const outcome = await commit(scope, update, record!, [put], companions, attributes);
-  if (!outcome.ok) return again(update, outcome.current);
+  if (!outcome.ok) return afterConflict(scope, update, key, outcome.current);
   if (resource.resource === 'certificatesigningrequests' && resource.custom === undefined)
     scope.ctx.certificateMetrics.updated(object, old);
   const stored = recordOf(put, record!.createRevision, outcome.revision);
@@ -197,8 +172,11 @@ async function attempt(
   return { object, record: stored, created: false };
 }
 
-const again = (update: Update, current: StoredRecord | undefined): Outcome =>
-  update.queues ? { lost: true } : { retry: current };
+/** An update that queues waits for the key's lock again. */
+function afterConflict(scope: Scope, update: Update, key: string, current: StoredRecord | undefined): Outdated {
+  if (!update.queues) return retryWith(current);
+  return { retry: async (): Promise<Basis> => ({ record: await readUnconfirmed(scope, key, update), confirmed: false }) };
+}
 
 async function createMissing(
   scope: Scope,
@@ -210,8 +188,8 @@ async function createMissing(
     return { ...(await commitNew(scope, key, object, companions)), created: true };
   } catch (error) {
     const taken = error instanceof StatusError && error.status.reason === 'AlreadyExists';
-    if (!taken && !(error instanceof AllocationLost)) throw error;
-    return { retry: await readConfirmed(scope.ctx, key) };
+    if (!taken && !(error instanceof Retry)) throw error;
+    return retryWith(await readConfirmed(scope.ctx, key));
   }
 }
 

@@ -12,7 +12,7 @@ import type { RequestContext } from '../context/context.ts';
 import { unknownPath } from '../discovery/routes.ts';
 import type { PolicyBundle } from '../policy/bundle.ts';
 import { isSingleOperation } from '../policy/credential.ts';
-import { byPolicy } from '../policy/guard.ts';
+import { decideWrite } from '../policy/decide-write.ts';
 import { convertingKeyspace } from '../registry/conversion/keyspace.ts';
 import { requireName } from '../resources/keys.ts';
 import { TENANCY_GROUP } from '../tenants/cluster-resource.ts';
@@ -62,7 +62,7 @@ export async function serveResource(ctx: RequestContext, config: Config): Promis
   const builtin = apis.get(groupVersion)?.get(ctx.info.resource);
   if (builtin !== undefined) return serveResolved(ctx, builtin, config);
   const response = isSingleOperation(ctx.info)
-    ? await byPolicy(ctx, () => serveByCachedDefinition(ctx, config))
+    ? await decideWrite(ctx, () => serveByCachedDefinition(ctx, config))
     : undefined;
   return response ?? serveResolved(ctx, await ctx.policy.resource(groupVersion, ctx.info.resource, apis), config);
 }

@@ -1,7 +1,7 @@
 import { deepCopy, type KubeObject } from '../../../machinery/api/object.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
 import { admit, validate } from '../../admission/chain.ts';
-import { byPolicy } from '../../policy/guard.ts';
+import { decideWrite } from '../../policy/decide-write.ts';
 import { attributesOf, type Scope } from '../../resources/scope.ts';
 import { requireLiveNamespace } from '../live-namespace.ts';
 
@@ -17,7 +17,7 @@ export function admitAndFill<T>(
   { checksNamespace = false } = {},
 ): Promise<T> {
   const asked = deepCopy(object);
-  return byPolicy(scope.ctx, async () => {
+  return decideWrite(scope.ctx, async () => {
     // Whoever does this anew begins with what the client sent; `act` knows the object by its identity.
     for (const key of Object.keys(object)) delete object[key];
     Object.assign(object, deepCopy(asked));

@@ -1,5 +1,6 @@
 import type { Guard } from '../guards.ts';
 
+const LOOP = 'test/unit/apiserver/policy/decide-write.test.ts';
 const WRITES = 'test/unit/apiserver/registry/write-deadline.guards.test.ts';
 const OPERATIONS = 'test/unit/management/operation-deadline.guards.test.ts';
 const CLIENT = 'test/unit/keyspace/client.test.ts > keyspace client';
@@ -45,17 +46,31 @@ export const guards: Guard[] = [
     test: `${OPERATIONS} > a request that is served again under new settings keeps its deadline`,
   },
   {
+    guard: "the retries of a write's decision have a bound",
+    file: 'src/apiserver/policy/decide-write.ts',
+    find: 'count >= attempts',
+    replace: 'false',
+    test: `${LOOP} > the bounds > a policy that keeps changing gets 429 after 60 attempts`,
+  },
+  {
+    guard: 'a create under another name is still bound to the policy that admitted it',
+    file: 'src/apiserver/policy/decide-write.ts',
+    find: 'if (keepsAdmission) continue;',
+    replace: '',
+    test: `${LOOP} > an attempt that keeps its admission is admitted again if the policy has changed since`,
+  },
+  {
     guard: 'the retries of a delete have a bound',
-    file: 'src/apiserver/registry/delete.ts',
-    find: 'if (Date.now() > deadline)',
-    replace: 'if (false)',
+    file: 'src/apiserver/policy/decide-write.ts',
+    find: 'Date.now() - startedAt > ms',
+    replace: 'false',
     test: `${WRITES} > a DELETE that always meets a conflict ends after 34 s`,
   },
   {
     guard: 'the retries of an update have a bound',
-    file: 'src/apiserver/registry/update.ts',
-    find: 'if (Date.now() > deadline)',
-    replace: 'if (false)',
+    file: 'src/apiserver/policy/decide-write.ts',
+    find: '{ ms: LONGEST_WRITE_MS }',
+    replace: '{}',
     test: `${WRITES} > a PATCH that always meets a conflict ends after 34 s`,
   },
   {
