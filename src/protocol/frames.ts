@@ -31,23 +31,21 @@ export class Frames {
 /** Messages that one event gives rise to are written by promise jobs in a row: after them is soon enough. */
 const afterJobs = (work: () => void): void => void Promise.resolve().then().then(work);
 
-/** Sends frames; what is written before `soon` runs its work shares one. */
+/** Sends frames; the messages of one event share one. */
 export class FrameSender {
   readonly #socket: Pick<WebSocket, 'send'>;
-  readonly #soon: (work: () => void) => void;
   readonly #frames = new Frames();
   #flushing = false;
 
-  constructor(socket: Pick<WebSocket, 'send'>, soon = afterJobs) {
+  constructor(socket: Pick<WebSocket, 'send'>) {
     this.#socket = socket;
-    this.#soon = soon;
   }
 
   /** As {@link Frames.open}; what is written at once is sent by itself. */
   open(bytes: number): Writer {
     if (!this.#flushing) {
       this.#flushing = true;
-      this.#soon(() => this.#flush());
+      afterJobs(() => this.#flush());
     }
     return this.#frames.open(bytes);
   }

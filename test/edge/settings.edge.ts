@@ -137,11 +137,6 @@ describe('request.cf', () => {
     await put({ settings: { edgeClientCertificates: true } });
     expect(await send(MAPS, request)).toEqual(result(200));
   });
-
-  it('cannot switch on the local shortcut', async () => {
-    const cf = { sharedRequests: { cfHeader: 'x' } };
-    expect(await send(MAPS, { token: null, cf })).toEqual(result(403, 'system:anonymous'));
-  });
 });
 
 describe('wrong bindings', () => {

@@ -46,7 +46,6 @@ class RequestView implements ClientRequest, Record<keyof ClientRequest, unknown>
   readonly method: string;
   readonly url: string;
   readonly headers: ClientHeaders;
-  readonly decodesAnswer: ClientRequest['decodesAnswer'];
   readonly isWrapped: ClientRequest['isWrapped'];
   readonly directBody: ClientRequest['directBody'];
   readonly objects: ClientRequest['objects'];
@@ -56,7 +55,6 @@ class RequestView implements ClientRequest, Record<keyof ClientRequest, unknown>
     this.method = request.method;
     this.url = request.url;
     this.headers = headers;
-    this.decodesAnswer = request.decodesAnswer;
     this.isWrapped = request.isWrapped;
     this.directBody = request.directBody;
     this.objects = request.objects;

@@ -73,8 +73,7 @@ const isThroughKubectlProxy = (request: ClientRequest, user: UserInfo | undefine
 /** The headers of a backend's answer that the client of a request gets. */
 export function answeredHeaders(headers: Headers, request: ClientRequest, user?: UserInfo): Headers {
   const out = new Headers(headers);
-  const isDecoded = request.decodesAnswer === true && COMPRESSED.test(headers.get('content-encoding') ?? '');
-  for (const name of [...DROPPED, ...CORS, ...(isDecoded ? ENCODING : [])]) out.delete(name);
+  for (const name of [...DROPPED, ...CORS]) out.delete(name);
   dropUnacceptedEncoding(out, request);
   if (!isThroughKubectlProxy(request, user)) applySandbox(out);
   return out;

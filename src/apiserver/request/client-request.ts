@@ -13,7 +13,7 @@ export interface ObjectCache {
 /** The headers of a request, as far as the API reads them. */
 export type ClientHeaders = Pick<Headers, 'get' | 'keys'> & Iterable<[string, string]>;
 
-/** What the API reads of a request. The runtime's own have it, and so have those that share a connection. */
+/** What the API reads of a request. The runtime's own have it, and so have calls within the process. */
 export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal' | 'cf' | 'body' | 'arrayBuffer'> {
   /** Takes the whole of a streamed body, so that the request can be served again. */
   keepBody?(body: Uint8Array): void;
@@ -21,8 +21,6 @@ export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal'
   /** The whole body of a `DirectRequest`. */
   readonly directBody?: DirectBody | undefined;
   readonly objects?: ObjectCache | undefined;
-  /** The body of its answer is read before it goes on, so that the runtime undoes what a backend has compressed. */
-  readonly decodesAnswer?: true;
   /** Its upgrade to another protocol came inside a WebSocket. */
   readonly isWrapped?: true;
 }

@@ -23,10 +23,6 @@ export class ReplayableRequest implements ClientRequest {
     return this.#request.cf;
   }
 
-  get decodesAnswer(): ClientRequest['decodesAnswer'] {
-    return this.#request.decodesAnswer;
-  }
-
   get body(): ClientRequest['body'] {
     if (this.#kept !== undefined) return new Response(this.#kept).body;
     const { body } = this.#request;

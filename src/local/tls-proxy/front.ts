@@ -47,7 +47,7 @@ export interface FrontOptions {
  */
 export function startFront(options: FrontOptions): Promise<Front> {
   const { port, host, tls, upstream, cfBlobHeader, limits = Limits, http2 = {} } = options;
-  const pool = new UpstreamPool(upstream, cfBlobHeader);
+  const pool = new UpstreamPool(upstream);
   const bySocket = new WeakMap<Duplex, Connection>();
   const http1 = http1Server(pool, (socket) => bySocket.get(socket)!, limits);
   const connections = new Connections();

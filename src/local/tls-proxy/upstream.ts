@@ -6,12 +6,10 @@ import { Pacer } from './pacer.ts';
 import {
   CONNECTION_HEADERS,
   fieldsOf,
-  headerLines,
   MAX_HEADER_BYTES,
   type Refusal,
   type RequestHead,
 } from './request-head.ts';
-import { SharedRequests } from './shared-requests.ts';
 import type { Exchange, ResponseSink } from './upstream-types.ts';
 
 /** workerd closes a connection that was idle for 5 s. */
@@ -33,30 +31,21 @@ export class UpstreamPool {
   /** Bytes of all buffered request bodies. */
   heldBytes = 0;
   readonly pacer = new Pacer();
-  readonly #shared: SharedRequests;
   readonly #agent: Agent;
   readonly #singleUse: Agent;
 
-  /** `cfBlobHeader`: the header from which workerd reads `request.cf`. */
-  constructor(address: Endpoint, cfBlobHeader: string) {
+  constructor(address: Endpoint) {
     this.#agent = agentFor(address, { keepAlive: true, timeout: MAX_IDLE_MS });
     this.#singleUse = agentFor(address);
-    this.#shared = new SharedRequests(address, cfBlobHeader, () => this.pacer.noteSmall());
   }
 
-  /** Sends a complete request, multiplexed if possible. */
+  /** Sends a complete request. */
   send(head: RequestHead, body: Buffer, sink: ResponseSink): Exchange {
-    const shortcut = head.forApplication ? undefined : this.#shortcut(head, body, sink);
-    if (shortcut !== undefined) return shortcut;
+    const asset = head.forApplication ? undefined : assetPathOf(head.method, head.path);
+    if (asset !== undefined) return serveAsset(asset, head, sink);
     const exchange = this.open(head, body.length > 0, sink);
     exchange.request.end(body);
     return exchange;
-  }
-
-  #shortcut(head: RequestHead, body: Buffer, sink: ResponseSink): Exchange | undefined {
-    const asset = assetPathOf(head.method, head.path);
-    if (asset !== undefined) return serveAsset(asset, head, sink);
-    return this.#shared.send(`${head.method} ${head.path} HTTP/1.1\r\n${headerLines(head.fields)}\r\n`, body, sink);
   }
 
   /**
@@ -73,7 +62,6 @@ export class UpstreamPool {
   }
 
   close(): void {
-    this.#shared.close();
     this.#agent.destroy();
   }
 }

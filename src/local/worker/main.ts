@@ -1,4 +1,4 @@
-/** The entry point of `gunwale start`: the deployed Worker plus request multiplexing for the local TLS proxy. */
+/** The entry point of `gunwale start`: the deployed Worker, and what the launcher needs to control it. */
 
 import '../../util/freeze-prototypes.ts';
 import type { ClientRequest } from '../../apiserver/request/client-request.ts';
@@ -12,7 +12,6 @@ import { watchQuota } from '../../util/watch-quota.ts';
 import { ControlLoops as DeployedLoops } from '../../worker.ts';
 import { launcherBindings } from './launcher-bindings.ts';
 import { handleLauncherMessage } from './launcher-messages.ts';
-import { serveSharedRequests, sharedRequestsOffer } from './shared-requests.ts';
 import { untilReleased } from './suspend-at-start.ts';
 
 export { ClusterGateway } from '../../deployment/isolates/gateway.ts';
@@ -56,12 +55,6 @@ export default {
   async fetch(request, env): Promise<Response> {
     // Only the launcher can set `cf`.
     if (request.cf?.launcher === true) return handleLauncherMessage(await request.json(), env);
-    const offer = sharedRequestsOffer(request);
-    if (offer === undefined) return serveClient(request, env);
-    // A cluster's isolate takes each request by itself, as on Cloudflare.
-    if (env.CLUSTER_LOADER !== undefined) return new Response(null, { status: 501 });
-    const { 0: proxy, 1: socket } = new WebSocketPair();
-    serveSharedRequests(socket, offer, (shared) => serveClient(shared, env));
-    return new Response(null, { status: 101, webSocket: proxy });
+    return serveClient(request, env);
   },
 } satisfies ExportedHandler<Bindings>;
