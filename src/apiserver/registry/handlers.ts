@@ -4,7 +4,6 @@ import { requireFormat } from '../../machinery/codec/body.ts';
 import type { Decoded } from '../../machinery/codec/typed.ts';
 import { contentType, readBody, readObject } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
-import { reserveForTree } from '../request/memory.ts';
 import type { Negotiated } from '../request/negotiate.ts';
 import { type WriteOptions, writeOptions } from '../request/options.ts';
 import { pruneCustom } from '../resources/custom.ts';
@@ -17,7 +16,6 @@ import { createObject, managedForCreate } from './create.ts';
 import { finishDefinition, settleDefinitions } from './definitions.ts';
 import { applyPatch, patchKind } from './patch.ts';
 import { encodeRecord, formOf, presenterOf, respond, toObject } from './present.ts';
-import { knownTemplate, manageTemplate, type Template } from './templates.ts';
 import { updateObject } from './update.ts';
 
 /** Reads the object of a create or update, with its defaults. */
@@ -29,13 +27,6 @@ async function readDefaulted(ctx: RequestContext, resource: Resource, subresourc
   const whole = defaulted(resource, subresource, object, ctx.config);
   ctx.audit?.requestObject(whole);
   return whole;
-}
-
-/** Does what {@link readDefaulted} does besides decoding. */
-async function takeTemplate(ctx: RequestContext, { requested }: Template): Promise<void> {
-  await readBody(ctx.request);
-  reserveForTree(ctx.request, requested);
-  ctx.audit?.requestObject(requested);
 }
 
 /** Answers with what a write left, from the stored bytes where its form allows that. */
@@ -60,13 +51,9 @@ export async function serveCreate(ctx: RequestContext, resource: Resource): Prom
   const form = formOf(ctx, resource, false);
   requireFormat(contentType(ctx.request), expectedOf(resource));
   const options = writeOptions(ctx.url.searchParams, 'CreateOptions');
-  const template = knownTemplate(ctx, resource);
-  if (template !== undefined) await takeTemplate(ctx, template);
-  const object = template?.requested ?? (await readDefaulted(ctx, resource, '', options));
+  const object = await readDefaulted(ctx, resource, '', options);
   const scope = { ...scopeOf(ctx, resource, '', options), name: object.metadata.name ?? '' };
-  const asked =
-    template?.managed ?? manageTemplate(ctx, resource, object, (own) => managedForCreate(scope, options, own));
-  const written = await createObject(scope, asked, allocatorOf(scope));
+  const written = await createObject(scope, managedForCreate(scope, options, object), allocatorOf(scope));
   await afterWrite(scope, written.object);
   return answerWritten(ctx, resource, form, written, 201);
 }

@@ -4,12 +4,11 @@ import type { LoopMetrics } from '../../apiserver/metrics/loop-metrics.ts';
 import type { Outbound } from '../../apiserver/outbound/index.ts';
 import { DELETE_CURSOR } from '../../apiserver/registry/delete-cursor.ts';
 import { DirectRequest, DirectResponse, type ServerRequest } from '../../apiserver/request/direct.ts';
-import { DirectBody, MAX_SHARED_BYTES } from '../../apiserver/request/direct-body.ts';
+import { DirectBody } from '../../apiserver/request/direct-body.ts';
 import type { LoopHealth } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import type { LatestRevision } from '../../keyspace/shared/view.ts';
 import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
-import { at } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { PATCH_VERSIONS, releaseOf } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
@@ -114,8 +113,6 @@ type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepM
 export class ApiClient {
   readonly #connection: ApiAccess;
   readonly #identity: Record<string, string>;
-  /** The last body that left its object's name to the server. */
-  #template: DirectBody | undefined;
 
   constructor(connection: ApiAccess, { agent, user }: Caller = {}) {
     this.#connection = connection;
@@ -140,9 +137,7 @@ export class ApiClient {
     more: Record<string, string> = {},
   ): Promise<Response> {
     const { api, run } = this.#connection;
-    const body = object && DirectBody.of(object, this.#template);
-    const isUnnamed = method === 'POST' && at(object, 'metadata', 'name') === undefined;
-    if (isUnnamed && body!.bytes.length <= MAX_SHARED_BYTES) this.#template = body;
+    const body = object && DirectBody.of(object);
     const type = body && { 'Content-Type': 'application/json', 'Content-Length': String(body.bytes.length) };
     const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
     const response = await api(new DirectRequest(method, `https://loopback${path}`, headers, body, run?.store.objects));

@@ -13,7 +13,6 @@ import { ApiClient } from '../../../src/controllers/runtime/connection.ts';
 import { Slice, StepMeter } from '../../../src/controllers/runtime/step-meter.ts';
 import { Store } from '../../../src/controllers/runtime/store.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
-import { Decoder } from '../../../src/machinery/codec/decoder.ts';
 import { decodeStored } from '../../../src/machinery/codec/stored.ts';
 import { testApp } from '../../support/app.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
@@ -205,22 +204,4 @@ test.for([1, 2])('stored bytes, watch events, audit events and webhook calls are
     expect(failures).toContain(cause);
   expect(direct.events.join()).toContain('"labels":{"n":');
   expect(direct.audit.length).toBeGreaterThan(240);
-});
-
-test('the replicas of a template are decoded once a second', async () => {
-  fixEntropy();
-  const app = await testApp(['default'], undefined, { workloadControllers: true });
-  await app.call('POST', `${NAMESPACE}/serviceaccounts`, { metadata: { name: 'default' } });
-  const config = parseConfig(JSON.stringify({ tenant: { uid: 'test', name: 'default', replicas: [1] } }));
-  const client = new ApiClient({ config, api: async (request) => app.fetch(request as Request) });
-  const struct = vi.spyOn(Decoder.prototype, 'struct');
-  const pod = { metadata: { generateName: 'web-' }, spec: { containers: [{ name: 'c', image: '' }] } };
-  const decodedAfter = async (image: string): Promise<number> => {
-    pod.spec.containers[0]!.image = image;
-    await client.write('POST', `${NAMESPACE}/pods`, pod);
-    return struct.mock.calls.filter(([plan]) => plan.goName === 'PodSpec').length;
-  };
-  expect([await decodedAfter('a'), await decodedAfter('a'), await decodedAfter('b')]).toEqual([1, 1, 2]);
-  vi.setSystemTime(Date.now() + 1_000);
-  expect([await decodedAfter('b'), await decodedAfter('b')]).toEqual([3, 3]);
 });
