@@ -48,7 +48,6 @@ class RequestView implements ClientRequest, Record<keyof ClientRequest, unknown>
   readonly headers: ClientHeaders;
   readonly isWrapped: ClientRequest['isWrapped'];
   readonly directBody: ClientRequest['directBody'];
-  readonly objects: ClientRequest['objects'];
   readonly #request: ClientRequest;
 
   constructor(request: ClientRequest, headers: ClientHeaders) {
@@ -57,7 +56,6 @@ class RequestView implements ClientRequest, Record<keyof ClientRequest, unknown>
     this.headers = headers;
     this.isWrapped = request.isWrapped;
     this.directBody = request.directBody;
-    this.objects = request.objects;
     this.#request = request;
   }
 

@@ -186,11 +186,7 @@ export async function commitNew(
     conditions: [...ofNamespace, absent, ...(companions?.conditions ?? [])],
     operations: [put, ...(companions?.operations ?? [])],
   });
-  if (result.ok) {
-    const record = recordOf(put, result.revisions[0]!, result.revisions[0]!);
-    ctx.request.objects?.remember(record, object);
-    return { object, record };
-  }
+  if (result.ok) return { object, record: recordOf(put, result.revisions[0]!, result.revisions[0]!) };
   if ('policyMoved' in result) throw new TypeError('a guarded proposal was refused for its policy');
   if (ofNamespace.includes(result.failed))
     throw remember(namespaceRefusal(result.current, scope.namespace, subject(scope), scope.name));

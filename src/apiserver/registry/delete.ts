@@ -26,7 +26,6 @@ import {
   OPTIMISTIC_LOCK,
   putOf,
   readConfirmed,
-  recordOf,
   type Scope,
   sameBytes,
   subject,
@@ -226,7 +225,7 @@ async function attempt(
 ): Promise<Deleted | Outdated> {
   const { ctx, resource } = scope;
   if (record === undefined) throw notFound(subject(scope), scope.name);
-  const old = toObject(resource, record, ctx.request.objects);
+  const old = toObject(resource, record);
   const object = deepCopy(old);
   requirePreconditions(scope, options, object);
   const step = decide(scope, options, object);
@@ -267,7 +266,6 @@ async function attempt(
   }
   const revision = result.revisions[operations.indexOf(step.type === 'mark' ? put! : remove)]!;
   object.metadata.resourceVersion = String(revision);
-  if (step.type === 'mark') ctx.request.objects?.remember(recordOf(put!, record.createRevision, revision), object);
   return { object, gone: step.type !== 'mark', marked: step.type === 'mark', withEndpoints: endpoints !== undefined };
 }
 

@@ -16,7 +16,6 @@ import { parseIncludeObject, toTable } from '../../machinery/printers/table.ts';
 import type { EncodedResponse, StoredRecord } from '../../protocol/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import { bufferedResponse } from '../request/buffered-response.ts';
-import type { ObjectCache } from '../request/client-request.ts';
 import { acceptsGzip, GZIP_THRESHOLD, gzipInit } from '../request/compression.ts';
 import { DirectResponse } from '../request/direct.ts';
 import { encoder, encodeTree } from '../request/encode.ts';
@@ -33,9 +32,8 @@ export function canSplice(resource: Resource, record: StoredRecord): boolean {
 }
 
 /** The object of a record in the version of a row. */
-export function toObject(resource: Resource, record: StoredRecord, cache?: ObjectCache): KubeObject {
-  const stored = cache?.copyOf(record) ?? decodeStored(record);
-  return servedObject(resource, stored, record.meta.tag.schema === resource.custom?.generation);
+export function toObject(resource: Resource, record: StoredRecord): KubeObject {
+  return servedObject(resource, decodeStored(record), record.meta.tag.schema === resource.custom?.generation);
 }
 
 const calls = new Set(['binding', 'eviction', 'token']);

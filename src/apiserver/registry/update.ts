@@ -168,14 +168,15 @@ async function attempt(scope: Scope, update: Update, key: string, { record, conf
     scope.ctx.certificateMetrics.updated(object, old);
   const stored = recordOf(put, record!.createRevision, outcome.revision);
   object.metadata.resourceVersion = String(outcome.revision);
-  scope.ctx.request.objects?.remember(stored, object);
   return { object, record: stored, created: false };
 }
 
 /** An update that queues waits for the key's lock again. */
 function afterConflict(scope: Scope, update: Update, key: string, current: StoredRecord | undefined): Outdated {
   if (!update.queues) return retryWith(current);
-  return { retry: async (): Promise<Basis> => ({ record: await readUnconfirmed(scope, key, update), confirmed: false }) };
+  return {
+    retry: async (): Promise<Basis> => ({ record: await readUnconfirmed(scope, key, update), confirmed: false }),
+  };
 }
 
 async function createMissing(
@@ -221,7 +222,7 @@ async function commit(
 async function decide(scope: Scope, update: Update, record: StoredRecord | undefined): Promise<Decision> {
   const { ctx, resource, subresource } = scope;
   const strategy = strategyOf(resource, subresource);
-  const old = record === undefined ? undefined : toObject(resource, record, ctx.request.objects);
+  const old = record === undefined ? undefined : toObject(resource, record);
   if (old === undefined && !strategy.allowCreateOnUpdate && !update.createsMissing)
     throw notFound(subject(scope), scope.name);
   requireUid(scope, update.uid, old);

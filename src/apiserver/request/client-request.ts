@@ -1,14 +1,4 @@
-import type { KubeObject } from '../../machinery/api/object.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
 import type { DirectBody } from './direct-body.ts';
-
-/** The stored objects that a caller within the process has in decoded form. */
-export interface ObjectCache {
-  /** What `decodeStored` gives. */
-  copyOf(record: StoredRecord): KubeObject;
-  /** Takes the object of a committed write. Only its resourceVersion may be changed afterwards. */
-  remember(record: StoredRecord, written: KubeObject): void;
-}
 
 /** The headers of a request, as far as the API reads them. */
 export type ClientHeaders = Pick<Headers, 'get' | 'keys'> & Iterable<[string, string]>;
@@ -20,7 +10,6 @@ export interface ClientRequest extends Pick<Request, 'method' | 'url' | 'signal'
   readonly headers: ClientHeaders;
   /** The whole body of a `DirectRequest`. */
   readonly directBody?: DirectBody | undefined;
-  readonly objects?: ObjectCache | undefined;
   /** Its upgrade to another protocol came inside a WebSocket. */
   readonly isWrapped?: true;
 }

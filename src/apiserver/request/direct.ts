@@ -2,7 +2,7 @@
  * The request and response of a call within the process. They pass the same stages as any other, but are plain objects:
  * the runtime's own classes, with their streams, cost more than most handlers do.
  */
-import type { ClientHeaders, ClientRequest, ObjectCache } from './client-request.ts';
+import type { ClientHeaders, ClientRequest } from './client-request.ts';
 import { DirectBody } from './direct-body.ts';
 
 const decoder = new TextDecoder();
@@ -46,7 +46,6 @@ export class DirectRequest implements ClientRequest {
   readonly url: string;
   readonly headers: PlainHeaders;
   readonly directBody: DirectBody;
-  readonly objects: ObjectCache | undefined;
   readonly signal: AbortSignal = new AbortController().signal;
   readonly cf = undefined;
 
@@ -55,10 +54,8 @@ export class DirectRequest implements ClientRequest {
     url: string,
     headers: Readonly<Record<string, string>>,
     body: DirectBody = DirectBody.EMPTY,
-    objects?: ObjectCache,
   ) {
     [this.method, this.url, this.headers, this.directBody] = [method, url, new PlainHeaders(headers), body];
-    this.objects = objects;
   }
 
   /** For a request that is passed on, as to an aggregated API. */

@@ -102,7 +102,7 @@ export class ControllerClient {
     const { records } = await this.connection.keyspace.get([keyOf(resource, namespace, name)], {
       type: 'linearizable',
     });
-    return records[0] && this.connection.run.store.objects.copyOf(records[0]);
+    return records[0] && decodeStored(records[0]);
   }
 
   /** The object that `NAMESPACE/NAME` names. */

@@ -18,7 +18,6 @@ import { CAUSES_HEADER } from '../../protocol/fence.ts';
 import type { Keyspace, Outbox, Revision } from '../../protocol/keyspace.ts';
 import { errorOfResponse, failedAs } from './api-error.ts';
 import { type StepMeter, stepsOfBytes } from './step-meter.ts';
-import type { Store } from './store.ts';
 
 export interface SizeReports {
   /** Sets the size in the tenant's Cluster object. False if there is none. */
@@ -107,7 +106,7 @@ export function pathOf(
   return `${root}${scope}/${resource.resource}${object}${subresource === '' ? '' : `/${subresource}`}`;
 }
 
-type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepMeter; store: Store } };
+type ApiAccess = Pick<LoopConnection, 'config' | 'api'> & { run?: { meter: StepMeter } };
 
 /** A client of the API in this process; throws an `ApiError` for every response but 2xx. */
 export class ApiClient {
@@ -136,11 +135,11 @@ export class ApiClient {
     object?: JsonObject | JsonObject[],
     more: Record<string, string> = {},
   ): Promise<Response> {
-    const { api, run } = this.#connection;
+    const { api } = this.#connection;
     const body = object && DirectBody.of(object);
     const type = body && { 'Content-Type': 'application/json', 'Content-Length': String(body.bytes.length) };
     const headers = { Accept: 'application/json', ...this.#identity, ...type, ...more };
-    const response = await api(new DirectRequest(method, `https://loopback${path}`, headers, body, run?.store.objects));
+    const response = await api(new DirectRequest(method, `https://loopback${path}`, headers, body));
     if (response.ok) return response;
     throw await errorOfResponse(method, response);
   }

@@ -18,7 +18,6 @@ import {
 } from '../../protocol/keyspace.ts';
 import { passes } from '../../protocol/selector-match.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
-import { DecodedObjects } from './decoded-objects.ts';
 import { type Change, Journal } from './journal.ts';
 import type { Snapshot } from './view-snapshot.ts';
 
@@ -48,7 +47,6 @@ const isFollowed = (key: string): boolean => FOLLOWED.some((prefix) => key.start
 const isCovered = (path: string): boolean => path.startsWith(REGISTRY_PREFIX) && !mayLeaveMain(path);
 
 export class Store implements Pick<Keyspace, 'get' | 'list'> {
-  readonly objects: DecodedObjects = new DecodedObjects(isFollowed);
   readonly #storage: () => Pick<Keyspace, 'get' | 'list'>;
   readonly #journal = new Journal();
   readonly #known = new BudgetedCache<string, Known>(

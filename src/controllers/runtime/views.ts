@@ -3,6 +3,7 @@
 import { type Query, visitPage } from '../../keyspace/shared/single-page.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { decodeStored } from '../../machinery/codec/stored.ts';
 import { isBefore } from '../../protocol/key-order.ts';
 import type { Requirement, Revision, StoredRecord } from '../../protocol/keyspace.ts';
 import { holds } from '../../protocol/selector-match.ts';
@@ -35,8 +36,7 @@ export interface View<T> {
   summarize: (object: KubeObject) => T | undefined;
 }
 
-type Decode = (record: StoredRecord) => KubeObject;
-type Summarize<T> = (record: StoredRecord, decode: Decode) => T | undefined;
+type Summarize<T> = (record: StoredRecord) => T | undefined;
 
 /**
  * A read of the current state, by storage key and in its order. The result never changes, and is the same Map as long as no
@@ -81,8 +81,8 @@ export function readSummaries<T>(cluster: ControllerClient, view: View<T>): Prom
     name,
     kept.length > 0 ? version + JSON.stringify(kept) : version,
     queryOf(resource, sent),
-    (record, decode) => {
-      const object = decode(record);
+    (record) => {
+      const object = decodeStored(record);
       const { labels = {} } = object.metadata;
       return kept.every((one) => holds(one, ownValue(labels, one.key))) ? summarize(object) : undefined;
     },
@@ -146,19 +146,19 @@ async function refresh<T>(
   const changes: Changes<T> = new Map();
   let [revision, isLost]: [Revision | undefined, boolean] = [undefined, false];
   let latest: Entry<T> | undefined;
-  const take = async (record: StoredRecord, decode: Decode): Promise<void> => {
+  const take = async (record: StoredRecord): Promise<void> => {
     isLost ||= record.modRevision <= base.revision;
     if (isLost) return;
     if (!query.keysOnly) await cluster.meter.spend(stepsOfBytes(record.value.length + version.length));
     const before = summaries.entryUpTo(record.key);
     const like = before && !(latest && isBefore(before.key, latest.key)) ? before : latest;
-    latest = entryOf(record, summarize(record, decode), like);
+    latest = entryOf(record, summarize(record), like);
     changes.set(record.key, latest);
   };
-  const visit = async (records: readonly StoredRecord[], removed: string[], decode: Decode): Promise<void> => {
+  const visit = async (records: readonly StoredRecord[], removed: string[]): Promise<void> => {
     for (const key of removed) if (summaries.entryAt(key)) changes.set(key, undefined);
     for (const record of records)
-      if (summaries.entryAt(record.key)?.revision !== record.modRevision) await take(record, decode);
+      if (summaries.entryAt(record.key)?.revision !== record.modRevision) await take(record);
   };
   let pages = 0;
   const pause = async (): Promise<void> => {
@@ -169,13 +169,13 @@ async function refresh<T>(
     ? await run.store.changesOf(query, base, (await keyspace.get([], { type: 'linearizable' })).revision)
     : undefined;
   revision = recent?.revision;
-  if (recent !== undefined) await visit(recent.records, recent.removed!, (record) => run.store.objects.shared(record));
+  if (recent !== undefined) await visit(recent.records, recent.removed!);
   else
     await pageByPage(pause, (after) =>
       visitPage(keyspace, { ...query, after, since }, async (records, page, last) => {
         revision ??= page.revision;
         const removed = page.removed ?? keysMissing(summaries.between(after, last), records);
-        await visit(records, removed, (record) => run.store.objects.peek(record));
+        await visit(records, removed);
         // The replica need not search its history again for each further page.
         if (page.removed === undefined) since.records = 0;
       }),

@@ -154,11 +154,7 @@ const METHODS = new Set(['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIO
 const passedMethod = (method: string): string => (METHODS.has(method) ? method : 'PROPFIND');
 
 /** Headers that the front adds: who the client is. Constant for a connection. `certificates` (DER): its own and its chain. */
-export function clientFields(
-  cfBlobHeader: string,
-  certificates: readonly Buffer[],
-  address: string,
-): Field[] {
+export function clientFields(cfBlobHeader: string, certificates: readonly Buffer[], address: string): Field[] {
   return fieldsOf([cfBlobHeader, cfBlob(certificates), 'cf-connecting-ip', address]);
 }
 

@@ -3,13 +3,7 @@ import { assetPathOf, staticAsset } from '../static-assets.ts';
 import { agentFor, type Endpoint } from '../transport/endpoint.ts';
 import { ignoreWriteErrors } from './early-response.ts';
 import { Pacer } from './pacer.ts';
-import {
-  CONNECTION_HEADERS,
-  fieldsOf,
-  MAX_HEADER_BYTES,
-  type Refusal,
-  type RequestHead,
-} from './request-head.ts';
+import { CONNECTION_HEADERS, fieldsOf, MAX_HEADER_BYTES, type Refusal, type RequestHead } from './request-head.ts';
 import type { Exchange, ResponseSink } from './upstream-types.ts';
 
 /** workerd closes a connection that was idle for 5 s. */

@@ -11,9 +11,7 @@ import { DirectRequest, DirectResponse, type ServerRequest } from '../../../src/
 import type { ApiError } from '../../../src/controllers/runtime/api-error.ts';
 import { ApiClient } from '../../../src/controllers/runtime/connection.ts';
 import { Slice, StepMeter } from '../../../src/controllers/runtime/step-meter.ts';
-import { Store } from '../../../src/controllers/runtime/store.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
-import { decodeStored } from '../../../src/machinery/codec/stored.ts';
 import { testApp } from '../../support/app.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 
@@ -125,9 +123,8 @@ async function perform(seed: number, isDirect: boolean) {
     return response;
   };
   const config = parseConfig(JSON.stringify({ tenant: { uid: 'test', name: 'default', replicas: [1] } }));
-  const run = { meter: new StepMeter(() => undefined, new Slice()), store: new Store(() => app.keyspace) };
+  const run = { meter: new StepMeter(() => undefined, new Slice()) };
   const [writer, stranger] = [WRITER, SCHEDULER_USER].map((user) => new ApiClient({ config, api, run }, { user }));
-  const remember = vi.spyOn(run.store.objects, 'remember');
   const templates = ['web', 'web', 'web', 'banned', '', 'é<>'.repeat(9_000)].map((image) => ({
     metadata: { generateName: 'web-' },
     spec: { containers: [{ name: 'c', image }] },
@@ -167,8 +164,6 @@ async function perform(seed: number, isDirect: boolean) {
       () => client.get(path).then(keep),
     ]);
     seen.results.push(await act().catch(failure));
-    for (const [record] of remember.mock.calls.splice(0).slice(-1))
-      expect(run.store.objects.copyOf(record)).toStrictEqual(decodeStored(record));
   }
 
   const { records, revision } = await app.keyspace.list({

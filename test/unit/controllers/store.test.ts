@@ -169,23 +169,6 @@ test('the differences of two snapshots turn one into the other', () => {
   fc.assert(property, { seed: 1, numRuns: 60 });
 });
 
-test('a decoded object does not keep its record alive', async () => {
-  setFlagsFromString('--expose-gc');
-  const keyspace = memoryKeyspace();
-  await keyspace.propose({ conditions: [], operations: [put(pods, 'p', 0)] });
-  const store = new Store(() => keyspace);
-  const decode = async () => {
-    const { records } = await keyspace.get([keyOf(pods, 'a', 'p')], LINEARIZABLE);
-    const record = { ...records[0]! };
-    return { object: store.objects.shared(record), record: new WeakRef(record) };
-  };
-  const { object, record } = await decode();
-  await new Promise((resolve) => setImmediate(resolve));
-  runInNewContext('gc')();
-  expect(record.deref()).toBeUndefined();
-  expect((await decode()).object).toBe(object);
-});
-
 test.each([
   [5 << 20, true],
   [11 << 20, false],
