@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { loopNames } from '../../../src/protocol/control-loops.ts';
 
 test('the table of controllers names exactly the loops that exist', () => {
-  const page = readFileSync(`${import.meta.dirname}/../../../src/controllers/README.md`, 'utf8');
+  const page = readFileSync(`${import.meta.dirname}/../../../docs/controllers.md`, 'utf8');
   const documented = [...page.matchAll(/^\| `[^|]+-controller` \| `([a-z-]+)` \|/gm)].map(([, loop]) => loop);
   expect(documented.sort()).toEqual([...loopNames].sort());
 });

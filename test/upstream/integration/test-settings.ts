@@ -130,7 +130,7 @@ export const TEST_SETTINGS: readonly (Settings & { tests: readonly string[] })[]
     ],
   },
   {
-    // They compute upstream's revision hash, and docs/compatibility.md says that Gunwale's differs.
+    // They compute upstream's revision hash, and docs/controllers.md says that Gunwale's differs.
     builtIn: [],
     tests: ['daemonset TestDSCUpdatesPodLabelAfterDedupCurHistories', 'daemonset TestLaunchWithHashCollision'],
   },
