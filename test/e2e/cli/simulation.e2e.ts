@@ -1,4 +1,4 @@
-/** Runs the examples of docs/previews.md for simulated nodes, and a Helm rollback, on a local server. */
+/** Runs the examples of docs/simulated-nodes.md, and a Helm rollback, on a local server. */
 import { dirname, join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { findHelm } from '../../edge/acceptance/helm.ts';
@@ -11,7 +11,7 @@ const local = await startLocalCluster(['--replicas=1', '--simulated-nodes=2', '-
 afterAll(() => local.stop().then(local.remove));
 
 const exampleOf = (heading: string): string =>
-  codeBlocksOf(readPage('docs/previews.md').split(`### ${heading}\n`)[1]!)[0]!.text;
+  codeBlocksOf(readPage('docs/simulated-nodes.md').split(`## ${heading}\n`)[1]!)[0]!.text;
 
 function shell(script: string, files: Record<string, string> = {}): Promise<string> {
   const env = {

@@ -54,7 +54,7 @@ test('docs/simulated-fields.md is up to date', async () => {
   const page = [
     '# Fields without an effect on simulated nodes',
     '<!-- Generated from test/unit/controllers/workloads/simulated-fields.ts by: npx vitest run simulated-fields --update -->',
-    'On [simulated nodes](previews.md#simulated-nodes), the scheduler, the kubelet and the provisioner act on every field of a pod and a PersistentVolumeClaim, except for those below. Each is listed under its API type. Test them [with containers](containers.md).',
+    'On [simulated nodes](simulated-nodes.md), the scheduler, the kubelet and the provisioner act on every field of a pod and a PersistentVolumeClaim, except for those below. Each is listed under its API type. Test them [with containers](containers.md).',
     ...sections,
   ];
   await expect(`${page.join('\n\n')}\n`).toMatchFileSnapshot('../../../../docs/simulated-fields.md');
