@@ -57,7 +57,7 @@ export default defineConfig({
         testTimeout: 4 * MINUTE,
       }),
       project('edge', ['test/edge/**/*.edge.ts'], polling),
-      project('acceptance', ['test/e2e/kubectl.e2e.ts', 'test/edge/acceptance/*.e2e.ts'], polling),
+      project('acceptance', ['test/e2e/kubectl.test.ts', 'test/edge/acceptance/*.e2e.ts'], polling),
       project('node', ['test/node/*.node.ts'], { ...serial, testTimeout: 5 * MINUTE, hookTimeout: 10 * MINUTE }),
       project('containers', ['test/containers/*.containers.ts'], {
         ...serial,

@@ -43,4 +43,4 @@ jobs:
       - name: Install and build, as a first start does
         run: npm start -- --version
         shell: bash
-      - run: npx vitest run --project=cli portable.e2e
+      - run: npx vitest run --project=cli portable.slow.ts

@@ -1,4 +1,4 @@
-/** A small Worker that runs into each of the rig's rules on request, for `rules.edge.ts`. */
+/** A small Worker that runs into each of the rig's rules on request, for `rules.feature.slow.ts`. */
 import { DurableObject, waitUntil } from 'cloudflare:workers';
 
 /** Set when the probe is bundled. */

@@ -1,6 +1,6 @@
 /**
  * A cluster deployed on a model of Cloudflare; see test/edge/README.md. Each rule is implemented in platform/ or
- * runtime/, beside the address of the page that documents it. rules.edge.ts and limit-rules.edge.ts show each firing.
+ * runtime/, beside the address of the page that documents it. rules.feature.slow.ts and limit-rules.feature.slow.ts show each firing.
  *
  * Cloudflare does not publish how it counts call depth. Here a Worker request and an alarm have depth 1, an object has
  * the depth of its newest incoming call, and WebSocket messages change nothing.

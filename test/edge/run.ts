@@ -1,4 +1,4 @@
-// `npm run test:edge [-- FILTER...]`: runs the `*.edge.ts` files. Arguments go to vitest.
+// `npm run test:edge [-- FILTER...]`: runs the tests of this folder. Arguments go to vitest.
 import { program } from '../runner/requirements.ts';
 import { finish } from '../runner/result.ts';
 import { runSuites } from '../runner/run-suites.ts';

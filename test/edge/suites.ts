@@ -13,7 +13,7 @@ const SHORT_RTT = ['--rtt', '20'];
 const FULL_RTT = ['--rtt', '100'];
 const SHORT_TRANSCRIPTS = ['audit', 'authn', 'patch', 'watch'];
 /** Long files, with a suite each. */
-const [DEPLOY, DELETION] = ['test/edge/deploy.edge.ts', 'test/edge/deletion.edge.ts'];
+const [DEPLOY, DELETION] = ['test/edge/deploy.slow.ts', 'test/edge/deletion.slow.ts'];
 /** Files for the full tier: they fill an isolate's memory, or wait for hibernation and compaction. */
 const SLOW = [
   'alarms',
@@ -49,7 +49,7 @@ const SLOW = [
   'write-memory',
 ].map((name) => `test/edge/${name}.edge.ts`);
 const GUARDS = ['deploy-guards', 'destroy-guards', 'revocation'].map((name) => `test/edge/${name}.edge.ts`);
-const SMOKE = 'test/edge/smoke.edge.ts';
+const SMOKE = 'test/edge/smoke.scenario.ts';
 /** Also for the full tier: features that unit tests cover too, and tests of the rig itself. */
 const FEATURES = [
   'aborted-lists',
@@ -83,11 +83,11 @@ const FEATURES = [
   'usage',
   'versions',
 ].map((name) => `test/edge/${name}.edge.ts`);
-const ISOLATION = 'test/edge/isolation.edge.ts';
+const ISOLATION = 'test/edge/isolation.scenario.ts';
 const ISOLATED = '--isolate-clusters';
-const AGENT = 'test/edge/agent.edge.ts';
-const NGINX = 'test/edge/nginx.edge.ts';
-const QUIET_CLIENTS = 'test/edge/quiet-clients.edge.ts';
+const AGENT = 'test/edge/agent.slow.ts';
+const NGINX = 'test/edge/nginx.slow.ts';
+const QUIET_CLIENTS = 'test/edge/quiet-clients.slow.ts';
 
 export function edgeTests(filters: readonly string[] = []): Suite {
   return { name: 'edge', command: vitest('edge', ...filters), isolate: true };

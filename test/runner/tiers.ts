@@ -48,7 +48,7 @@ import {
 /** What `npm test` runs of the checks, transcripts and end-to-end files. The CI tier runs all the others. */
 const QUICK_CHECKS = ['lint', 'types', 'types-console'];
 const QUICK_AREAS = ['bootstrap', 'discovery', 'negotiation', 'patch'];
-const QUICK_E2E = ['test/e2e/kubectl.e2e.ts'];
+const QUICK_E2E = ['test/e2e/kubectl.test.ts'];
 /** For the full tier. */
 const SLOW_E2E = [
   'agent',
@@ -115,7 +115,7 @@ const GUARD_SCENARIOS = [
   'overlaps/',
 ].map((name) => `test/unit/management/${name}`);
 const SCENARIO_PROJECTS = ['scenarios', 'scenarios-isolated'];
-const SLOW_UPGRADE = 'test/upgrade/lost-disks.upgrade.ts';
+const SLOW_UPGRADE = 'test/upgrade/lost-disks.slow.ts';
 const RELEASE_UPGRADES = [
   'deleted-cluster',
   'deployments',

@@ -5,7 +5,7 @@ import io.kubernetes.client.openapi.models.V1ConfigMap;
 import io.kubernetes.client.util.Config;
 import io.kubernetes.client.util.Watch;
 
-/** Watches ConfigMaps, for test/edge/quiet-clients.edge.ts. usage: Quiet RESOURCE-VERSION TIMEOUT-SECONDS */
+/** Watches ConfigMaps, for test/edge/quiet-clients.slow.ts. usage: Quiet RESOURCE-VERSION TIMEOUT-SECONDS */
 public class Quiet {
   public static void main(String[] args) throws Exception {
     ApiClient client = Config.defaultClient().setReadTimeout(0);

@@ -1,4 +1,4 @@
-// Watches ConfigMaps, for test/edge/quiet-clients.edge.ts.
+// Watches ConfigMaps, for test/edge/quiet-clients.slow.ts.
 // usage: quiet.ts RESOURCE-VERSION TIMEOUT-SECONDS
 import { KubeConfig, type V1ConfigMap, Watch } from '@kubernetes/client-node';
 

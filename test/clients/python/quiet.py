@@ -1,4 +1,4 @@
-"""Watches ConfigMaps, for test/edge/quiet-clients.edge.ts. usage: quiet.py RESOURCE-VERSION TIMEOUT-SECONDS"""
+"""Watches ConfigMaps, for test/edge/quiet-clients.slow.ts. usage: quiet.py RESOURCE-VERSION TIMEOUT-SECONDS"""
 
 import functools
 import sys

@@ -4,7 +4,7 @@ import { program, type Requirement } from '../../runner/requirements.ts';
 import { CACHE } from '../bundle.ts';
 
 /** The test that needs simulated nodes. */
-export const ROLLOUT = 'test/edge/acceptance/rollout.e2e.ts';
+export const ROLLOUT = 'test/edge/acceptance/rollout.scenario.ts';
 export const HELM_VERSION = '4.2.0';
 export const HELM_PREFIX = join(CACHE, `helm-${HELM_VERSION}`);
 

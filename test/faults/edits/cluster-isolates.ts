@@ -1,4 +1,4 @@
-/** Faults that test/edge/cluster-isolates.edge.ts triggers with headers. */
+/** Faults that test/edge/cluster-isolates.feature.slow.ts triggers with headers. */
 import type { Edit } from './edit.ts';
 
 export const PAGE_HEADERS = {

@@ -1,4 +1,4 @@
-/** For test/e2e/hang.e2e.ts: a server that computes without end on two inputs, and a quicker watchdog. */
+/** For test/e2e/hang.slow.ts: a server that computes without end on two inputs, and a quicker watchdog. */
 import type { Edit } from './edit.ts';
 
 /** For a request body that holds `hang-request`. */

@@ -1,6 +1,6 @@
 /**
  * The guards of `gunwale deploy` and `gunwale destroy`. The commands run in this process, against an account and a
- * deployment in memory. `test/edge/{deploy,destroy}-guards.edge.ts` run them with the real wrangler.
+ * deployment in memory. `test/edge/{deploy,destroy}-guards.scenario.ts` run them with the real wrangler.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

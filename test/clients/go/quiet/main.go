@@ -1,4 +1,4 @@
-// Command quiet watches ConfigMaps with client-go, for test/edge/quiet-clients.edge.ts.
+// Command quiet watches ConfigMaps with client-go, for test/edge/quiet-clients.slow.ts.
 // usage: quiet json|protobuf gzip|identity RESOURCE-VERSION TIMEOUT-SECONDS
 package main
 

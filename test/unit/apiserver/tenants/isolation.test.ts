@@ -1,4 +1,4 @@
-/** The part of test/edge/isolation.edge.ts that needs no rig, fast enough to run once per mutation. */
+/** The part of test/edge/isolation.scenario.ts that needs no rig, fast enough to run once per mutation. */
 import { beforeAll, expect, it } from 'vitest';
 import { decryptSettings } from '../../../../src/apiserver/tenants/settings.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';

@@ -1,4 +1,4 @@
-/** The recording comes from a real kubelet: see test/node/kubelet-lifecycle.node.ts. */
+/** The recording comes from a real kubelet: see test/node/kubelet-lifecycle.slow.ts. */
 import { beforeAll, expect, test } from 'vitest';
 import { type Driver, type Outcomes, runLifecycles } from '../../../node/kubelet/lifecycle.ts';
 import recorded from '../../../node/kubelet/testdata/lifecycles.json' with { type: 'json' };

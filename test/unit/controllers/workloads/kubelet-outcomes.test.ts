@@ -1,4 +1,4 @@
-/** The recording comes from a real kubelet: see test/node/kubelet.node.ts. */
+/** The recording comes from a real kubelet: see test/node/kubelet.slow.ts. */
 import { beforeAll, expect, test } from 'vitest';
 import { podCases, referencedObjects } from '../../../node/kubelet/cases.ts';
 import { outcomesOf } from '../../../node/kubelet/outcome.ts';

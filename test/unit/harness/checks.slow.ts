@@ -136,7 +136,7 @@ test.each<[string, string, Record<string, string>]>([
 });
 
 test('vitest without a project runs only the unit tests, which need no network namespace', async () => {
-  const cwd = checkout({ 'test/unit/a.test.ts': SOURCE, 'test/e2e/b.e2e.ts': SOURCE });
+  const cwd = checkout({ 'test/unit/a.test.ts': SOURCE, 'test/e2e/b.test.ts': SOURCE });
   const command = node('node_modules/vitest/vitest.mjs', 'list', '--filesOnly');
   const { output } = await run([{ name: 'files', command, cwd, parse: oneTest }]);
   expect(output.match(/test\/\S+/g)).toEqual(['test/unit/a.test.ts']);

@@ -1,4 +1,4 @@
-/** The egress service is updated apart from the Worker. test/e2e/egress/proxy.egress.ts has the releases before 0.2.0. */
+/** The egress service is updated apart from the Worker. test/e2e/egress/proxy.scenario.ts has the releases before 0.2.0. */
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';

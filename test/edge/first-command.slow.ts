@@ -1,6 +1,6 @@
 /**
  * A cold isolate's first request to a hibernated cluster, with the directory. Regions are so far apart that the time
- * counts the round trips. `test/unit/durable-objects/replica/cold-start.test.ts` has other verbs, and silent regions.
+ * counts the round trips. `test/unit/durable-objects/replica/cold-start.scenario.ts` has other verbs, and silent regions.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';

@@ -59,7 +59,7 @@ test('a distant alarm of the loops that is lost is made up for, while no client 
   });
 }, 300_000);
 
-// test/unit/controllers/independence.test.ts counts one retry in 1,000 s.
+// test/unit/controllers/independence.scenario.ts counts one retry in 1,000 s.
 test('the rare retries of a stuck namespace cost under $0.50 a month', async () => {
   await getsItsAccount('stuck');
   await rig.json(`${NAMESPACES}/stuck/configmaps`, { body: { metadata: { name: 'c', finalizers: ['a.b/c'] } } });

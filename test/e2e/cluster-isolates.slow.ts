@@ -1,4 +1,4 @@
-/** `gunwale start --isolate-clusters`. The planted faults are in test/edge/cluster-isolates.edge.ts. */
+/** `gunwale start --isolate-clusters`. The planted faults are in test/edge/cluster-isolates.feature.slow.ts. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * The Worker's calls; `test/unit/durable-objects/replica/round-trips.test.ts` counts the hops that they take. Requests go to the isolate beside
+ * The Worker's calls; `test/unit/durable-objects/replica/round-trips.scenario.ts` counts the hops that they take. Requests go to the isolate beside
  * replica 3, and replica 1 leads.
  */
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -1,4 +1,4 @@
-/** The manual and the action of the last two releases, unchanged, with the current code. testing-runners.e2e.ts has their docs/testing.md. */
+/** The manual and the action of the last two releases, unchanged, with the current code. testing-runners.slow.ts has their docs/testing.md. */
 import { cpSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';

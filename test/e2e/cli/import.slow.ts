@@ -1,4 +1,4 @@
-/** `cluster create --from-kubeconfig` with a mock source. import-reference.e2e.ts copies a real kube-apiserver. */
+/** `cluster create --from-kubeconfig` with a mock source. import-reference.slow.ts copies a real kube-apiserver. */
 import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';

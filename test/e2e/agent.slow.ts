@@ -1,4 +1,4 @@
-/** An agent against `npm start`. test/edge/agent.edge.ts has the rest, and test/node/ the real kubelet. */
+/** An agent against `npm start`. test/edge/agent.slow.ts has the rest, and test/node/ the real kubelet. */
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// The rig's proxy is covered by lists.edge.ts. These are the other two ways in which a response reaches a client.
+// The rig's proxy is covered by lists.slow.ts. These are the other two ways in which a response reaches a client.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:http2';

@@ -1,4 +1,4 @@
-/** `gunwale/testing` in this checkout. testing-runners.e2e.ts has the packed package. */
+/** `gunwale/testing` in this checkout. testing-runners.slow.ts has the packed package. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
 import { connect } from 'node:net';

@@ -1,4 +1,4 @@
-/** `--isolate-clusters`, with faults planted in a copy of the tree. isolation.edge.ts checks the unmodified bundle. */
+/** `--isolate-clusters`, with faults planted in a copy of the tree. isolation.scenario.ts checks the unmodified bundle. */
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';

@@ -1,4 +1,4 @@
-/** The documented workflows, and inputs that action.yml refuses. action.e2e.ts has the slow cases. */
+/** The documented workflows, and inputs that action.yml refuses. action.slow.ts has the slow cases. */
 import { expect, test } from 'vitest';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { testWorkflows } from './documented-workflows.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { IDLE_CLUSTER, measureCost } from './steady-load.ts';
 
-// Default history takes minutes to reach its steady state: test/unit/durable-objects/replica/cost.test.ts covers it on a simulated clock.
+// Default history takes minutes to reach its steady state: test/unit/durable-objects/replica/cost.scenario.ts covers it on a simulated clock.
 test('an idle cluster writes at most 1.3 rows per replica and renewal, and is billed at most 200 requests a minute', async () => {
   // Dials and reports come in clusters, so a short measurement varies more.
   const cost = await measureCost(IDLE_CLUSTER, { replicas: 3, historySeconds: 20, seconds: 100 });
