@@ -1,5 +1,5 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
-import { filesOf, type UnitProject } from './test/unit/projects.ts';
+import { filesOf, type Project } from './test/runner/projects.ts';
 
 type Options = NonNullable<TestProjectInlineConfiguration['test']>;
 
@@ -7,14 +7,15 @@ const MINUTE = 60_000;
 const FIND_KUBECTL = 'test/runner/setup/kubectl.ts';
 
 /** Timeouts only end a test that hangs: no test is about time, and one that is slow on a busy machine is right. */
-function project(name: string, include: string[], options: Options = {}): TestProjectInlineConfiguration {
+function project(name: Project, options: Options = {}): TestProjectInlineConfiguration {
+  const include = [...filesOf(name)];
   return { extends: false, test: { name, include, testTimeout: 3 * MINUTE, hookTimeout: 3 * MINUTE, ...options } };
 }
 
-const UNIT_PROJECTS: UnitProject[] = ['unit', 'unit-isolated', 'scenarios', 'scenarios-isolated'];
+const UNIT_PROJECTS: Project[] = ['unit', 'unit-isolated'];
 
 /** Most files share a process, which loads and optimizes each module once. */
-function unitProject(name: UnitProject): TestProjectInlineConfiguration {
+function unitProject(name: Project): TestProjectInlineConfiguration {
   // The prototypes are frozen in the Worker too.
   const setupFiles = ['src/util/freeze-prototypes.ts', 'test/support/setup/each-file.ts'];
   const shared: Options = {
@@ -25,7 +26,7 @@ function unitProject(name: UnitProject): TestProjectInlineConfiguration {
     setupFiles: [...setupFiles, 'test/support/setup/shared-process.ts'],
   };
   const options = name.endsWith('-isolated') ? { setupFiles } : shared;
-  return project(name, filesOf(name), { ...options, maxWorkers: '100%', expect: { poll: { timeout: MINUTE } } });
+  return project(name, { ...options, maxWorkers: '100%', expect: { poll: { timeout: MINUTE } } });
 }
 
 /** For files that start servers. */
@@ -36,7 +37,7 @@ const polling: Options = { ...serial, expect: { poll: { timeout: MINUTE, interva
 const defaultFlags = { project: UNIT_PROJECTS };
 
 /** Unit tests provoke error logs, while other projects print figures. vitest has one setting for all of them. */
-const isUnitRun = !/--project[= ](?!unit|scenarios)/.test(process.argv.join(' '));
+const isUnitRun = !/--project[= ](?!unit)/.test(process.argv.join(' '));
 
 export default defineConfig({
   test: {
@@ -44,33 +45,33 @@ export default defineConfig({
     silent: isUnitRun && 'passed-only',
     projects: [
       ...UNIT_PROJECTS.map(unitProject),
-      project('e2e', ['test/e2e/*.e2e.ts'], serial),
-      project('cli', ['test/e2e/cli/*.e2e.ts'], { ...serial, setupFiles: [FIND_KUBECTL], testTimeout: 10 * MINUTE }),
-      project('egress', ['test/e2e/egress/*.egress.ts'], {
+      project('e2e', serial),
+      project('cli', { ...serial, setupFiles: [FIND_KUBECTL], testTimeout: 10 * MINUTE }),
+      project('egress', {
         ...polling,
         setupFiles: ['test/runner/setup/require-namespace.ts'],
       }),
-      project('monitoring', ['test/e2e/monitoring/*.e2e.ts'], polling),
-      project('console', ['test/console/*.browser.ts'], {
+      project('monitoring', polling),
+      project('console', {
         ...polling,
         setupFiles: [FIND_KUBECTL],
         testTimeout: 4 * MINUTE,
       }),
-      project('edge', ['test/edge/**/*.edge.ts'], polling),
-      project('acceptance', ['test/e2e/kubectl.test.ts', 'test/edge/acceptance/*.e2e.ts'], polling),
-      project('node', ['test/node/*.node.ts'], { ...serial, testTimeout: 5 * MINUTE, hookTimeout: 10 * MINUTE }),
-      project('containers', ['test/containers/*.containers.ts'], {
+      project('edge', polling),
+      project('acceptance', polling),
+      project('node', { ...serial, testTimeout: 5 * MINUTE, hookTimeout: 10 * MINUTE }),
+      project('containers', {
         ...serial,
         setupFiles: [FIND_KUBECTL, 'test/runner/setup/require-namespace.ts'],
         expect: { poll: { timeout: 3 * MINUTE, interval: 500 } },
         testTimeout: 20 * MINUTE,
       }),
-      project('node-clients', ['test/clients/nodes/*.e2e.ts'], {
+      project('node-clients', {
         ...serial,
         testTimeout: 10 * MINUTE,
         hookTimeout: 10 * MINUTE,
       }),
-      project('upgrade', ['test/upgrade/*.upgrade.ts']),
+      project('upgrade'),
     ],
   },
 });

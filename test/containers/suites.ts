@@ -3,34 +3,61 @@
 import { helmSource } from '../edge/acceptance/helm.ts';
 import { nodeRequirements } from '../node/requirements.ts';
 import { CONTROL_PLANE } from '../node/suites.ts';
+import { ACTION, CONTROLLERS, MANAGEMENT, MANUAL, NODES } from '../runner/areas.ts';
 import { chromium } from '../runner/chromium.ts';
 import { networkNamespace, program } from '../runner/requirements.ts';
 import { measurement, node, type Suite, vitest } from '../runner/suite.ts';
 import { buildPrograms } from '../upstream/programs.ts';
 
 const base = {
+  covers: [...MANUAL, ...NODES, ...MANAGEMENT, ...CONTROLLERS, ...ACTION, 'src/testing'],
   isolate: true,
   inMemory: false,
   requires: [...nodeRequirements, networkNamespace, helmSource, chromium],
   prepare: [node('test/containers/prepare.ts'), node('test/edge/acceptance/install-helm.ts')],
 };
 
-const files = (name: string, file: string): Suite => ({ ...base, name, command: vitest('containers', file) });
+function oneFile(name: string, description: string, file: string): Suite {
+  return { ...base, name, description, command: vitest('containers', `test/containers/${file}`) };
+}
 
-export const containersShort = (): Suite => files('containers', 'manual');
+export const containersShort = (): Suite =>
+  oneFile(
+    'containers',
+    "The manual's commands for container nodes work, also after a restart and SIGKILL",
+    'manual.scenario.ts',
+  );
 
 export const containersFull = (): Suite[] => [
-  files('containers-lifecycle', 'lifecycle'),
-  files('containers-ingress', 'ingress.containers'),
-  files('containers-host', 'host.containers'),
+  oneFile(
+    'containers-lifecycle',
+    'Container nodes follow the operations on their clusters, and failed starts say why',
+    'lifecycle.slow.ts',
+  ),
+  oneFile(
+    'containers-ingress',
+    'A chart on container nodes works in a browser through a private link',
+    'ingress.slow.ts',
+  ),
+  oneFile(
+    'containers-host',
+    'A node host serves a deployment on the edge rig, with the pull request workflow',
+    'host.slow.ts',
+  ),
   {
-    ...files('containers-cgroup-v2', 'cgroup-v2'),
+    ...oneFile(
+      'containers-cgroup-v2',
+      'Docker and Podman run nodes on cgroup v2, in an emulated machine',
+      'cgroup-v2.slow.ts',
+    ),
     requires: [...base.requires, program('qemu-system-x86_64'), program('mkfs.ext4')],
     prepare: [node('test/containers/prepare.ts', 'guest')],
   },
   {
     ...base,
     name: 'bench-containers',
+    description: 'Measures container nodes',
+    covers: [],
     command: node('test/bench/containers.ts'),
     requires: [...base.requires, program('go'), program('curl')],
     prepare: [...base.prepare, buildPrograms(CONTROL_PLANE)],

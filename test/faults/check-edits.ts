@@ -5,7 +5,7 @@ import { globSync, realpathSync } from 'node:fs';
 import { join } from 'node:path';
 import { CHECKOUT } from '../runner/execute.ts';
 import { finish, result } from '../runner/result.ts';
-import { filesOf } from '../unit/projects.ts';
+import { SUFFIX, testFiles, UNIT } from '../runner/test-files.ts';
 import { SYMPTOMS, WORKLOAD_MUTATIONS } from '../upstream/workloads/mutations/symptoms.ts';
 import { CATALOG } from './edits/catalog.ts';
 import { applyEdits } from './edits/edit.ts';
@@ -61,7 +61,7 @@ for (const { patch, seed, scenario = 'storage', by } of notices) {
   else verify((SCENARIOS as readonly string[]).includes(scenario), `${patch}: there is no scenario ${scenario}`);
 }
 
-const quickFiles = new Set([...filesOf('unit'), ...filesOf('unit-isolated')]);
+const quickFiles = new Set(testFiles(UNIT, SUFFIX.test));
 for (const guard of guards) {
   const name = `the guard "${guard.guard}" of ${guard.area}`;
   checkApplies(name, () => applyEdits(root, [guard]));

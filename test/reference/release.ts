@@ -31,9 +31,10 @@ export const REFERENCE_MODULE: string = isPinned(RELEASE) ? import.meta.dirname 
 /** The suites for each release. Those of the default one keep their names. */
 export const forEachRelease = (suites: readonly Suite[]): Suite[] =>
   RELEASES.flatMap((release) =>
-    suites.map(({ name, env, ...suite }) => ({
+    suites.map(({ name, description, env, ...suite }) => ({
       ...suite,
       name: isPinned(release) ? name : `${name}-${release}`,
+      description: `${description} (${release})`,
       env: { ...env, KUBERNETES_VERSION: PATCH_VERSIONS[release] },
     })),
   );

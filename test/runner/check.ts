@@ -3,7 +3,7 @@ import { markDataFolder } from '../../src/local/files.ts';
 import { findDataFolders } from '../support/data-folders.ts';
 import { CHECKOUT } from './execute.ts';
 import { result } from './result.ts';
-import { node, oneTest, type Suite } from './suite.ts';
+import { node, oneTest, type Suite, type Task } from './suite.ts';
 
 const BIOME = 'node_modules/@biomejs/biome/bin/biome';
 const KNIP = 'node_modules/knip/bin/knip.js';
@@ -22,8 +22,9 @@ function hideDataFolders(root: string): string[] {
  * A rule that needs types makes every run of Biome scan the whole project, even with `--skip`, so biome.json has none.
  * What only `--only` enables is reported as a notice, which leaves the exit code at 0.
  */
-const promises: Suite = {
+const promises: Omit<Suite, 'covers'> = {
   name: 'promises',
+  description: 'No promise is left floating',
   command: node(BIOME, 'lint', '--only=nursery/noFloatingPromises', '--reporter=github', '.'),
   parse: (stdout) => (stdout.includes('noFloatingPromises') ? result({ failed: 1 }) : result({ passed: 1 })),
 };
@@ -34,19 +35,35 @@ export function checks(root: string = CHECKOUT): Suite[] {
   const exclude = patterns.length > 0 ? ['--exclude', patterns.join('|')] : [];
   const incremental = ['--incremental', '--tsBuildInfoFile', join(root, '.wrangler/types.tsbuildinfo')];
   return [
-    { name: 'lint', command: node(BIOME, 'check', '--error-on-warnings', '.') },
+    {
+      name: 'lint',
+      description: 'The code is formatted, and breaks no lint rule',
+      command: node(BIOME, 'check', '--error-on-warnings', '.'),
+    },
     promises,
-    { name: 'types', command: node('node_modules/typescript/bin/tsc', '-p', '.', ...incremental) },
-    { name: 'types-console', command: node('node_modules/typescript/bin/tsc', '-p', 'src/console') },
-    { name: 'layers', command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects') },
-    { name: 'unused', command: node(KNIP) },
-    { name: 'used-only-by-tests', command: node(KNIP, '--production') },
-    { name: 'regex', command: node('test/runner/regex/main.ts') },
-  ].map((suite) => ({ parse: oneTest, ...suite, cwd: root }));
+    {
+      name: 'types',
+      description: 'The server, the commands and the tests pass the type checker',
+      command: node('node_modules/typescript/bin/tsc', '-p', '.', ...incremental),
+    },
+    {
+      name: 'types-console',
+      description: 'The console passes the type checker',
+      command: node('node_modules/typescript/bin/tsc', '-p', 'src/console'),
+    },
+    {
+      name: 'layers',
+      description: 'Imports go down the layers, and stay within their runtime',
+      command: node('node_modules/.bin/depcruise', ...exclude, 'src', 'durable-objects'),
+    },
+    { name: 'unused', description: 'No file, export or dependency is unused', command: node(KNIP) },
+    { name: 'used-only-by-tests', description: 'No source is used only by tests', command: node(KNIP, '--production') },
+    { name: 'regex', description: 'No regular expression backtracks', command: node('test/runner/regex/main.ts') },
+  ].map((suite) => ({ parse: oneTest, covers: 'always', ...suite, cwd: root }));
 }
 
 /** `npm run format`. */
-export function formatter(root: string = CHECKOUT, args: readonly string[] = []): Suite {
+export function formatter(root: string = CHECKOUT, args: readonly string[] = []): Task {
   hideDataFolders(root);
   return { name: 'format', command: node(BIOME, 'format', '--write', '.', ...args), cwd: root, parse: oneTest };
 }

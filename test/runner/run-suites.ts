@@ -6,7 +6,7 @@ import { Progress } from './progress.ts';
 import { isolated, networkNamespace } from './requirements.ts';
 import { inSuite, parseClosingLines, type Result, result, sum } from './result.ts';
 import { schedule } from './schedule.ts';
-import type { Suite } from './suite.ts';
+import type { Task } from './suite.ts';
 import { suiteRow } from './summary.ts';
 import { memoryFolder } from './temporary-folder.ts';
 import { provideTools } from './tools.ts';
@@ -30,11 +30,11 @@ export interface RunOptions {
 }
 
 /** Runs every suite, also after a failure, and prints a line for each as it ends. */
-export async function runSuites(suites: readonly Suite[], options: RunOptions = {}): Promise<Result> {
+export async function runSuites(suites: readonly Task[], options: RunOptions = {}): Promise<Result> {
   const { print = (text: string) => process.stdout.write(text), history, quiet = false, budgetSeconds } = options;
   const judge = (reported: Result): Result => (options.strict ? rejectUnlistedSkips(reported) : reported);
-  const outcomes = new Map<Suite, Result>();
-  const [untried, failed]: [Suite[], Suite[]] = [[], []];
+  const outcomes = new Map<Task, Result>();
+  const [untried, failed]: [Task[], Task[]] = [[], []];
   const earlier = options.resume ? history?.current() : undefined;
   for (const suite of suites) {
     const run = earlier?.get(suite.name);
@@ -74,17 +74,17 @@ export async function runSuites(suites: readonly Suite[], options: RunOptions = 
   return sum(suites.map((suite) => inSuite(suite.name, outcomes.get(suite)!)));
 }
 
-function unmetRequirements({ requires = [] }: Suite): Result | undefined {
+function unmetRequirements({ requires = [] }: Task): Result | undefined {
   const unmet = requires.filter((requirement) => !requirement.met());
   return unmet.length === 0 ? undefined : result({ skipped: [`needs ${unmet.map(({ name }) => name).join(' and ')}`] });
 }
 
 /** The programs that a suite declares. */
-export function programsOf({ requires = [], isolate }: Suite): string[] {
+export function programsOf({ requires = [], isolate }: Task): string[] {
   return [...requires, ...(isolate ? [networkNamespace] : [])].flatMap(({ programs = [] }) => programs);
 }
 
-async function runSuite(suite: Suite, print: Print): Promise<Result> {
+async function runSuite(suite: Task, print: Print): Promise<Result> {
   const { command, isolate, parse = parseClosingLines } = suite;
   using tools = provideTools(programsOf(suite));
   using temporary = suite.inMemory ? memoryFolder() : undefined;
@@ -104,7 +104,7 @@ async function runSuite(suite: Suite, print: Print): Promise<Result> {
 let lastPreparation: Promise<unknown> = Promise.resolve();
 
 /** Resolves with the first error. Suites prepare one at a time, because they fill the same caches. */
-async function prepare({ prepare: steps = [] }: Suite, options: ExecuteOptions): Promise<string | undefined> {
+async function prepare({ prepare: steps = [] }: Task, options: ExecuteOptions): Promise<string | undefined> {
   if (steps.length === 0) return undefined;
   const preparation = lastPreparation.then(async () => {
     for (const step of steps) {

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
 import { CHECKOUT, COMPILE_CACHE, type Command, type ExecuteOptions } from './execute.ts';
-import type { Requirement } from './requirements.ts';
+import { networkNamespace, type Requirement } from './requirements.ts';
 import { type Result, result } from './result.ts';
 
 /** A named command. It fails when its output reports a failure and when it exits with anything but 0. */
-export interface Suite extends Omit<ExecuteOptions, 'print'> {
+export interface Task extends Omit<ExecuteOptions, 'print'> {
   name: string;
   command: Command;
   /** Downloads and builds. They run first, on the host network. */
@@ -23,24 +23,40 @@ export interface Suite extends Omit<ExecuteOptions, 'print'> {
   parse?: (stdout: string, succeeded: boolean) => Result;
 }
 
+/** A task that belongs to a tier. */
+export interface Suite extends Task {
+  /** What it proves, in one line. */
+  description: string;
+  /** The areas whose changes select it for `--changed`, besides its own files. `always` is for quick checks. */
+  covers: readonly string[] | 'always';
+}
+
+/** A suite in a network namespace. */
+export function suite(name: string, description: string, covers: Suite['covers'], command: Command): Suite {
+  return { name, description, covers, command, isolate: true };
+}
+
 /** For a tool whose exit code is its whole result. */
-export const oneTest: Suite['parse'] = (_, succeeded) => result({ passed: succeeded ? 1 : 0 });
+export const oneTest: Task['parse'] = (_, succeeded) => result({ passed: succeeded ? 1 : 0 });
 
 /** For a benchmark: it can fail to run, but its figures pass no test. */
-export const measurement: Pick<Suite, 'parse' | 'verbose'> = {
+export const measurement: Pick<Task, 'parse' | 'verbose'> = {
   parse: () => result({ notes: ['a measurement, not counted as a test'] }),
   verbose: true,
 };
 
-export const mostlyWaiting = (suite: Suite): Suite => ({ ...suite, cores: 1 / 3 });
+export const mostlyWaiting = (base: Suite): Suite => ({ ...base, cores: 1 / 3 });
 
 /** For a suite that tolerates a busy machine, and keeps this many cores busy. */
 export const sharing =
   (cores: number) =>
-  (suite: Suite): Suite => ({ cores, inMemory: true, ...suite, env: { ...COMPILE_CACHE, ...suite.env } });
+  (base: Suite): Suite => ({ cores, inMemory: true, ...base, env: { ...COMPILE_CACHE, ...base.env } });
+
+/** For a suite that makes the server dial Service or pod addresses: it must not fall back to the host network. */
+export const dialing = (base: Suite): Suite => ({ ...base, requires: [...(base.requires ?? []), networkNamespace] });
 
 /** For a suite with a process per core. It leaves room for one that also waits. */
-export const computing = (suite: Suite): Suite => ({ ...suite, cores: 4 / 3 });
+export const computing = (base: Suite): Suite => ({ ...base, cores: 4 / 3 });
 
 /** Runs a file of the checkout in this Node.js. */
 export function node(file: string, ...args: string[]): Command {

@@ -21,27 +21,33 @@ function verdict(run: Run, isCurrent: boolean): string {
   return `${hasPassed(run) ? 'passed' : 'FAILED'} on ${isCurrent ? 'this code' : other}`;
 }
 
+interface Listed {
+  name: string;
+  tier: string;
+  description: string;
+}
+
 /** A line per suite, with how long its last pass took and its last result. Then what `--resume` would have to do. */
-export function listSuites(names: readonly string[], history: History): { rows: string[]; total: string } {
+export function listSuites(suites: readonly Listed[], history: History): { rows: string[]; total: string } {
   const bySuite = Map.groupBy(history.runs(), ({ suite }) => suite);
   const current = history.current();
-  const entries = names.map((name) => {
+  const entries = suites.map(({ name, tier, description }) => {
     const runs = bySuite.get(name) ?? [];
     const last = current.get(name) ?? runs.at(-1);
     // A failure may have ended early.
     const seconds = (runs.findLast(hasPassed) ?? last)?.seconds;
-    return { name, last, seconds, isCurrent: current.has(name) };
+    return { name, tier, description, last, seconds, isCurrent: current.has(name) };
   });
-  const rows = entries.map(({ name, last, seconds = 0, isCurrent }) =>
-    last === undefined
-      ? row(name, '', 'not run on this machine')
-      : row(name, duration(seconds), verdict(last, isCurrent)),
-  );
+  const rows = entries.map(({ name, tier, description, last, seconds = 0, isCurrent }) => {
+    const [time, status] =
+      last === undefined ? ['', 'not run on this machine'] : [duration(seconds), verdict(last, isCurrent)];
+    return row(`${name.padEnd(32)}${tier.padEnd(4)}`, time, `${status.padEnd(33)}${description}`);
+  });
   const left = entries.filter(({ last, isCurrent }) => !(isCurrent && last !== undefined && hasPassed(last)));
   const known = left.flatMap(({ seconds }) => seconds ?? []);
   const time = duration(known.reduce((sum, seconds) => sum + seconds, 0));
   const estimate = known.length === 0 ? '' : ` Of the others, ${known.length} took ${time} together.`;
-  return { rows, total: `${names.length - left.length} of ${names.length} have passed on this code.${estimate}` };
+  return { rows, total: `${suites.length - left.length} of ${suites.length} have passed on this code.${estimate}` };
 }
 
 /** The workflow gives each group a machine, so the slowest one decides how long a push waits. */

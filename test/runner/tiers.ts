@@ -2,7 +2,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { clientSuites, nodeClientSuites } from '../clients/suites.ts';
 import { containersFull, containersShort } from '../containers/suites.ts';
-import { previewSuites } from '../e2e/cli/suites.ts';
+import { cliFull, cliShort, cliSuite, testingSuite } from '../e2e/cli/suites.ts';
 import { helmSource } from '../edge/acceptance/helm.ts';
 import { edgeFull, edgeGuards, edgeRollout, edgeShort, edgeSmoke } from '../edge/suites.ts';
 import { watchesFull, watchesShort } from '../faults/watches/suites.ts';
@@ -24,117 +24,66 @@ import {
   deviceComparison,
   downloadManifests,
   importFromMock,
-  importFromReference,
+  importsFromReference,
   upstreamSuite,
   workloadComparison,
   workloadMutations,
 } from '../upstream/suites.ts';
+import { ACTION, API, CHECKS, CLI, CONTROLLERS, LOCAL, MANAGEMENT, MANUAL, STORAGE, WORKER } from './areas.ts';
 import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
-import { CHECKOUT, type Command } from './execute.ts';
+import { CHECKOUT } from './execute.ts';
 import { networkNamespace, program } from './requirements.ts';
 import {
   computing,
+  dialing,
   measurement,
   mostlyWaiting,
   node,
   type Suite,
   select,
   sharing,
+  suite,
   vitest,
   withCluster,
 } from './suite.ts';
+import { GUARD_SCENARIOS, SUFFIX, type Tier, testFiles, UNIT } from './test-files.ts';
 
-/** What `npm test` runs of the checks, transcripts and end-to-end files. The CI tier runs all the others. */
+/** What `npm test` runs of the checks and transcripts. The CI tier runs all the others. */
 const QUICK_CHECKS = ['lint', 'types', 'types-console'];
 const QUICK_AREAS = ['bootstrap', 'discovery', 'negotiation', 'patch'];
-const QUICK_E2E = ['test/e2e/kubectl.test.ts'];
-/** For the full tier. */
-const SLOW_E2E = [
-  'agent',
-  'cluster-isolates',
-  'connections',
-  'content-and-sizes',
-  'defrag',
-  'hang',
-  'lost-quorum',
-  'lost-storage',
-  'node-commands',
-  'shards',
-  'slow-binding',
-  'slow-webhook',
-  'suspension',
-  'watches',
-].map((name) => `test/e2e/${name}.e2e.ts`);
-const SLOW_CONSOLE = ['clusters', 'contents', 'replicas', 'sign-in'].map((name) => `test/console/${name}.browser.ts`);
-const SLOW_SCENARIOS = [
-  'apiserver/releases-side-by-side',
-  'apiserver/tenants/encryption/migration',
-  'controllers/denials/matrix',
-  'controllers/generations',
-  'controllers/set-aside',
-  'controllers/workloads/apps-trouble',
-  'controllers/workloads/autoscaler',
-  'controllers/workloads/cron-jobs',
-  'controllers/workloads/failover-under-limit',
-  'controllers/workloads/growth',
-  'controllers/workloads/jobs',
-  'controllers/workloads/node-trouble',
-  'controllers/workloads/pod-cost',
-  'controllers/workloads/ordinary-cluster',
-  'controllers/write-limit',
-  'durable-objects/keyspace/damage',
-  'durable-objects/keyspace/watch-dispatch',
-  'durable-objects/replica/deferral',
-  'durable-objects/replica/impaired',
-  'durable-objects/replica/move',
-  'durable-objects/replica/quorum-loss',
-  'durable-objects/replica/renewals',
-  'durable-objects/replica/state-transfer',
-  'harness/checks',
-  'harness/simulation-replay',
-  'management/backup/changing-clusters',
-  'management/backup/deleted',
-  'management/backup/in-place',
-  'management/backup/rebuild',
-  'management/lifecycle/limits',
-  'management/lifecycle/operations/operations',
-  'management/lifecycle/supersession',
-  'management/shards',
-  'management/snapshots/epoch',
-  'management/snapshots/limits',
-  'management/snapshots/restore',
-  'management/versions/cluster',
-  'management/versions/round-trip',
-].map((name) => `test/unit/${name}.test.ts`);
-/** The long tests of guards, as the starts of paths. */
-const GUARD_SCENARIOS = [
-  'backup/overwrite.test.ts',
-  'lifecycle/guards/',
-  'lifecycle/suspension.test.ts',
-  'overlaps/',
-].map((name) => `test/unit/management/${name}`);
-const SCENARIO_PROJECTS = ['scenarios', 'scenarios-isolated'];
-const SLOW_UPGRADE = 'test/upgrade/lost-disks.slow.ts';
-const RELEASE_UPGRADES = [
-  'deleted-cluster',
-  'deployments',
-  'egress',
-  'joined-node',
-  'rollback',
-  'rollback-steps',
-  'versions',
-].map((name) => `test/upgrade/${name}.upgrade.ts`);
+/** The transcripts that CI runs on later releases too. */
+const RELEASE_AREAS = [...QUICK_AREAS, 'authn', 'builtin', 'rest'];
 
-const suite = (name: string, command: Command): Suite => ({ name, command, isolate: true });
-const mixed = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/mixed/main.ts', ...args));
-const pairs = (name: string, ...args: string[]): Suite => suite(name, node('test/faults/pairs/main.ts', ...args));
-const excluding = (files: readonly string[]): string[] => files.map((file) => `--exclude=${file}`);
+const SERVER = [...WORKER, ...LOCAL];
+const PROCESSES = [...STORAGE, ...LOCAL];
+const LIFECYCLE = [...STORAGE, ...MANAGEMENT];
+const IN_MEMORY = [...SERVER, ...CLI];
+const RELEASED = [...SERVER, ...MANUAL, ...ACTION, 'src/testing', 'src/egress', 'CHANGELOG.md'];
 
-/** For a suite that makes the server dial Service or pod addresses: it must not fall back to the host network. */
-function dialing(base: Suite): Suite {
-  return { ...base, requires: [...(base.requires ?? []), networkNamespace] };
-}
+/** The names of suites that another has absorbed still select that one. */
+const MERGED: ReadonlyMap<string, string> = new Map([
+  ['kill-long', 'kill'],
+  ['operations-upgrade-all', 'operations-upgrade'],
+]);
+
+export const currentName = (name: string): string => MERGED.get(name) ?? name;
+
+/** Makes suites of a program in test/faults. */
+const faults =
+  (file: string, covers: Suite['covers']) =>
+  (name: string, description: string, ...args: string[]): Suite =>
+    suite(name, description, covers, node(`test/faults/${file}`, ...args));
+
+const simulation = faults('simulation/main.ts', LIFECYCLE);
+const mixed = faults('mixed/main.ts', [...LIFECYCLE, ...LOCAL]);
+const pairs = faults('pairs/main.ts', LIFECYCLE);
+const growth = faults('growth/main.ts', [...API, ...CONTROLLERS, ...MANAGEMENT]);
+
+const always = (base: Suite): Suite => ({ ...base, covers: 'always' });
+
+const unitTests = (name: string, description: string, filters: readonly string[], covers = IN_MEMORY): Suite =>
+  suite(name, description, covers, vitest(UNIT, ...filters));
 
 /** The timeout only ends a suite that hangs, so it is far above what any suite takes. */
 function withTimeout(minutes: number, suites: readonly Suite[]): Suite[] {
@@ -150,38 +99,38 @@ function sideBySide(minutes: number, suites: readonly Suite[]): Suite[] {
 const oneCoreEach = (suites: readonly Suite[]): Suite[] => suites.map(sharing(1));
 
 /** `--kubernetes-version=RELEASE` among the arguments is for the server. */
-export function transcripts(name: string, args: readonly string[]): Suite {
+export function transcripts(name: string, description: string, args: readonly string[]): Suite {
   const { server = [], replay = [] } = Object.groupBy(args, (arg) =>
     arg.startsWith('--kubernetes-version=') ? 'server' : 'replay',
   );
-  return suite(
-    name,
-    withCluster(['--control-loops', 'none', ...server], node('test/conformance/as-admin.ts', ...replay)),
-  );
+  const command = withCluster(['--control-loops', 'none', ...server], node('test/conformance/as-admin.ts', ...replay));
+  return suite(name, description, [...API, ...LOCAL, 'src/keyspace', 'test/conformance'], command);
 }
 
-export function endToEnd(name: string, args: readonly string[]): Suite {
-  return suite(name, withCluster([], vitest('e2e', ...args)));
+export function endToEnd(name: string, description: string, args: readonly string[]): Suite {
+  return suite(name, description, [...SERVER, ...CLI], withCluster([], vitest('e2e', ...args)));
 }
 
-export function webConsole(filters: readonly string[] = []): Suite {
-  const command = vitest('console', ...filters);
-  return dialing({ ...suite('console', command), requires: [chromium, program('script')] });
+export function webConsole(name: string, description: string, filters: readonly string[]): Suite {
+  const base = suite(name, description, ['src/console', 'src/apiserver', ...MANAGEMENT], vitest('console', ...filters));
+  return dialing({ ...base, requires: [chromium, program('script')] });
 }
 
 /** `npm test`: needs only Node.js and the checkout. */
 export function quickTier(): Suite[] {
   return sideBySide(30, [
-    computing(suite('unit', vitest(['unit', 'unit-isolated']))),
-    transcripts('transcripts', QUICK_AREAS),
-    endToEnd('kubectl', QUICK_E2E),
+    computing(unitTests('unit', 'Each module works, and so does the whole API in memory', [SUFFIX.test])),
+    transcripts('transcripts', "Responses equal kube-apiserver's in four quick areas", QUICK_AREAS),
+    endToEnd('kubectl', 'kubectl works against a local server', [SUFFIX.test]),
     ...select(checks(), QUICK_CHECKS),
-  ]);
+  ]).map(always);
 }
 
 /** The quick tier, as a user starts it. */
 export const npmTest = (): Suite => ({
   name: 'npm-test',
+  description: 'npm test passes as a user starts it',
+  covers: 'always',
   command: ['npm', 'test'],
   requires: [networkNamespace],
   verbose: true,
@@ -190,144 +139,257 @@ export const npmTest = (): Suite => ({
 /** Suites by group. A group needs no other, so the workflow in `.github` gives each a machine of its own. */
 export type Groups = Record<string, Suite[]>;
 
-function slowAreas(): string[] {
-  return readdirSync(join(CHECKOUT, 'test/conformance/cases')).filter((area) => !QUICK_AREAS.includes(area));
+function areasExcept(areas: readonly string[]): string[] {
+  return readdirSync(join(CHECKOUT, 'test/conformance/cases')).filter((area) => !areas.includes(area));
 }
 
-function laterTranscripts(name: string, areas: readonly string[]): Suite[] {
-  return LATER_RELEASES.map((release) =>
-    dialing(transcripts(`${name}-${release}`, [`--kubernetes-version=${release}`, ...areas])),
-  );
+function laterTranscripts(name: string, which: string, areas: readonly string[]): Suite[] {
+  return LATER_RELEASES.map((release) => {
+    const description = `Responses equal those of kube-apiserver ${release} in ${which}`;
+    return dialing(transcripts(`${name}-${release}`, description, [`--kubernetes-version=${release}`, ...areas]));
+  });
 }
 
 /** What `.ci/run` adds to `npm test`. Long suites come first, and last those that can use every core. */
 export function ciTier(): Groups {
+  const guardScenarios = unitTests(
+    'guard-scenarios',
+    'The guards of management hold in races and long scenarios',
+    testFiles(UNIT, GUARD_SCENARIOS),
+    [...LIFECYCLE, ...API],
+  );
   return {
     edge: sideBySide(25, [...edgeShort(), edgeSmoke()]),
-    guards: sideBySide(25, [
-      edgeGuards(),
-      ...watchesShort(),
-      computing(suite('guard-scenarios', vitest(SCENARIO_PROJECTS, ...GUARD_SCENARIOS))),
-    ]),
+    guards: sideBySide(25, [edgeGuards(), ...watchesShort(), computing(guardScenarios)]),
     tools: sideBySide(25, [
       containersShort(),
-      suite('upgrade', vitest('upgrade', ...excluding([SLOW_UPGRADE, ...RELEASE_UPGRADES]))),
-      ...previewSuites,
-      webConsole(excluding(SLOW_CONSOLE)),
-      suite('sign-in', vitest('cli', 'sign-in.e2e')),
-      suite('kubeconfigs', vitest('cli', 'kubeconfigs.e2e')),
+      suite(
+        'upgrade',
+        "Each release's data still opens, and its commands, flags and exports remain",
+        RELEASED,
+        vitest('upgrade', SUFFIX.ci),
+      ),
+      ...cliShort(),
+      webConsole('console', 'The console shows the overview and Ingresses in Chromium, and keeps users apart', [
+        SUFFIX.ci,
+      ]),
       edgeRollout(),
-      { ...suite('prometheus', vitest('monitoring')), requires: [program('prometheus'), program('promtool')] },
+      {
+        ...suite(
+          'prometheus',
+          'A real Prometheus scrapes a cluster',
+          ['src/apiserver', 'durable-objects/telemetry', 'docs', ...MANAGEMENT],
+          vitest('monitoring', SUFFIX.ci),
+        ),
+        requires: [program('prometheus'), program('promtool')],
+      },
     ]),
     api: sideBySide(25, [
-      dialing(endToEnd('e2e', excluding([...QUICK_E2E, ...SLOW_E2E]))),
-      mostlyWaiting(dialing(transcripts('transcripts-slow', slowAreas()))),
-      mostlyWaiting(suite('sleep', node('test/faults/sleep.ts'))),
-      suite('auth', node('test/e2e/auth/run.ts')),
-      ...select(clientSuites, ['client-node']),
-      suite('testing', vitest('cli', 'testing.e2e')),
-    ]),
-    releases: sideBySide(25, [
-      ...laterTranscripts('transcripts', [...QUICK_AREAS, 'authn', 'builtin', 'rest']),
-      ...permissionsShort(),
-    ]),
-    scenarios: sideBySide(25, [
-      computing(suite('scenarios', vitest(SCENARIO_PROJECTS, ...excluding([...SLOW_SCENARIOS, ...GUARD_SCENARIOS])))),
-      computing(suite('simulation', node('test/faults/simulation/main.ts', '--seeds', '30'))),
-      suite(
-        'simulation-sqlite',
-        node('test/faults/simulation/main.ts', '--sqlite', '--seeds', '10', '--operations', '500'),
+      dialing(endToEnd('e2e', 'A local server handles requests, TLS, webhooks, streams and its flags', [SUFFIX.ci])),
+      mostlyWaiting(
+        dialing(
+          transcripts(
+            'transcripts-slow',
+            "Responses equal kube-apiserver's in the other areas",
+            areasExcept(QUICK_AREAS),
+          ),
+        ),
       ),
-      pairs('pairs', '--sample', '10'),
-      suite('edits', node('test/faults/check-edits.ts')),
+      mostlyWaiting(
+        faults('sleep.ts', [...PROCESSES, ...CONTROLLERS])(
+          'sleep',
+          'Idle replicas hibernate and wake without a watcher noticing',
+        ),
+      ),
+      suite(
+        'auth',
+        'OpenID, webhooks, a front proxy and exec plugins authenticate users',
+        ['src/apiserver', ...LOCAL],
+        node('test/e2e/auth/run.ts'),
+      ),
+      ...select(clientSuites, ['client-node']),
+      testingSuite(),
+    ]),
+    releases: sideBySide(25, [...laterTranscripts('transcripts', 'seven areas', RELEASE_AREAS), ...permissionsShort()]),
+    scenarios: sideBySide(25, [
+      computing(
+        unitTests(
+          'scenarios',
+          'The longer unit tests pass: scenarios, crash tables and searches',
+          testFiles(UNIT, SUFFIX.ci, [guardScenarios]),
+        ),
+      ),
+      computing(
+        simulation(
+          'simulation',
+          'Replicas are safe and linearizable under simulated faults, for 30 seeds',
+          '--seeds',
+          '30',
+        ),
+      ),
+      simulation(
+        'simulation-sqlite',
+        'Replicas are safe under simulated faults on real SQLite',
+        '--sqlite',
+        '--seeds',
+        '10',
+        '--operations',
+        '500',
+      ),
+      pairs('pairs', 'Ten pairs of overlapping management operations lose nothing', '--sample', '10'),
+      faults('check-edits.ts', 'always')('edits', 'Every mutation still applies, and names a test that exists'),
       ...checks().filter(({ name }) => !QUICK_CHECKS.includes(name)),
     ]),
   };
+}
+
+function slowUpgrades(): Suite[] {
+  const lostDisks = suite(
+    'upgrade-lost-disks',
+    "A release's data survives the loss of disks after the upgrade",
+    [...LIFECYCLE, ...LOCAL],
+    vitest('upgrade', 'test/upgrade/lost-disks.slow.ts'),
+  );
+  const files = [...testFiles('upgrade', SUFFIX.full, [lostDisks]), 'test/e2e/cli/released-manual.slow.ts'];
+  return [
+    lostDisks,
+    {
+      ...suite(
+        'upgrade-releases',
+        'Deployments, nodes and manuals of earlier releases keep working, and rollbacks work',
+        RELEASED,
+        vitest(['upgrade', 'cli'], '--no-file-parallelism', ...files),
+      ),
+      requires: [networkNamespace, helmSource],
+      prepare: [node('test/edge/acceptance/install-helm.ts')],
+    },
+  ];
 }
 
 /** What `npm run test:full` adds to the other two tiers. */
 export function fullTier(): Groups {
   return {
     slow: sideBySide(120, [
-      dialing(endToEnd('e2e-slow', SLOW_E2E)),
-      { ...dialing(endToEnd('e2e-loopback', [])), env: { GUNWALE_TRANSPORT: 'loopback' } },
-      computing(suite('scenarios-slow', vitest([], ...SLOW_SCENARIOS))),
-      ...laterTranscripts('transcripts-slow', slowAreas()),
-      { ...webConsole(SLOW_CONSOLE), name: 'console-slow' },
-      suite('upgrade-lost-disks', vitest('upgrade', SLOW_UPGRADE)),
+      dialing(endToEnd('e2e-slow', 'A local server handles lost storage, shards, slow peers and hangs', [SUFFIX.full])),
       {
-        ...suite(
-          'upgrade-releases',
-          vitest(['upgrade', 'cli'], '--no-file-parallelism', ...RELEASE_UPGRADES, 'released-manual.e2e'),
-        ),
-        requires: [networkNamespace, helmSource],
-        prepare: [node('test/edge/acceptance/install-helm.ts')],
+        ...dialing(endToEnd('e2e-loopback', 'All end-to-end tests pass without Unix sockets', [])),
+        covers: LOCAL,
+        env: { GUNWALE_TRANSPORT: 'loopback' },
       },
+      computing(unitTests('scenarios-slow', 'The longest unit tests pass', [SUFFIX.full], [...IN_MEMORY, ...CHECKS])),
+      ...laterTranscripts('transcripts-slow', 'the other areas', areasExcept(RELEASE_AREAS)),
+      webConsole('console-slow', 'The console signs in, and manages clusters, their contents and replicas', [
+        SUFFIX.full,
+      ]),
+      ...slowUpgrades(),
       importFromMock(),
-      suite('wrangler-dev', vitest('cli', 'wrangler-dev.e2e')),
-      dialing(suite('versions', vitest('cli', 'versions.e2e'))),
-      dialing(suite('recovery', vitest('cli', 'recovery.e2e'))),
-      { ...suite('mistakes', vitest('cli', 'mistakes.e2e')), requires: [networkNamespace, program('script')] },
-      {
-        ...suite('providers', vitest('cli', 'providers.e2e')),
-        requires: [networkNamespace, program('curl')],
-      },
-      dialing(suite('portable', vitest('cli', 'portable.e2e'))),
-      suite('action', vitest('cli', '/action.e2e')),
-      // Not isolated: these install from the npm registry.
-      { name: 'package', command: vitest('cli', 'package.e2e') },
-      { name: 'package-git', command: vitest('cli', 'package-git.e2e') },
-      { name: 'installers', command: vitest('cli', 'installers.e2e'), requires: [networkNamespace] },
-      { name: 'action-install', command: vitest('cli', 'action-install.e2e') },
-      // It installs from the npm registry, and then isolates each runner.
-      { name: 'testing-runners', command: vitest('cli', 'testing-runners.e2e'), requires: [networkNamespace] },
+      ...cliFull(),
       ...select(clientSuites, ['client-go', 'python', 'operator', 'controller-runtime']),
     ]),
     faults: withTimeout(120, [
-      suite('kill', node('test/faults/kill.ts', '--seconds', '40')),
-      suite('kill-long', node('test/faults/kill.ts', '--seconds', '120')),
-      { ...suite('stall', node('test/faults/stall.ts')), requires: [program('taskset')] },
-      suite('kill-storage', node('test/faults/kill-storage.ts')),
-      suite('replace', node('test/faults/replace.ts')),
-      suite('node-outage', node('test/faults/node-outage.ts')),
-      suite('mutations', node('test/faults/mutations.ts')),
-      suite('guard-mutations', node('test/faults/guard-mutations.ts')),
+      faults('kill.ts', PROCESSES)(
+        'kill',
+        'Requests and watches are linearizable while real processes are killed',
+        '--seconds',
+        '120',
+      ),
+      {
+        ...faults('stall.ts', PROCESSES)('stall', 'A stall of 8 s costs at most one election, and no write'),
+        requires: [program('taskset')],
+      },
+      faults('kill-storage.ts', PROCESSES)('kill-storage', 'Killing processes during compaction loses nothing'),
+      faults('replace.ts', [...LIFECYCLE, ...LOCAL])(
+        'replace',
+        'Lost disks are replaced without losing an acknowledged write',
+      ),
+      faults('node-outage.ts', [...PROCESSES, ...CONTROLLERS])(
+        'node-outage',
+        'Nodes and lease holders lose nothing by an outage of the server',
+      ),
+      faults('mutations.ts', WORKER)('mutations', 'A seed or a unit test notices each planted fault'),
+      faults('guard-mutations.ts', [...IN_MEMORY, ...ACTION, 'src/egress', 'src/console', 'src/testing', 'test/unit'])(
+        'guard-mutations',
+        'The test of each guard fails without that guard',
+      ),
       ...oneCoreEach([
         {
-          ...suite('operations', vitest([], 'test/unit/management/lifecycle/operations')),
+          ...unitTests(
+            'operations',
+            'Each management operation survives a crash at five of its storage calls',
+            ['test/unit/management/lifecycle/operations/'],
+            LIFECYCLE,
+          ),
           env: { OPERATION_POINTS: '5' },
         },
-        { ...suite('denials', vitest([], 'test/unit/controllers/denials')), env: { DENIALS: 'all' } },
+        {
+          ...unitTests(
+            'denials',
+            'Controllers recover from every form of denial of their writes',
+            ['test/unit/controllers/denials/'],
+            [...CONTROLLERS, 'src/apiserver'],
+          ),
+          env: { DENIALS: 'all' },
+        },
         ...watchesFull(),
-        mixed('mixed'),
-        mixed('mixed-kill', '--kill'),
-        mixed('mixed-processes', '--processes', '3', '--shards', '2'),
-        mixed('mixed-processes-kill', '--processes', '3', '--kill'),
-        suite('simulation-long', node('test/faults/simulation/main.ts', '--seeds', '1000')),
-        suite('simulation-new', node('test/faults/simulation/main.ts', '--random', '--seeds', '300')),
-        suite('growth', node('test/faults/growth/main.ts', '--short')),
-        suite('growth-sensitivity', node('test/faults/growth/sensitivity.ts')),
+        mixed('mixed', 'Clients lose nothing during moves, repairs, clones, rotations and restores'),
+        mixed('mixed-kill', 'Clients lose nothing when SIGKILL interrupts those operations', '--kill'),
+        mixed(
+          'mixed-processes',
+          'Clients lose nothing during operations on three processes and two shards',
+          '--processes',
+          '3',
+          '--shards',
+          '2',
+        ),
+        mixed(
+          'mixed-processes-kill',
+          'Clients lose nothing when one of three processes is killed during operations',
+          '--processes',
+          '3',
+          '--kill',
+        ),
+        simulation('simulation-long', 'Replicas are safe and linearizable for 1,000 fixed seeds', '--seeds', '1000'),
+        simulation(
+          'simulation-new',
+          'Replicas are safe and linearizable for 300 new seeds',
+          '--random',
+          '--seeds',
+          '300',
+        ),
+        growth(
+          'growth',
+          'Cost grows no faster than size, for a sample of requests and the known regressions',
+          '--short',
+        ),
+        faults('growth/sensitivity.ts', [])(
+          'growth-sensitivity',
+          'The growth search finds the faults of earlier commits',
+        ),
       ]),
     ]),
     pairs: sideBySide(120, [
-      ...[1, 2, 3, 4].map((part) => pairs(`pairs-${part}`, '--part', `${part}/4`)),
-      pairs(
-        'operations-upgrade',
-        '--upgrade',
-        '--only',
-        '^(clone|restore|move|add|remove|version|data)',
-        '--sample',
-        '16',
+      ...[1, 2, 3, 4].map((part) =>
+        pairs(
+          `pairs-${part}`,
+          `No pair of overlapping management operations loses anything (part ${part} of 4)`,
+          '--part',
+          `${part}/4`,
+        ),
       ),
-      pairs('operations-upgrade-all', '--upgrade'),
-      suite('pairs-sensitivity', node('test/faults/pairs/sensitivity.ts')),
+      pairs('operations-upgrade', 'This code finishes each operation that 0.3.0 began', '--upgrade'),
+      faults('pairs/sensitivity.ts', [])('pairs-sensitivity', 'The pairs of operations find the faults of 0.3.0'),
     ]),
     'edge-full': withTimeout(120, edgeFull()),
     search: withTimeout(
       120,
       oneCoreEach(
         [1, 2, 3, 4, 5, 6, 7, 8].map((part) =>
-          suite(`growth-long-${part}`, node('test/faults/growth/main.ts', '--part', `${part}/8`)),
+          growth(
+            `growth-long-${part}`,
+            `No request's cost grows faster than its size (part ${part} of 8)`,
+            '--part',
+            `${part}/8`,
+          ),
         ),
       ),
     ),
@@ -335,9 +397,16 @@ export function fullTier(): Groups {
       ...oneCoreEach([
         ...tables,
         dialing(upstreamSuite('manifests')),
-        dialing({ ...suite('manifests-rollout', vitest('cli', '/manifests.e2e')), prepare: [downloadManifests] }),
-        importFromReference(),
-        { ...importFromReference(), name: 'rehearsals', command: vitest('cli', 'import-rehearsals.e2e') },
+        dialing({
+          ...cliSuite(
+            'manifests-rollout',
+            "Other projects' workloads become ready on simulated nodes",
+            [...API, ...CONTROLLERS],
+            'manifests.slow.ts',
+          ),
+          prepare: [downloadManifests],
+        }),
+        ...importsFromReference(),
         ...autoscalerSuites(),
         ...permissionsFull(),
         ...forEachRelease([certificates]),
@@ -346,6 +415,8 @@ export function fullTier(): Groups {
       ]),
       {
         name: 'bench',
+        description: 'Measures a local server against kube-apiserver',
+        covers: [],
         command: node('test/bench/compare.ts', '--seconds', '3'),
         requires: [program('go')],
         ...measurement,
@@ -371,4 +442,11 @@ export function fullTier(): Groups {
       ingressBenchmark(),
     ]),
   };
+}
+
+/** Every suite, with the first tier that runs it. */
+export function allSuites(): (Suite & { tier: Tier })[] {
+  const inTier = (tier: Tier, groups: Groups): (Suite & { tier: Tier })[] =>
+    Object.values(groups).flatMap((suites) => suites.map((base) => ({ ...base, tier })));
+  return [...inTier('test', { unit: quickTier() }), ...inTier('ci', ciTier()), ...inTier('full', fullTier())];
 }

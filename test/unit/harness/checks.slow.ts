@@ -4,14 +4,14 @@ import { describe, expect, test } from 'vitest';
 import { checks, formatter } from '../../runner/check.ts';
 import { CHECKOUT } from '../../runner/execute.ts';
 import { runSuites } from '../../runner/run-suites.ts';
-import { node, oneTest, type Suite, select } from '../../runner/suite.ts';
+import { node, oneTest, select, type Task } from '../../runner/suite.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
 const CONFIGURATION = [
   'biome.json',
   'tsconfig.json',
   'vitest.config.ts',
-  'test/unit/projects.ts',
+  'test/runner/projects.ts',
   '.dependency-cruiser.mjs',
   'knip.config.js',
   '.gitignore',
@@ -38,7 +38,7 @@ function checkout(files: Record<string, string>): string {
   return root;
 }
 
-async function run(suites: Suite[]): Promise<{ passed: number; failed: number; output: string }> {
+async function run(suites: Task[]): Promise<{ passed: number; failed: number; output: string }> {
   let output = '';
   const { passed, failed } = await runSuites(suites, { print: (text) => (output += text) });
   return { passed, failed, output };

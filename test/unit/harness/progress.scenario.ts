@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { TIMINGS_VARIABLE } from '../../runner/progress.ts';
 import { runSuites } from '../../runner/run-suites.ts';
-import { type Suite, vitest } from '../../runner/suite.ts';
+import { type Task, vitest } from '../../runner/suite.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
-async function outputOf(suite: Suite, budgetSeconds: number, onPrint = (_: string): void => {}): Promise<string> {
+async function outputOf(suite: Task, budgetSeconds: number, onPrint = (_: string): void => {}): Promise<string> {
   let output = '';
   const print = (text: string): void => {
     output += text;

@@ -6,7 +6,7 @@ import { codeVersion, History } from '../../runner/history.ts';
 import { program } from '../../runner/requirements.ts';
 import { result } from '../../runner/result.ts';
 import { type RunOptions, runSuites } from '../../runner/run-suites.ts';
-import type { Suite } from '../../runner/suite.ts';
+import type { Task } from '../../runner/suite.ts';
 import { listSuites } from '../../runner/summary.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
@@ -15,12 +15,12 @@ function setUp() {
   const file = join(cwd, 'cache/results.jsonl');
   const code = { version: 'a'.repeat(40) };
   const history = new History(file, () => code.version);
-  const suite = (name: string, report = '1 passed, 0 failed'): Suite => ({
+  const suite = (name: string, report = '1 passed, 0 failed'): Task => ({
     name,
     cwd,
     command: ['sh', '-c', 'printf %s "$1" >>ran; echo "$2"', 'sh', name, report],
   });
-  async function run(suites: Suite[], options: RunOptions = {}) {
+  async function run(suites: Task[], options: RunOptions = {}) {
     writeFileSync(join(cwd, 'ran'), '');
     const { passed, failed } = await runSuites(suites, { print() {}, history, resume: true, ...options });
     return { ran: readFileSync(join(cwd, 'ran'), 'utf8'), passed, failed };
@@ -74,19 +74,20 @@ test('a line that was cut short loses no other result', async () => {
   expect([...history.current().keys()]).toEqual(['a', 'c']);
 });
 
-test('the list shows how long the last pass took, and the last result', () => {
+test('the list shows the tier, how long the last pass took, the last result and the description', () => {
   const { code, history } = setUp();
   history.begin('old')(result({ passed: 1 }), 1200);
   history.begin('broken')(result({ passed: 1 }), 60);
   code.version = 'b'.repeat(40);
   history.begin('broken')(result({ failures: ['x'] }), 2);
   history.begin('good')(result({ passed: 1 }), 7);
-  const { rows, total } = listSuites(['old', 'broken', 'good', 'new'], history);
+  const suites = ['old', 'broken', 'good', 'new'].map((name) => ({ name, tier: 'ci', description: `Is ${name}` }));
+  const { rows, total } = listSuites(suites, history);
   expect(rows.map((row) => row.split(/ {2,}/))).toEqual([
-    ['old', '20 min', 'passed on aaaaaaaa'],
-    ['broken', '60 s', 'FAILED on this code'],
-    ['good', '7 s', 'passed on this code'],
-    ['new', 'not run on this machine'],
+    ['old', 'ci', '20 min', 'passed on aaaaaaaa', 'Is old'],
+    ['broken', 'ci', '60 s', 'FAILED on this code', 'Is broken'],
+    ['good', 'ci', '7 s', 'passed on this code', 'Is good'],
+    ['new', 'ci', 'not run on this machine', 'Is new'],
   ]);
   expect(total).toBe('1 of 4 have passed on this code. Of the others, 2 took 21 min together.');
 });

@@ -6,18 +6,18 @@ import { CHECKOUT, type Command, execute } from '../../runner/execute.ts';
 import { networkNamespace, program } from '../../runner/requirements.ts';
 import { closingLines, parseClosingLines, type Result, result } from '../../runner/result.ts';
 import { runSuites } from '../../runner/run-suites.ts';
-import { measurement, node, type Suite, vitest } from '../../runner/suite.ts';
+import { measurement, node, type Task, vitest } from '../../runner/suite.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
 const print = (): void => {};
 const script = (source: string): Command => [process.execPath, '-e', source];
 const UNLISTED = '(a skip that test/runner/allowed-skips.ts does not list)';
 const PASS = 'console.log("2 passed, 0 failed");';
-const run = (suite: Partial<Suite>, strict = false): Promise<Result> =>
+const run = (suite: Partial<Task>, strict = false): Promise<Result> =>
   runSuites([{ name: 's', command: script(PASS), ...suite }], { print, strict });
 
 describe('a suite', () => {
-  test.each<[string, Partial<Suite>, string]>([
+  test.each<[string, Partial<Task>, string]>([
     ['exits with an error after passing', { command: script(`${PASS} process.exitCode = 3`) }, 's: exit code 3'],
     ['is killed', { command: script(`${PASS} process.kill(process.pid, 9)`) }, 's: ended by SIGKILL'],
     ['hangs', { command: script('setInterval(() => {}, 1000)'), timeoutSeconds: 0.2 }, 'timed out'],
@@ -43,7 +43,7 @@ describe('a suite', () => {
   });
 
   test('runs after another has failed', async () => {
-    const suites: Suite[] = [
+    const suites: Task[] = [
       { name: 'first', command: ['echo', '1 passed, 3 failed'] },
       { name: 'second', command: script(PASS) },
     ];
@@ -52,7 +52,7 @@ describe('a suite', () => {
 
   test('runs beside another where the cores allow, or alone without it', async () => {
     const cwd = temporaryFolder();
-    const waiting = (name: string, other: string): Suite => ({
+    const waiting = (name: string, other: string): Task => ({
       name,
       cwd,
       cores: 1,
@@ -65,15 +65,15 @@ describe('a suite', () => {
   test('takes turns with others when the cores are taken, and to prepare', async () => {
     const cwd = temporaryFolder();
     const command: Command = ['sh', '-c', 'mkdir lock && sleep 0.2 && rmdir lock && echo 1 passed, 0 failed'];
-    const two = (fields: Omit<Suite, 'name'>) => ['b', 'c'].map((name): Suite => ({ name, cwd, cores: 1, ...fields }));
-    const first: Suite = { name: 'a', cores: 0.5, command: script(PASS) };
+    const two = (fields: Omit<Task, 'name'>) => ['b', 'c'].map((name): Task => ({ name, cwd, cores: 1, ...fields }));
+    const first: Task = { name: 'a', cores: 0.5, command: script(PASS) };
     expect(await runSuites([first, ...two({ command })], { print, cores: 1.5 })).toEqual(result({ passed: 4 }));
     const preparing = two({ prepare: [command], command: script(PASS) });
     expect(await runSuites(preparing, { print, cores: 2 })).toEqual(result({ passed: 4 }));
   });
 
   test('shows its output in a quiet run only if it fails or is verbose', async () => {
-    const says = (name: string, failed: number): Suite => ({
+    const says = (name: string, failed: number): Task => ({
       name,
       command: ['sh', '-c', `echo log of ${name} >&2; echo 1 passed, ${failed} failed`],
     });

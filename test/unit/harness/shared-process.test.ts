@@ -6,6 +6,7 @@ import { BudgetedCache } from '../../../src/util/budgeted-cache.ts';
 import { compiledByText } from '../../../src/util/compiled-cache.ts';
 import { isolateMemory } from '../../../src/util/memory-budget.ts';
 import { WatchLease, watchQuota } from '../../../src/util/watch-quota.ts';
+import { tierOfFile } from '../../runner/test-files.ts';
 import { resetModuleState, STATE, withReset } from '../../support/setup/module-state.ts';
 import { endBackgroundWork } from '../../support/setup/timers.ts';
 
@@ -45,7 +46,7 @@ test('timers end with their file', async () => {
 
 test('no helper registers a hook or a stub as it loads, which only the first file would get', () => {
   const files = globSync('test/{unit,support}/**/*.ts', { cwd: CHECKOUT });
-  const helpers = files.filter((file) => !/\.test\.ts$|support.setup/.test(file));
+  const helpers = files.filter((file) => tierOfFile(file) === undefined && !/support.setup/.test(file));
   expect(helpers.length).toBeGreaterThan(0);
   expect(helpers.filter((file) => /^(?:(?:before|after)(?:Each|All)\(|vi\.)/m.test(read(file)))).toEqual([]);
 });
