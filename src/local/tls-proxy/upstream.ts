@@ -38,6 +38,8 @@ export class UpstreamPool {
     const asset = head.forApplication ? undefined : assetPathOf(head.method, head.path);
     if (asset !== undefined) return serveAsset(asset, head, sink);
     const exchange = this.open(head, body.length > 0, sink);
+    // The Worker may reject a request of any size without reading its body.
+    if (body.length > 0) exchange.request.once('socket', ignoreWriteErrors);
     exchange.request.end(body);
     return exchange;
   }
