@@ -160,6 +160,8 @@ export const serviceAccount: Plugin = {
   operations: ['CREATE', 'UPDATE'],
   validate: restrictSecrets,
   admit: async (attributes) => {
+    // What an earlier attempt read may be stale, and is no longer checked by the leader.
+    if (!attributes.reinvocation?.isSecond) found.delete(attributes.ctx);
     if (attributes.operation !== 'CREATE') return;
     const pod = attributes.object!;
     const spec = objectAt(pod, 'spec');
@@ -171,8 +173,6 @@ export const serviceAccount: Plugin = {
       typeof spec.serviceAccountName === 'string' && spec.serviceAccountName !== '' ? spec.serviceAccountName : DEFAULT;
     spec.serviceAccountName = name;
     spec.serviceAccount = name;
-    // A create is retried after a stale read, which may have been that of the account.
-    if (!attributes.reinvocation?.isSecond) found.delete(attributes.ctx);
     const account = await accountOf(attributes, name);
     if ((spec.automountServiceAccountToken ?? account.automountServiceAccountToken ?? true) === true) mountToken(spec);
     const secrets = objectsAt(account, 'imagePullSecrets');

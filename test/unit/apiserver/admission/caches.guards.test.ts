@@ -105,3 +105,29 @@ it('a pod is held to the service account that a webhook gives it', async () => {
     'service account strict does not reference that secret',
   );
 });
+
+it('a retried update of ephemeral containers reads the service account again', async () => {
+  const [account, pods] = ['/api/v1/namespaces/web/serviceaccounts/default', '/api/v1/namespaces/web/pods'];
+  const configurations = `${ADMISSION}/validatingwebhookconfigurations`;
+  const app: TestApp = await cluster(['web'], async ({ body }) => {
+    const metadata = { name: 'default', annotations: { 'kubernetes.io/enforce-mountable-secrets': 'true' } };
+    await app.call('PUT', account, { metadata });
+    // This change of policy makes the update start again.
+    await app.call('DELETE', `${configurations}/once`);
+    const review = JSON.parse(body as string);
+    return Response.json({ ...review, response: { uid: review.request.uid, allowed: true } });
+  });
+  await create(app, pods, 'a', { spec: { containers: [{ name: 'c', image: 'good' }] } });
+  const webhook = {
+    name: 'once.example.com',
+    clientConfig: { url: 'https://webhook.test/' },
+    rules: [{ ...CREATES, operations: ['UPDATE'], resources: ['pods/ephemeralcontainers'] }],
+    sideEffects: 'None',
+    admissionReviewVersions: ['v1'],
+  };
+  await create(app, configurations, 'once', { webhooks: [webhook] });
+  const { body: pod } = await app.call('GET', `${pods}/a`);
+  pod.spec.ephemeralContainers = [{ name: 'debug', image: 'good', envFrom: [{ secretRef: { name: 'a' } }] }];
+  const { body } = await app.call('PUT', `${pods}/a/ephemeralcontainers`, pod);
+  expect(body.message).toContain('service account default does not reference that secret');
+});
