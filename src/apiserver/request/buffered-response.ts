@@ -1,7 +1,6 @@
 /** A response whose body is already in memory. The runtime keeps a whole body until the client has taken all of it. */
 import { isolateMemory, type Reservation, type WorkKind } from '../../util/memory-budget.ts';
 import { type BodySource, StreamedResponse } from './streamed-response.ts';
-import { WholeResponse } from './whole-response.ts';
 
 const CHUNK_BYTES = 128 << 10;
 
@@ -15,7 +14,7 @@ export function bufferedResponse(
   { method, signal }: { method: string; signal?: AbortSignal },
   kind: WorkKind | 'static',
 ): Response {
-  if (body.length <= CHUNK_BYTES || method === 'HEAD' || signal === undefined) return new WholeResponse(body, init);
+  if (body.length <= CHUNK_BYTES || method === 'HEAD' || signal === undefined) return new Response(body, init);
   const memory = kind === 'static' ? undefined : isolateMemory.charge(body.length, kind);
   return new StreamedResponse(new BufferSource(body, memory), init, signal);
 }

@@ -32,7 +32,6 @@ import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
 import { encodeTree } from './encode.ts';
 import { negotiateError, wantsPretty } from './negotiate.ts';
-import { WholeResponse } from './whole-response.ts';
 
 /** kubectl drops the message of a failed discovery, but prints a warning. */
 function storageLost({ message }: StorageLostError): StatusError {
@@ -81,7 +80,7 @@ export function answerError(error: unknown, request: ClientRequest, query: URLSe
   }
   const form = negotiateError(request.headers.get('accept'), wantsPretty(query, request.headers.get('user-agent')));
   const headers = new Headers({ 'Content-Type': form.contentType, ...known.headers });
-  return new WholeResponse(encodeTree(known.status, form, 'v1', 'Status'), { status: known.status.code, headers });
+  return new Response(encodeTree(known.status, form, 'v1', 'Status'), { status: known.status.code, headers });
 }
 
 /** An error without a Status: a line of plain text, as Go's net/http writes it. */
