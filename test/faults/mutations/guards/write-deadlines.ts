@@ -60,6 +60,13 @@ export const guards: Guard[] = [
     test: `${LOOP} > an attempt that keeps its admission is admitted again if the policy has changed since`,
   },
   {
+    guard: 'a retried write reads its service account again',
+    file: 'src/apiserver/admission/service-account.ts',
+    find: 'if (!attributes.reinvocation?.isSecond) found.delete(attributes.ctx);',
+    replace: '',
+    test: 'test/unit/apiserver/admission/caches.guards.test.ts > a retried update of ephemeral containers reads the service account again',
+  },
+  {
     guard: 'the retries of a delete have a bound',
     file: 'src/apiserver/policy/decide-write.ts',
     find: 'Date.now() - startedAt > ms',
