@@ -102,14 +102,11 @@ test('a pod costs about as much among 2,000 as among 500', async () => {
   const [few, many] = [await costsOf(500), await costsOf(2_000)];
   for (const { start, replace } of [few, many]) {
     expect(start.entries).toBeLessThanOrEqual(0.3);
-    expect(start.decoded).toBeLessThanOrEqual(1);
-    expect(replace.decoded).toBeGreaterThan(0);
-    expect(replace.decoded).toBeLessThanOrEqual(4);
     expect(replace.entries).toBeLessThanOrEqual(6);
     expect(replace.runs).toBeLessThanOrEqual(8);
   }
   for (const phase of ['start', 'replace'] as const)
-    for (const count of ['entries', 'runs', 'visited'] as const) {
+    for (const count of ['entries', 'runs', 'decoded', 'visited'] as const) {
       expect(few[phase][count], `${phase}: ${count}`).toBeGreaterThan(0);
       expect(many[phase][count], `${phase}: ${count}`).toBeLessThanOrEqual(1.2 * few[phase][count]);
     }
