@@ -37,9 +37,7 @@ export class UpstreamPool {
   send(head: RequestHead, body: Buffer, sink: ResponseSink): Exchange {
     const asset = head.forApplication ? undefined : assetPathOf(head.method, head.path);
     if (asset !== undefined) return serveAsset(asset, head, sink);
-    const exchange = this.open(head, body.length > 0, sink);
-    // The Worker may reject a request of any size without reading its body.
-    if (body.length > 0) exchange.request.once('socket', ignoreWriteErrors);
+    const exchange = this.open(head, body.length > 0 ? 'whole' : 'none', sink);
     exchange.request.end(body);
     return exchange;
   }
@@ -48,12 +46,17 @@ export class UpstreamPool {
    * Starts a request; the caller writes its body and ends it. A request with a body gets its own connection, because workerd
    * closes one without notice when the Worker leaves a body unread.
    */
-  open({ method, path, fields, forApplication }: RequestHead, hasBody: boolean, sink: ResponseSink): HttpExchange {
+  open(
+    { method, path, fields, forApplication }: RequestHead,
+    body: 'none' | 'whole' | 'streamed',
+    sink: ResponseSink,
+  ): HttpExchange {
+    const hasBody = body !== 'none';
     const headers = fields.flatMap(({ name, value }) => [name, value]);
     const agent = hasBody ? this.#singleUse : this.#agent;
     const outgoing = request({ method, path, headers, agent, maxHeaderSize: MAX_HEADER_BYTES });
-    // An application's own response must arrive, not the front's guess at the API's.
-    if (forApplication && hasBody) outgoing.once('socket', ignoreWriteErrors);
+    // The Worker may respond without reading the body. Only for a body that streams to the API does the front guess that response.
+    if (body === 'whole' || (body === 'streamed' && forApplication)) outgoing.once('socket', ignoreWriteErrors);
     return new HttpExchange(outgoing, hasBody, sink, this);
   }
 
