@@ -1,15 +1,15 @@
-import { builtins, type Resource } from '../../machinery/api/resource.ts';
+import type { Resource } from '../../machinery/api/resource.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import type { StoredRecord, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
+import { builtinRow } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import { currentPolicy } from '../policy/bundle.ts';
 import { isCurrentDefinition } from '../resources/custom.ts';
 import { keyOf } from '../resources/keys.ts';
 
-function definitionKey({ resource, group }: Resource): string {
-  const definitions = builtins.get('apiextensions.k8s.io/v1')!.get('customresourcedefinitions')!;
-  return keyOf(definitions, '', `${resource}.${group}`);
-}
+const definitions = builtinRow('apiextensions.k8s.io/v1', 'customresourcedefinitions');
+
+const definitionKey = ({ resource, group }: Resource): string => keyOf(definitions, '', `${resource}.${group}`);
 
 /**
  * Waits until the definition of a custom resource is another than the one that made this row: its schema changed, the
