@@ -1,5 +1,5 @@
 import { mapOf, objects } from '../../machinery/api/fields.ts';
-import { isExtendedResource } from '../../machinery/validation/resource-names.ts';
+import { isExtendedResource } from '../../machinery/validation/shared/resource-names.ts';
 import type { Plugin } from '../context/context.ts';
 import { lastingContainersOf } from './pods.ts';
 

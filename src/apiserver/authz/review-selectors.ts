@@ -3,7 +3,7 @@ import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/o
 import { labelValueErrors, qualifiedNameErrors } from '../../machinery/meta/labels.ts';
 import { limitingCauses } from '../../machinery/status/cause-limit.ts';
 import { causes, type StatusCause } from '../../machinery/status/status.ts';
-import { valuesFaults } from '../../machinery/validation/label-selector.ts';
+import { valuesFaults } from '../../machinery/validation/shared/label-selector.ts';
 
 function fieldFaults(requirement: JsonObject, path: string): StatusCause[] {
   const faults = valuesFaults(text(requirement.operator), list(requirement.values), path);

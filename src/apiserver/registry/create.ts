@@ -5,7 +5,7 @@ import { withFloats } from '../../machinery/codec/floats.ts';
 import { alreadyExists, forbidden, invalid, StatusError } from '../../machinery/status/status.ts';
 import { validateCreate } from '../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../machinery/validation/limit.ts';
-import { privilegeErrors } from '../../machinery/validation/privileged.ts';
+import { privilegeErrors } from '../../machinery/validation/pods/privileged.ts';
 import type { Condition, StoredRecord } from '../../protocol/keyspace.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';

@@ -3,7 +3,7 @@ import { type Features, isEnabled } from '../../machinery/api/features.ts';
 import { at, mapOf, objects, text, texts } from '../../machinery/api/fields.ts';
 import { matchesLabelSelector } from '../../machinery/api/label-selector.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
-import { comparedValueErrors, isComparison } from '../../machinery/validation/pod-scheduling.ts';
+import { comparedValueErrors, isComparison } from '../../machinery/validation/pods/scheduling.ts';
 import { firstByKey } from '../../util/lists.ts';
 import { spend } from '../../util/work-meter.ts';
 

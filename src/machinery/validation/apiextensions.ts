@@ -13,7 +13,7 @@ import { joined, part, parts, requiredOneOf, text, unchanged } from '../meta/che
 import { dns1035LabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { columnFaults, conversionFaults, nameFaults, selectableFaults, subresourceFaults } from './definition-parts.ts';
-import type { Validator } from './validator.ts';
+import type { Validator } from './shared/validator.ts';
 
 const APPROVED = 'api-approved.kubernetes.io';
 const APPROVAL_URL = 'https://github.com/kubernetes/enhancements/pull/1111';

@@ -3,7 +3,7 @@ import type { KubeObject } from '../api/object.ts';
 import { each, has, integer, missing, oneOf, part, parts, text } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { Validator } from './validator.ts';
+import type { Validator } from './shared/validator.ts';
 
 const PORT_RULE = 'port is not valid: must be between 1 and 65535, inclusive';
 

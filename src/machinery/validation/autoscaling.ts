@@ -6,8 +6,8 @@ import { compareQuantities } from '../api/quantity.ts';
 import { each, has, integer, nonNegative, oneOf, part, parts, requiredText, text } from '../meta/checks.ts';
 import { dnsLabelErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { containerResourceNameFaults } from './resource-names.ts';
-import type { Validator } from './validator.ts';
+import { containerResourceNameFaults } from './shared/resource-names.ts';
+import type { Validator } from './shared/validator.ts';
 
 const MAX_PERIOD = 1800;
 const MAX_WINDOW = 3600;

@@ -5,7 +5,7 @@ import { jsonTypeName } from '../codec/json-type.ts';
 import { part, text, unchanged } from '../meta/checks.ts';
 import { configKeyErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { Validator } from './validator.ts';
+import type { Validator } from './shared/validator.ts';
 
 /** Most bytes that the values of a ConfigMap or Secret may have together. */
 const LIMIT = 1048576;

@@ -3,7 +3,7 @@ import { compareSemvers, isSemver } from '../cel/library/semver.ts';
 import { each, missing, oneOf, part, text, unchanged } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { Validator } from './validator.ts';
+import type { Validator } from './shared/validator.ts';
 
 function validateLease(object: KubeObject): StatusCause[] {
   const out: StatusCause[] = [];

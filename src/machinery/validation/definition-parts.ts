@@ -3,7 +3,7 @@ import { type RawSchema, schemaAt } from '../extensions/structural-rules.ts';
 import { part, parts, requiredOneOf, text, texts } from '../meta/checks.ts';
 import { dns1035LabelErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { reviewVersionFaults, webhookClientFaults } from './webhook-client.ts';
+import { reviewVersionFaults, webhookClientFaults } from './shared/webhook-client.ts';
 
 /** Parts of a custom resource definition, each checked by itself. */
 

@@ -5,7 +5,7 @@ import { each, has, integer, part, text, unchanged } from '../meta/checks.ts';
 import { qualifiedNameErrors } from '../meta/labels.ts';
 import { dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { Validator } from './validator.ts';
+import type { Validator } from './shared/validator.ts';
 
 /** Most characters of texts, in the order in which they are looked at; the first are required. */
 const LIMITS: readonly (readonly [key: string, limit: number, required: boolean])[] = [

@@ -7,7 +7,7 @@ import { each, has, integer, oneOf, part, parts, requiredText, text, texts } fro
 import { dnsLabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { priorityLevelShape, schemaShape, shown } from './flowcontrol-shapes.ts';
-import type { Validator } from './validator.ts';
+import type { Validator } from './shared/validator.ts';
 
 const EXEMPT = 'exempt';
 const MAX_PRECEDENCE = 10000;

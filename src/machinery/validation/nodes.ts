@@ -6,8 +6,8 @@ import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { nodeAnnotationErrors } from './node-annotations.ts';
-import { amountFaults } from './resource-names.ts';
-import type { Validator } from './validator.ts';
+import { amountFaults } from './shared/resource-names.ts';
+import type { Validator } from './shared/validator.ts';
 
 const EFFECTS = ['NoSchedule', 'PreferNoSchedule', 'NoExecute'];
 const FEATURE = /^[A-Z][a-zA-Z0-9]*(\/[a-zA-Z][a-zA-Z0-9]*)*$/;

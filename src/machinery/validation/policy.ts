@@ -1,9 +1,9 @@
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { has, nonNegative, oneOf, part } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { conditionFaults } from './conditions.ts';
-import { labelSelectorFaults } from './label-selector.ts';
-import type { Validator } from './validator.ts';
+import { conditionFaults } from './shared/conditions.ts';
+import { labelSelectorFaults } from './shared/label-selector.ts';
+import type { Validator } from './shared/validator.ts';
 import { atMostAll, intOrPercent } from './workloads.ts';
 
 /** Causes in a number or percentage of pods, of which there is no more than all. */

@@ -11,8 +11,8 @@ import {
   isQuotaName,
   quotaNameFaults,
   resourceNameFaults,
-} from './resource-names.ts';
-import type { Validator } from './validator.ts';
+} from './shared/resource-names.ts';
+import type { Validator } from './shared/validator.ts';
 
 const LIMIT_TYPES = ['Container', 'PersistentVolumeClaim', 'Pod'];
 /** Parts of a limit in the order in which upstream looks at them. */

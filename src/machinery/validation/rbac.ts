@@ -3,8 +3,8 @@ import { list, text } from '../api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import { dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { labelSelectorFaults } from './label-selector.ts';
-import type { Validator } from './validator.ts';
+import { labelSelectorFaults } from './shared/label-selector.ts';
+import type { Validator } from './shared/validator.ts';
 
 const GROUP = 'rbac.authorization.k8s.io';
 

@@ -5,9 +5,9 @@ import { validateLabels } from '../meta/metadata.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { resourceFaults } from './containers.ts';
-import { tolerationFaults } from './pod-scheduling.ts';
-import { type Validator, withFixed } from './validator.ts';
+import { resourceFaults } from './pods/containers.ts';
+import { tolerationFaults } from './pods/scheduling.ts';
+import { type Validator, withFixed } from './shared/validator.ts';
 
 const LIST_KEYS = ['key', 'operator', 'value', 'effect'];
 

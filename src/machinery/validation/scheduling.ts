@@ -1,7 +1,7 @@
 import type { KubeObject } from '../api/object.ts';
 import { has, integer, requiredOneOf, unchanged } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { Validator } from './validator.ts';
+import type { Validator } from './shared/validator.ts';
 
 const SYSTEM = 'system-';
 const HIGHEST = 1000000000;

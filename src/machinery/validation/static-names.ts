@@ -1,6 +1,6 @@
 import { isOn } from '../api/features.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import type { Validator } from './validator.ts';
+import type { Validator } from './shared/validator.ts';
 
 const SUFFIX = '.static.k8s.io';
 const RESERVED = `names ending with "${SUFFIX}" are reserved for static manifest-based configurations and cannot be managed via the API`;

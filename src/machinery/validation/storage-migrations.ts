@@ -3,8 +3,8 @@ import type { JsonObject, KubeObject } from '../api/object.ts';
 import { joined, part, text, unchanged } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { conditionFaults } from './conditions.ts';
-import type { Validator } from './validator.ts';
+import { conditionFaults } from './shared/conditions.ts';
+import type { Validator } from './shared/validator.ts';
 
 const VERSION = 'status.resourceVersion';
 

@@ -6,10 +6,10 @@ import { each, has, integer, nonNegative, oneOf, part, parts, text, unchanged } 
 import { dnsLabelErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { labelSelectorFaults } from './label-selector.ts';
-import { shownLabels, templateMapFaults, validatePodTemplate, validateSelection } from './pod-template.ts';
-import type { Validator } from './validator.ts';
-import { claimSpecFaults } from './volumes.ts';
+import { shownLabels, templateMapFaults, validatePodTemplate, validateSelection } from './pods/template.ts';
+import { labelSelectorFaults } from './shared/label-selector.ts';
+import type { Validator } from './shared/validator.ts';
+import { claimSpecFaults } from './volumes/volumes.ts';
 
 /** What a workload's pods must be: always restarted, and without a deadline. */
 function validateLasting(template: JsonObject, kind: string): StatusCause[] {

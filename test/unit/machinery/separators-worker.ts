@@ -3,9 +3,9 @@ import { parentPort } from 'node:worker_threads';
 import { restrictPodCertificate } from '../../../src/apiserver/admission/node-restriction/pod-certificates.ts';
 import { encodeStored } from '../../../src/machinery/codec/stored.ts';
 import { trustBundleName } from '../../../src/machinery/meta/names.ts';
-import { indexCount, overlap } from '../../../src/machinery/validation/indexes.ts';
-import { podSecurityFaults } from '../../../src/machinery/validation/security.ts';
-import { signerFaults } from '../../../src/machinery/validation/signer-names.ts';
+import { indexCount, overlap } from '../../../src/machinery/validation/batch/indexes.ts';
+import { signerFaults } from '../../../src/machinery/validation/certificates/signer-names.ts';
+import { podSecurityFaults } from '../../../src/machinery/validation/pods/security.ts';
 import { PLAIN_META } from '../../../src/protocol/keyspace.ts';
 
 export interface Measurement {

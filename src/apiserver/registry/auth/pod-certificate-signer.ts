@@ -1,7 +1,7 @@
 import { at, mapOf, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { causes, invalid, quote } from '../../../machinery/status/status.ts';
-import { isSameStatus } from '../../../machinery/validation/pod-certificate-status.ts';
+import { isSameStatus } from '../../../machinery/validation/certificates/pod-certificate-status.ts';
 import { requireSigner } from '../../admission/permission.ts';
 import { kindSubject, type Scope } from '../../resources/scope.ts';
 

@@ -8,7 +8,7 @@ import { each } from '../../../machinery/meta/checks.ts';
 import { validateAnnotations, validateLabels } from '../../../machinery/meta/metadata.ts';
 import { dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
 import { badRequest, causes, conflict, invalid, plainError } from '../../../machinery/status/status.ts';
-import { podAnnotationChanges, podAnnotationFaults } from '../../../machinery/validation/pod-annotations.ts';
+import { podAnnotationChanges, podAnnotationFaults } from '../../../machinery/validation/pods/annotations.ts';
 import { aggregate } from '../../../util/go-strings.ts';
 import { readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';

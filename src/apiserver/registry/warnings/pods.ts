@@ -1,7 +1,7 @@
 import { APP_ARMOR_ANNOTATION } from '../../../machinery/api/annotations.ts';
 import { mapOf, objectAt, objectsAt, text as textOf, texts, at as valueAt } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject } from '../../../machinery/api/object.ts';
-import { containersOf } from '../../../machinery/validation/visit.ts';
+import { containersOf } from '../../../machinery/validation/pods/visit.ts';
 import { isNumeric } from '../../../util/go-numbers.ts';
 import { repeatedIndexes } from '../../../util/lists.ts';
 import { APP_ARMOR_ADVICE, appArmorOf } from '../../resources/strategies/app-armor.ts';

@@ -4,7 +4,7 @@ import { isDeleting } from '../../../apiserver/resources/controlled.ts';
 import { jobNameOf } from '../../../apiserver/resources/workload-triggers/batch.ts';
 import { at, int, mapOf, present, text, textOr } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { isTimeZone, parseSchedule, scheduleError } from '../../../machinery/validation/cron.ts';
+import { isTimeZone, parseSchedule, scheduleError } from '../../../machinery/validation/batch/cron.ts';
 import { controllerReference } from '../adoption.ts';
 import { type History, SCHEDULED_AT } from './cron-history.ts';
 import { formatIn, timetableOf, type Zone, zoneNamed } from './cron-times.ts';

@@ -5,7 +5,7 @@
  * Unlike upstream, it neither skips nor adds a run when clocks change at midnight or by 30 minutes.
  */
 
-import type { Calendar, Schedule } from '../../../machinery/validation/cron.ts';
+import type { Calendar, Schedule } from '../../../machinery/validation/batch/cron.ts';
 import { spend } from '../../../util/work-meter.ts';
 
 const MINUTE = 60_000;

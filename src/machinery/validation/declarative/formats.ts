@@ -4,7 +4,7 @@ import { each } from '../../meta/checks.ts';
 import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors, inBytes } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { identifierFaults } from '../device-checks.ts';
+import { identifierFaults } from '../devices/checks.ts';
 
 type Format = (value: string, path: string) => StatusCause[];
 

@@ -47,14 +47,14 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a new request with a bad signature gets 422',
-    file: 'src/machinery/validation/certificates.ts',
+    file: 'src/machinery/validation/certificates/certificates.ts',
     find: 'if (request instanceof X509Error) out.push(',
     replace: 'if (false) out.push(',
     test: `${SIGNER} > a new request > with a bad signature gets 422`,
   },
   {
     guard: 'a stored request with a bad signature cannot be approved',
-    file: 'src/machinery/validation/certificates.ts',
+    file: 'src/machinery/validation/certificates/certificates.ts',
     find: "    typesOf(one).includes('Approved'),\n",
     replace: '',
     test: `${SIGNER} > a request that an earlier release stored > can be denied with a bad signature, but not approved`,

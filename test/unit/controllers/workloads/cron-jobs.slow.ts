@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { formatIn, timetableOf, zoneNamed } from '../../../../src/controllers/workloads/batch/cron-times.ts';
-import { parseSchedule } from '../../../../src/machinery/validation/cron.ts';
+import { parseSchedule } from '../../../../src/machinery/validation/batch/cron.ts';
 import { NS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
 import {

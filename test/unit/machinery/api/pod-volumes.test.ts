@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
-import { resourceClaimFaults } from '../../../../src/machinery/validation/pod-claims.ts';
-import { podVolumes } from '../../../../src/machinery/validation/pod-volumes.ts';
+import { resourceClaimFaults } from '../../../../src/machinery/validation/pods/claims.ts';
+import { podVolumes } from '../../../../src/machinery/validation/pods/volumes.ts';
 
 const faultsOf = (source: JsonObject) => podVolumes({ volumes: [{ name: 'v', ...source }] }, 'spec', 'p')[1];
 

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { parseTokenFile } from '../../../../src/apiserver/config/authn/token-file.ts';
 import { volumeWarnings } from '../../../../src/apiserver/registry/warnings/volumes.ts';
 import { keyPairFault } from '../../../../src/machinery/certificates/key-pair.ts';
-import { scheduleError } from '../../../../src/machinery/validation/cron.ts';
-import { iscsiFaults } from '../../../../src/machinery/validation/network-volumes.ts';
+import { scheduleError } from '../../../../src/machinery/validation/batch/cron.ts';
+import { iscsiFaults } from '../../../../src/machinery/validation/volumes/network-volumes.ts';
 import { pemBlocks } from '../../../../src/util/pem.ts';
 
 test('PEM blocks without an end', () => {
