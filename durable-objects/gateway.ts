@@ -1,6 +1,6 @@
 import { WorkerEntrypoint } from 'cloudflare:workers';
-import { ownsReplica, parseReplicaUrl } from '../src/protocol/address.ts';
 import type { Bindings } from '../src/protocol/bindings.ts';
+import { ownsReplica, parseReplicaUrl } from '../src/protocol/groups/address.ts';
 
 /**
  * The door of a replica process: what other processes of the same installation call. It leads only to replicas that this

@@ -1,21 +1,28 @@
 import { DurableObject } from 'cloudflare:workers';
-import { parseReplicaUrl, type ReplicaCalls, replicaName } from '../src/protocol/address.ts';
 import type { Bindings } from '../src/protocol/bindings.ts';
-import { serveChannel } from '../src/protocol/channel.ts';
 import { traitsOf } from '../src/protocol/cluster-traits.ts';
 import { codeVersionOf } from '../src/protocol/code-version.ts';
-import { FORMAT } from '../src/protocol/commands.ts';
-import { epochOf, isFenced, parseTag, tagOf } from '../src/protocol/group.ts';
-import type { Forwarding, Identity, JoinRequest, JoinResponse, PurgeRequest, Tombstone } from '../src/protocol/join.ts';
-import { recordedIds } from '../src/protocol/layout.ts';
-import { encodeFailure } from '../src/protocol/messages.ts';
-import { call, OPERATIONS, operationNamed } from '../src/protocol/operations.ts';
-import { deployedPlacement, isInFirstLocation, isSpread } from '../src/protocol/placement.ts';
+import { parseReplicaUrl, type ReplicaCalls, replicaName } from '../src/protocol/groups/address.ts';
+import { epochOf, isFenced, parseTag, tagOf } from '../src/protocol/groups/group.ts';
+import type {
+  Forwarding,
+  Identity,
+  JoinRequest,
+  JoinResponse,
+  PurgeRequest,
+  Tombstone,
+} from '../src/protocol/groups/join.ts';
+import { deployedPlacement, isInFirstLocation, isSpread } from '../src/protocol/groups/placement.ts';
+import type { RecoverRequest } from '../src/protocol/groups/recovery.ts';
 import { logPlatformError } from '../src/protocol/platform-errors.ts';
-import type { RecoverRequest } from '../src/protocol/recovery.ts';
-import type { ReplicaStats } from '../src/protocol/stats.ts';
-import { faultCodeOf } from '../src/protocol/storage-fault.ts';
-import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/version.ts';
+import type { ReplicaStats } from '../src/protocol/services/stats.ts';
+import { FORMAT } from '../src/protocol/storage/commands.ts';
+import { recordedIds } from '../src/protocol/storage/layout.ts';
+import { faultCodeOf } from '../src/protocol/storage/storage-error.ts';
+import { serveChannel } from '../src/protocol/wire/channel.ts';
+import { encodeFailure } from '../src/protocol/wire/messages.ts';
+import { call, OPERATIONS, operationNamed } from '../src/protocol/wire/operations.ts';
+import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/wire/version.ts';
 import { isolateMemory } from '../src/util/memory-budget.ts';
 import { Driver } from './replica/driver/driver.ts';
 import type { Host } from './replica/driver/host.ts';

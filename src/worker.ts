@@ -9,7 +9,7 @@ import { Replica as ReplicaObject } from '../durable-objects/replica.ts';
 import { TelemetryObject } from '../durable-objects/telemetry/index.ts';
 import { serveAsset } from './deployment/assets.ts';
 import type { Bindings } from './protocol/bindings.ts';
-import { ledgerClient } from './protocol/usage.ts';
+import { ledgerClient } from './protocol/services/usage.ts';
 
 export { LoopsGateway } from '../durable-objects/control-loops/entry.ts';
 export { ReplicaGateway } from '../durable-objects/gateway.ts';

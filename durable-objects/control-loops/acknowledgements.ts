@@ -1,6 +1,6 @@
 import type { WorkQueue } from '../../src/controllers/runtime/work-queue.ts';
-import { EpochEndedError } from '../../src/protocol/epoch.ts';
-import type { Keyspace, Operation } from '../../src/protocol/keyspace.ts';
+import { EpochEndedError } from '../../src/protocol/storage/epoch.ts';
+import type { Keyspace, Operation } from '../../src/protocol/storage/keyspace.ts';
 
 /** Removes finished rows from the outbox. */
 export class Acknowledgements {

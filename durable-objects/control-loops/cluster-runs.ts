@@ -9,8 +9,8 @@ import { isStopOnly, type RunTarget, tenantUidFor } from '../../src/management/l
 import { RECONCILED, unmet, updateStatus } from '../../src/management/lifecycle/status.ts';
 import type { RunResult } from '../../src/management/operations.ts';
 import { steps } from '../../src/management/steps.ts';
-import { SupersededError } from '../../src/protocol/operation-record.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
+import { SupersededError } from '../../src/protocol/storage/operation-record.ts';
 import { within } from '../../src/protocol/within.ts';
 import { type Attempts, attemptKey } from './attempts.ts';
 import type { StoredState } from './stored-state.ts';

@@ -1,7 +1,7 @@
 import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
 import type { LoopConnection } from '../../src/controllers/runtime/connection.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
-import { isStandIn } from '../../src/protocol/loops-object.ts';
+import { isStandIn } from '../../src/protocol/services/loops-object.ts';
 import type { ControlLoopsObject } from './index.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { isolateTrials } from './trial-queue.ts';

@@ -5,11 +5,11 @@ import { type Job, STALL_MS, StepPool } from '../../src/controllers/runtime/step
 import { type Pause, Task } from '../../src/controllers/runtime/task.ts';
 import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/runtime/work-queue.ts';
 import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
-import { QUEUES } from '../../src/protocol/control-loops.ts';
-import type { Revision } from '../../src/protocol/keyspace.ts';
-import { GENERATION_HEADER, ReplacedError } from '../../src/protocol/loops-generation.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
-import { faultCodeOf } from '../../src/protocol/storage-fault.ts';
+import { QUEUES } from '../../src/protocol/services/control-loops.ts';
+import { GENERATION_HEADER, ReplacedError } from '../../src/protocol/services/loops-generation.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
+import { faultCodeOf } from '../../src/protocol/storage/storage-error.ts';
 import { within } from '../../src/protocol/within.ts';
 import { isFromFuture } from '../../src/util/elapsed.ts';
 import { Acknowledgements } from './acknowledgements.ts';

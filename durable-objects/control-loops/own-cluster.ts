@@ -3,7 +3,7 @@ import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
 import { reconcileHere } from '../../src/management/lifecycle/reconcile.ts';
 import { runResponse } from '../../src/management/lifecycle/remote-run.ts';
 import type { RunResult } from '../../src/management/operations.ts';
-import { tenantOfName } from '../../src/protocol/loops-object.ts';
+import { tenantOfName } from '../../src/protocol/services/loops-object.ts';
 import { Attempts } from './attempts.ts';
 import { ClusterRuns, clusterOfTenant } from './cluster-runs.ts';
 import { StoredState } from './stored-state.ts';

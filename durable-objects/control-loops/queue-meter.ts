@@ -1,6 +1,6 @@
 import type { LoopMetrics } from '../../src/apiserver/metrics/loop-metrics.ts';
 import type { Result } from '../../src/controllers/runtime/outcome.ts';
-import type { QueueStats } from '../../src/protocol/stats.ts';
+import type { QueueStats } from '../../src/protocol/services/stats.ts';
 
 interface Item {
   loop: string;

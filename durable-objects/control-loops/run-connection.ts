@@ -7,8 +7,8 @@ import { RunReads } from '../../src/controllers/runtime/reads.ts';
 import type { PodOwner, Run, RunConnection } from '../../src/controllers/runtime/run.ts';
 import { type Slice, StepMeter, stepsOfBytes } from '../../src/controllers/runtime/step-meter.ts';
 import { wrap } from '../../src/keyspace/shared/view.ts';
-import { CAUSES_HEADER, proposeFenced, setFence } from '../../src/protocol/fence.ts';
-import type { Batch, Keyspace, ProposeResult, Revision } from '../../src/protocol/keyspace.ts';
+import { CAUSES_HEADER, proposeFenced, setFence } from '../../src/protocol/storage/fence.ts';
+import type { Batch, Keyspace, ProposeResult, Revision } from '../../src/protocol/storage/keyspace.ts';
 import {
   ABORTED_CALL_COST,
   COST_PER_STEP,

@@ -1,9 +1,9 @@
 import { builtinRow } from '../../src/apiserver/admission/lookup.ts';
 import type { ControllerClient } from '../../src/controllers/runtime/client.ts';
 import type { Row } from '../../src/controllers/runtime/work-queue.ts';
-import { CONTROLLERS } from '../../src/protocol/control-loops.ts';
-import { controllerWork } from '../../src/protocol/controller-work.ts';
-import type { WorkItem } from '../../src/protocol/keyspace.ts';
+import { CONTROLLERS } from '../../src/protocol/services/control-loops.ts';
+import { controllerWork } from '../../src/protocol/services/controller-work.ts';
+import type { WorkItem } from '../../src/protocol/storage/keyspace.ts';
 import { type Attempts, attemptKey } from './attempts.ts';
 import type { StoredState } from './stored-state.ts';
 

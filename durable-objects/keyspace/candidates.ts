@@ -1,7 +1,7 @@
 /** The stored live records that a list has to examine: all of a range, or those that the indexes name. */
 
-import { isBefore, successor } from '../../src/protocol/key-order.ts';
-import type { Selector } from '../../src/protocol/keyspace.ts';
+import { isBefore, successor } from '../../src/protocol/storage/key-order.ts';
+import type { Selector } from '../../src/protocol/storage/keyspace.ts';
 import { type Lookup, lookupsOf } from './index-terms.ts';
 import { BATCH_ROWS, type KeyBatch, type Range, type RecordRef, type Storage } from './storage.ts';
 

@@ -1,9 +1,9 @@
 /** The page of a list for a reader that has its earlier state: only what changed since. */
 
-import { byKey, isBefore } from '../../src/protocol/key-order.ts';
-import type { Revision, Since } from '../../src/protocol/keyspace.ts';
-import { bareRecord, metaOf } from '../../src/protocol/records.ts';
-import { passes } from '../../src/protocol/selector-match.ts';
+import { byKey, isBefore } from '../../src/protocol/storage/key-order.ts';
+import type { Revision, Since } from '../../src/protocol/storage/keyspace.ts';
+import { bareRecord, metaOf } from '../../src/protocol/storage/records.ts';
+import { passes } from '../../src/protocol/storage/selector-match.ts';
 import { type ListQuery, PAGE_BYTES } from './list.ts';
 import type { StateMachine } from './state.ts';
 import { rangeOf } from './storage.ts';

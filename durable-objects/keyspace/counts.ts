@@ -1,5 +1,5 @@
 /** Counts the keys below prefixes. Earlier counts are updated from history, so that repeated counting reads few rows. */
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
 import { STEP_ROWS } from './snapshots.ts';
 import type { StateMachine } from './state.ts';
 import { rangeOf } from './storage.ts';

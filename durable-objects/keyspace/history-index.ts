@@ -3,8 +3,8 @@
  * scan every change since their last bookmark. It is built on demand, in memory, and may include false matches.
  */
 
-import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
-import { decodeMeta } from '../../src/protocol/records.ts';
+import type { Revision, Selector } from '../../src/protocol/storage/keyspace.ts';
+import { decodeMeta } from '../../src/protocol/storage/records.ts';
 import { BudgetedCache } from '../../src/util/budgeted-cache.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { checksum } from './checksum.ts';

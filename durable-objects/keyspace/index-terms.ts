@@ -1,5 +1,5 @@
 /** What the label index holds for a record, and which lookups serve a selector. Lookups may return extra keys. */
-import type { RecordMeta, Selector } from '../../src/protocol/keyspace.ts';
+import type { RecordMeta, Selector } from '../../src/protocol/storage/keyspace.ts';
 
 /** `terms` holds the terms that the Worker put on a record, `labels` those of {@link labelTermsOf}. */
 export interface Lookup {

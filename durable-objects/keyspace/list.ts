@@ -1,7 +1,7 @@
-import { isBefore, predecessor, successor } from '../../src/protocol/key-order.ts';
-import type { Revision, Selector, Since } from '../../src/protocol/keyspace.ts';
-import type { PolicyPage } from '../../src/protocol/messages.ts';
-import { bareRecord } from '../../src/protocol/records.ts';
+import { isBefore, predecessor, successor } from '../../src/protocol/storage/key-order.ts';
+import type { Revision, Selector, Since } from '../../src/protocol/storage/keyspace.ts';
+import { bareRecord } from '../../src/protocol/storage/records.ts';
+import type { PolicyPage } from '../../src/protocol/wire/messages.ts';
 import { metaOfRef, sizeOfRef } from './snapshots.ts';
 import type { StateMachine } from './state.ts';
 import { type Range, type RecordRef, rangeOf } from './storage.ts';

@@ -1,5 +1,5 @@
-import { PROPOSAL_AHEAD_MS, PROPOSAL_WINDOW_MS, stampOf } from '../../src/protocol/commands.ts';
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import { PROPOSAL_AHEAD_MS, PROPOSAL_WINDOW_MS, stampOf } from '../../src/protocol/storage/commands.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
 
 /**
  * What a proposal came to. `done`: it made `made` revisions from `first` on (none: `first` is one above the revision it

@@ -1,7 +1,7 @@
 /** How the state at one revision differs from the stored live keys. */
 
-import { byKey, inRange, positionOf, successor } from '../../src/protocol/key-order.ts';
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import { byKey, inRange, positionOf, successor } from '../../src/protocol/storage/key-order.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
 import type { MemoryBudget, Reservation } from '../../src/util/memory-budget.ts';
 import type { Range, RecordRef, Storage } from './storage.ts';
 import type { Unwritten } from './unwritten.ts';

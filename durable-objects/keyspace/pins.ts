@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
 
 /** How long a reader may take for a page. */
 const PIN_MS = 60_000;

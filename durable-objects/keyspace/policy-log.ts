@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
 import { lowerBound } from '../../src/util/lower-bound.ts';
 import type { LiveKey } from './storage.ts';
 

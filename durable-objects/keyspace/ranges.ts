@@ -1,4 +1,4 @@
-import { positionOf } from '../../src/protocol/key-order.ts';
+import { positionOf } from '../../src/protocol/storage/key-order.ts';
 import type { CacheAccount, MemoryBudget } from '../../src/util/memory-budget.ts';
 import { RECORD_OVERHEAD } from './cache.ts';
 import type { Range, Version } from './storage.ts';

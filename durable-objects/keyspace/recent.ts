@@ -1,5 +1,5 @@
-import { inRange } from '../../src/protocol/key-order.ts';
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import { inRange } from '../../src/protocol/storage/key-order.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
 import { lowerBound } from '../../src/util/lower-bound.ts';
 import type { CacheAccount, MemoryBudget } from '../../src/util/memory-budget.ts';
 import { RECORD_OVERHEAD } from './cache.ts';

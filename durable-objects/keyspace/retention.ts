@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
 import { Pins } from './pins.ts';
 
 /** How much history is kept for watches to resume and pages to stay consistent. */

@@ -1,6 +1,6 @@
-import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
-import { decodeMeta } from '../../src/protocol/records.ts';
-import { matchesMeta } from '../../src/protocol/selector-match.ts';
+import type { Revision, Selector } from '../../src/protocol/storage/keyspace.ts';
+import { decodeMeta } from '../../src/protocol/storage/records.ts';
+import { matchesMeta } from '../../src/protocol/storage/selector-match.ts';
 import type { Range, Storage, Version } from './storage.ts';
 
 const REVISIONS_PER_QUERY = 256;

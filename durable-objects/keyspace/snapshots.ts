@@ -1,9 +1,9 @@
 /** Reads the state at any retained revision in bounded steps, without writing and without loading values. */
 
-import { byKey, isBefore, positionOf, successor } from '../../src/protocol/key-order.ts';
-import type { RecordMeta, Revision } from '../../src/protocol/keyspace.ts';
-import { decodeMeta, metaOf } from '../../src/protocol/records.ts';
-import { passes } from '../../src/protocol/selector-match.ts';
+import { byKey, isBefore, positionOf, successor } from '../../src/protocol/storage/key-order.ts';
+import type { RecordMeta, Revision } from '../../src/protocol/storage/keyspace.ts';
+import { decodeMeta, metaOf } from '../../src/protocol/storage/records.ts';
+import { passes } from '../../src/protocol/storage/selector-match.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { candidatesOf, type Filter } from './candidates.ts';
 import { type Difference, type Overlay, PastOverlays, unwrittenOverlay } from './overlays.ts';

@@ -11,10 +11,10 @@ import {
   FORMAT,
   type Format,
   levelOf,
-} from '../../src/protocol/commands.ts';
-import type { Compaction, Condition, Revision, Selector, WorkItem } from '../../src/protocol/keyspace.ts';
-import { isPolicyKey } from '../../src/protocol/keyspace.ts';
-import { createRevisionOf, metaBytesOf, metaOf, stampRecord, termsOf } from '../../src/protocol/records.ts';
+} from '../../src/protocol/storage/commands.ts';
+import type { Compaction, Condition, Revision, Selector, WorkItem } from '../../src/protocol/storage/keyspace.ts';
+import { isPolicyKey } from '../../src/protocol/storage/keyspace.ts';
+import { createRevisionOf, metaBytesOf, metaOf, stampRecord, termsOf } from '../../src/protocol/storage/records.ts';
 import type { MemoryBudget } from '../../src/util/memory-budget.ts';
 import { RecordCache } from './cache.ts';
 import { Checkpoints } from './checkpoints.ts';

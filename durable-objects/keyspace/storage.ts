@@ -1,5 +1,5 @@
-import { BASE_LEVEL } from '../../src/protocol/commands.ts';
-import type { Revision, WorkItem } from '../../src/protocol/keyspace.ts';
+import { BASE_LEVEL } from '../../src/protocol/storage/commands.ts';
+import type { Revision, WorkItem } from '../../src/protocol/storage/keyspace.ts';
 import type { Lookup } from './index-terms.ts';
 import type { Answered, StampRange } from './outcomes.ts';
 
@@ -16,7 +16,7 @@ export interface Version {
   proposal: string;
   /** Number of versions that the proposal made, on the first of them; else 0. */
   made: number;
-  /** Stored form (`src/protocol/records.ts`); empty for a tombstone. */
+  /** Stored form (`src/protocol/storage/records.ts`); empty for a tombstone. */
   record: Uint8Array;
   /** CRC-32 of the record. */
   checksum: number;

@@ -1,4 +1,4 @@
-import { compareKeys } from '../../src/protocol/key-order.ts';
+import { compareKeys } from '../../src/protocol/storage/key-order.ts';
 import { BATCH_ROWS, type Changes, type Expiry, type Storage } from './storage.ts';
 
 const byTime = (a: Expiry, b: Expiry): number => a.at - b.at || compareKeys(a.key, b.key);

@@ -1,4 +1,4 @@
-import type { Revision } from '../../src/protocol/keyspace.ts';
+import type { Revision } from '../../src/protocol/storage/keyspace.ts';
 import { RECORD_OVERHEAD } from './cache.ts';
 import { type Answered, Outcomes } from './outcomes.ts';
 import { at } from './recent.ts';

@@ -1,9 +1,9 @@
 /** Builds a watch's frames from changes, history and state. Each is bounded in size and in the work behind it. */
 
-import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
-import { restampRecord } from '../../src/protocol/records.ts';
-import { matches } from '../../src/protocol/selector-match.ts';
-import { type EventType, encodeEvents, FRAME_BYTES, type StoredEvent } from '../../src/protocol/watch.ts';
+import type { Revision, Selector } from '../../src/protocol/storage/keyspace.ts';
+import { restampRecord } from '../../src/protocol/storage/records.ts';
+import { matches } from '../../src/protocol/storage/selector-match.ts';
+import { type EventType, encodeEvents, FRAME_BYTES, type StoredEvent } from '../../src/protocol/wire/watch.ts';
 import { blockEnd, type Span } from './history-index.ts';
 import { listPage } from './list.ts';
 import type { Change, StateMachine } from './state.ts';

@@ -1,6 +1,6 @@
 /** Finds the watches that a change may concern without visiting the others. */
-import type { RecordMeta, Requirement, Selector } from '../../src/protocol/keyspace.ts';
-import { metaOf } from '../../src/protocol/records.ts';
+import type { RecordMeta, Requirement, Selector } from '../../src/protocol/storage/keyspace.ts';
+import { metaOf } from '../../src/protocol/storage/records.ts';
 
 /** The term of selectors without an equality. Every record has it. */
 const ANY = '';

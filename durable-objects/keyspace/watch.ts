@@ -3,8 +3,8 @@
  * the others of its group (same prefix, same selector); one that lags reads on from history as credit and memory allow.
  * Pure: frames leave through the sink.
  */
-import type { Revision, Selector } from '../../src/protocol/keyspace.ts';
-import { encodeFrame, FRAME_BYTES, WATCH_WINDOW } from '../../src/protocol/watch.ts';
+import type { Revision, Selector } from '../../src/protocol/storage/keyspace.ts';
+import { encodeFrame, FRAME_BYTES, WATCH_WINDOW } from '../../src/protocol/wire/watch.ts';
 import type { Change, StateMachine } from './state.ts';
 import {
   changeBytes,

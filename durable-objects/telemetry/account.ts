@@ -1,7 +1,7 @@
 /** A cluster's account in the ledger: the latest value of each counter, from which a reading's growth follows. */
 
-import type { UsageTotals } from '../../src/protocol/activity.ts';
-import { type Billed, meteringOf, NOTHING_BILLED, sumBilled } from '../../src/protocol/object-usage.ts';
+import type { UsageTotals } from '../../src/protocol/services/activity.ts';
+import { type Billed, meteringOf, NOTHING_BILLED, sumBilled } from '../../src/protocol/services/object-usage.ts';
 import {
   type ClusterIdentity,
   type Footprint,
@@ -10,7 +10,7 @@ import {
   RETAINED_MONTHS,
   type Reading,
   type Traffic,
-} from '../../src/protocol/usage.ts';
+} from '../../src/protocol/services/usage.ts';
 
 /** No cluster writes more than this at once, plus the rate. */
 const MAX_WRITES = 1_000_000;

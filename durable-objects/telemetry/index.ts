@@ -1,9 +1,9 @@
-import { CREATION_PATH, type CreationRequest } from '../../src/protocol/creation.ts';
 import { LOST_ALARM_MS } from '../../src/protocol/edge.ts';
-import { generationOfName, isStandIn, tenantOfName } from '../../src/protocol/loops-object.ts';
+import { CREATION_PATH, type CreationRequest } from '../../src/protocol/groups/creation.ts';
 import { logLimited } from '../../src/protocol/platform-errors.ts';
-import { AUDIT_ERRORS, type MetricsReport } from '../../src/protocol/telemetry.ts';
-import { LEDGER_NAME } from '../../src/protocol/usage.ts';
+import { generationOfName, isStandIn, tenantOfName } from '../../src/protocol/services/loops-object.ts';
+import { AUDIT_ERRORS, type MetricsReport } from '../../src/protocol/services/telemetry.ts';
+import { LEDGER_NAME } from '../../src/protocol/services/usage.ts';
 import { AuditQueue, type AuditTarget } from './audit-queue.ts';
 import { Documents } from './documents.ts';
 import { Ledger } from './ledger.ts';

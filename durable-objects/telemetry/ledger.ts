@@ -1,4 +1,4 @@
-import type { UsageTotals } from '../../src/protocol/activity.ts';
+import type { UsageTotals } from '../../src/protocol/services/activity.ts';
 import {
   type LedgerEntry,
   type LedgerPage,
@@ -7,7 +7,7 @@ import {
   monthStart,
   RETAINED_MONTHS,
   type Reading,
-} from '../../src/protocol/usage.ts';
+} from '../../src/protocol/services/usage.ts';
 import { type Account, addTotals, advance, NO_USAGE, newAccount, storageSince } from './account.ts';
 
 const OPEN = 'open/';

@@ -1,6 +1,6 @@
-import { HISTORY_SECONDS, INTERVAL_SECONDS } from '../../src/protocol/activity.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
-import type { Footprint, Reading, ShardMap, Traffic, UsageReport } from '../../src/protocol/usage.ts';
+import { HISTORY_SECONDS, INTERVAL_SECONDS } from '../../src/protocol/services/activity.ts';
+import type { Footprint, Reading, ShardMap, Traffic, UsageReport } from '../../src/protocol/services/usage.ts';
 import { backoff } from '../../src/util/delay.ts';
 
 /** Least time between two readings. */

@@ -1,6 +1,11 @@
-import { type Activity, type Interval, mergeIntervals } from '../../src/protocol/activity.ts';
-import { MAX_METRICS_BYTES, SeriesLimit, seriesBytes } from '../../src/protocol/series-limit.ts';
-import { addSamples, type MetricsReport, type MetricsTotals, type Sample } from '../../src/protocol/telemetry.ts';
+import { type Activity, type Interval, mergeIntervals } from '../../src/protocol/services/activity.ts';
+import { MAX_METRICS_BYTES, SeriesLimit, seriesBytes } from '../../src/protocol/services/series-limit.ts';
+import {
+  addSamples,
+  type MetricsReport,
+  type MetricsTotals,
+  type Sample,
+} from '../../src/protocol/services/telemetry.ts';
 import type { Documents } from './documents.ts';
 import { type MeterState, type MeterStore, withReport } from './meter.ts';
 

@@ -1,6 +1,13 @@
 /** An agent's WebSocket, with the calls that are in progress on it. */
-import { Multiplexer, ProtocolError, type Stream } from '../../src/protocol/multiplexer.ts';
-import { type CallHead, MAX_APPLICATION_CALLS, MAX_CALLS, SILENCE_MS, seatOf } from '../../src/protocol/tunnel.ts';
+
+import {
+  type CallHead,
+  MAX_APPLICATION_CALLS,
+  MAX_CALLS,
+  SILENCE_MS,
+  seatOf,
+} from '../../src/protocol/services/tunnel.ts';
+import { Multiplexer, ProtocolError, type Stream } from '../../src/protocol/wire/multiplexer.ts';
 import { SharedSeats } from '../../src/util/shared-seats.ts';
 
 const CHECK_MS = 1_000;

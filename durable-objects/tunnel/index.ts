@@ -3,7 +3,6 @@
  * streams. It stores nothing, and hibernates while no call is in progress. The Worker has authenticated every caller.
  */
 import { DurableObject } from 'cloudflare:workers';
-import type { Stream } from '../../src/protocol/multiplexer.ts';
 import {
   type CallHead,
   callOptionsOf,
@@ -12,7 +11,8 @@ import {
   TOO_MANY_CALLS,
   TUNNEL_PROTOCOL,
   type TunnelStatus,
-} from '../../src/protocol/tunnel.ts';
+} from '../../src/protocol/services/tunnel.ts';
+import type { Stream } from '../../src/protocol/wire/multiplexer.ts';
 import { AgentConnection } from './connection.ts';
 import { broken, notConnected, responseOf } from './response.ts';
 

@@ -1,7 +1,7 @@
 /** Turns what an agent sent into a response. The agent is not trusted to send a valid one. */
 import * as v from 'valibot';
-import type { Stream } from '../../src/protocol/multiplexer.ts';
-import { BROKEN_HEADER, NOT_CONNECTED_HEADER } from '../../src/protocol/tunnel.ts';
+import { BROKEN_HEADER, NOT_CONNECTED_HEADER } from '../../src/protocol/services/tunnel.ts';
+import type { Stream } from '../../src/protocol/wire/multiplexer.ts';
 
 const headSchema = v.object({
   status: v.union([v.literal(101), v.pipe(v.number(), v.integer(), v.minValue(200), v.maxValue(599))]),

@@ -3,7 +3,7 @@ import type { ShardedTenant } from '../keyspace/routing/tenant-routes.ts';
 import { SERVER_USER, type TenantUid } from '../machinery/api/identity.ts';
 import type { Bindings } from '../protocol/bindings.ts';
 import { traitsOf } from '../protocol/cluster-traits.ts';
-import type { TelemetryClient } from '../protocol/telemetry.ts';
+import type { TelemetryClient } from '../protocol/services/telemetry.ts';
 import { sleep } from '../util/delay.ts';
 import { documentCache } from './aggregation/documents.ts';
 import { createApp, createLoopbackApp } from './app.ts';

@@ -6,9 +6,9 @@ import { readRecord } from '../local/data-folder.ts';
 import { planProcesses } from '../local/layout.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../local/object-files.ts';
 import { UsageError } from '../local/usage.ts';
-import { replicaName } from '../protocol/address.ts';
-import type { Members } from '../protocol/members.ts';
-import { firstMembers, type Placement, tenantUidOf } from '../protocol/placement.ts';
+import { replicaName } from '../protocol/groups/address.ts';
+import type { Members } from '../protocol/groups/members.ts';
+import { firstMembers, type Placement, tenantUidOf } from '../protocol/groups/placement.ts';
 import { type Client, hasStatus } from './client.ts';
 import { clusterPath } from './management.ts';
 

@@ -2,7 +2,7 @@
 
 import { CLUSTER_PATH, type ClusterInfo, type ClusterUpdate } from '../apiserver/tenants/management.ts';
 import type { VersionChange } from '../local/version-report.ts';
-import type { Layout } from '../protocol/layout.ts';
+import type { Layout } from '../protocol/storage/layout.ts';
 import { ApiError, type Client } from './client.ts';
 import { checkedWrite } from './version-check.ts';
 

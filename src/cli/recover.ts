@@ -2,7 +2,7 @@
 
 import type { RecoveryPlan, RecoveryProgress, ReplicaState } from '../keyspace/admin/recovery.ts';
 import { say, UsageError } from '../local/usage.ts';
-import { RECOVERY_GUIDE } from '../protocol/keyspace.ts';
+import { RECOVERY_GUIDE } from '../protocol/storage/keyspace.ts';
 import type { Client } from './client.ts';
 import { type ConfirmFlags, confirmByName } from './confirm.ts';
 

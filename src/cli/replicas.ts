@@ -1,7 +1,7 @@
 import { MAIN } from '../keyspace/shared/shards.ts';
 import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
-import type { Members as Membership } from '../protocol/members.ts';
+import type { Members as Membership } from '../protocol/groups/members.ts';
 import { abandon } from './abandon.ts';
 import { Client } from './client.ts';
 import { type Members, type MembersResponse, membersPath } from './cluster-api.ts';

@@ -1,4 +1,4 @@
-import type { Location } from '../protocol/placement.ts';
+import type { Location } from '../protocol/groups/placement.ts';
 
 export const REGIONS: Record<Location, string> = {
   wnam: 'Western North America',

@@ -26,7 +26,7 @@ import {
   isEdgeClass,
   ruleHostsOf,
 } from '../machinery/meta/ingress.ts';
-import type { WorkItem } from '../protocol/keyspace.ts';
+import type { WorkItem } from '../protocol/storage/keyspace.ts';
 import type { ControllerClient } from './runtime/client.ts';
 import { pathOf } from './runtime/connection.ts';
 import { warn } from './runtime/events.ts';

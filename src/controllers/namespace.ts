@@ -5,7 +5,7 @@ import { at, texts } from '../machinery/api/fields.ts';
 import { isObject, type KubeObject } from '../machinery/api/object.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import type { StoredRecord } from '../protocol/keyspace.ts';
+import type { StoredRecord } from '../protocol/storage/keyspace.ts';
 import { discoverAggregated, emptyAggregated } from './namespace-aggregated.ts';
 import { type ContentReport, countRemaining, nextConditions } from './namespace-conditions.ts';
 import { ApiError, isLostRace } from './runtime/api-error.ts';

@@ -4,7 +4,7 @@ import { NODE_TTL } from '../apiserver/resources/controlled.ts';
 import { collectionPrefix } from '../apiserver/resources/keys.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import { controllerWork } from '../protocol/controller-work.ts';
+import { controllerWork } from '../protocol/services/controller-work.ts';
 import { type ControllerClient, core, pathTo } from './runtime/client.ts';
 import { unlessMissing } from './runtime/connection.ts';
 

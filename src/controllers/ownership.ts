@@ -5,7 +5,7 @@ import { keyOf } from '../apiserver/resources/keys.ts';
 import { isEmpty, type Query, visitPage } from '../keyspace/shared/single-page.ts';
 import type { OwnerReference } from '../machinery/api/object.ts';
 import { decodeStored } from '../machinery/codec/stored.ts';
-import type { Keyspace, StoredRecord } from '../protocol/keyspace.ts';
+import type { Keyspace, StoredRecord } from '../protocol/storage/keyspace.ts';
 import type { Location, Resources } from './runtime/locate.ts';
 import { type Pause, pageByPage } from './runtime/task.ts';
 

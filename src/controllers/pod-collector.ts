@@ -4,7 +4,7 @@ import { isDeleting, isOutOfService, isTerminal, nodeNameOf } from '../apiserver
 import { at, objects } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
 import { formatTime } from '../machinery/api/time.ts';
-import { controllerWork } from '../protocol/controller-work.ts';
+import { controllerWork } from '../protocol/services/controller-work.ts';
 import { type ControllerClient, core } from './runtime/client.ts';
 import { againIn, type Outcome } from './runtime/outcome.ts';
 import { writeAll } from './runtime/write.ts';

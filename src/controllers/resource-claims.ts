@@ -14,7 +14,7 @@ import {
 import { MAX_CLAIM_CONSUMERS } from '../machinery/api/claim-limits.ts';
 import { at, mapOf, objects, text } from '../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../machinery/api/object.ts';
-import { controllerWork } from '../protocol/controller-work.ts';
+import { controllerWork } from '../protocol/services/controller-work.ts';
 import { ApiError, goneError } from './runtime/api-error.ts';
 import { type ControllerClient, core, pathTo } from './runtime/client.ts';
 import { pathOf, unlessMissing } from './runtime/connection.ts';

@@ -10,8 +10,8 @@ import { BOOTSTRAP_TOKEN_SECRET, TOKEN_SECRET } from '../apiserver/resources/con
 import { keyOf } from '../apiserver/resources/keys.ts';
 import { workOfPut } from '../apiserver/resources/meta.ts';
 import { finishRollback } from '../management/versions/leftovers.ts';
-import { CONTROL_LOOPS, type LoopName } from '../protocol/control-loops.ts';
-import { controllerWork, parseControllerWork } from '../protocol/controller-work.ts';
+import { CONTROL_LOOPS, type LoopName } from '../protocol/services/control-loops.ts';
+import { controllerWork, parseControllerWork } from '../protocol/services/controller-work.ts';
 import type { ControllerClient } from './runtime/client.ts';
 import { Resources } from './runtime/locate.ts';
 import type { Outcome } from './runtime/outcome.ts';

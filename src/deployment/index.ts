@@ -9,7 +9,7 @@ import { keyspaceClient } from '../keyspace/connect.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
 import { serviceUnavailable } from '../machinery/status/status.ts';
 import type { Bindings } from '../protocol/bindings.ts';
-import { generationOfName, tenantOfName } from '../protocol/loops-object.ts';
+import { generationOfName, tenantOfName } from '../protocol/services/loops-object.ts';
 import { type ShutdownMessage, shutdown } from '../util/shutdown.ts';
 import { IsolateDeployment } from './deployment.ts';
 import { type Isolates, settingsSourceOf } from './environment.ts';

@@ -1,6 +1,6 @@
 import { mayLeaveMain } from '../keyspace/shared/shards.ts';
 import type { KeyspaceView, PolicyView } from '../keyspace/shared/view.ts';
-import { isPolicyKey, type Keyspace, keysOf } from '../protocol/keyspace.ts';
+import { isPolicyKey, type Keyspace, keysOf } from '../protocol/storage/keyspace.ts';
 
 /** A view that waits for `loadMap` before any call that depends on the shard map. `open` uses what that has loaded. */
 export function withLazyMap(

@@ -8,9 +8,9 @@ import { readFrom } from '../keyspace/shared/read-from.ts';
 import { MAIN } from '../keyspace/shared/shards.ts';
 import type { KeyspaceView } from '../keyspace/shared/view.ts';
 import type { TenantUid } from '../machinery/api/identity.ts';
-import { proposeFenced } from '../protocol/fence.ts';
-import type { Batch, Outbox, ProposeResult, Revision } from '../protocol/keyspace.ts';
-import { ReplacedError, readGeneration } from '../protocol/loops-generation.ts';
+import { ReplacedError, readGeneration } from '../protocol/services/loops-generation.ts';
+import { proposeFenced } from '../protocol/storage/fence.ts';
+import type { Batch, Outbox, ProposeResult, Revision } from '../protocol/storage/keyspace.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 

@@ -1,10 +1,10 @@
 import type { TenantRef } from '../apiserver/tenants/tenant.ts';
 import { purgeShard } from '../keyspace/routing/purge.ts';
 import type { Bindings } from '../protocol/bindings.ts';
-import { type LoopsInstance, loopsObject } from '../protocol/loops-object.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
-import { telemetryClient } from '../protocol/telemetry.ts';
-import { usageNamespace } from '../protocol/usage.ts';
+import { type LoopsInstance, loopsObject } from '../protocol/services/loops-object.ts';
+import { telemetryClient } from '../protocol/services/telemetry.ts';
+import { usageNamespace } from '../protocol/services/usage.ts';
 import { within } from '../protocol/within.ts';
 
 const TIMEOUT_MS = 5_000;

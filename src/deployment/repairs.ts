@@ -5,8 +5,8 @@ import type { Deployment, TenantRef } from '../apiserver/tenants/tenant.ts';
 import { MAIN } from '../keyspace/shared/shards.ts';
 import { storeMembers } from '../management/shards/members.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
-import type { CreationRecord } from '../protocol/creation.ts';
-import type { Members } from '../protocol/members.ts';
+import type { CreationRecord } from '../protocol/groups/creation.ts';
+import type { Members } from '../protocol/groups/members.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
 import type { TenantRuntime } from './runtime.ts';
 

@@ -14,8 +14,8 @@ import { RUNTIME } from '../keyspace/shared/dependencies.ts';
 import { MAIN, Placement, type ShardSpec } from '../keyspace/shared/shards.ts';
 import { badRequest } from '../machinery/status/status.ts';
 import type { ObjectSource } from '../management/snapshots/reader.ts';
-import { type Keyspace, SETTINGS_KEY } from '../protocol/keyspace.ts';
-import type { ShardOrigin } from '../protocol/replica-view.ts';
+import { type Keyspace, SETTINGS_KEY } from '../protocol/storage/keyspace.ts';
+import type { ShardOrigin } from '../protocol/storage/replica-view.ts';
 import type { IsolateDeployment } from './deployment.ts';
 import type { TenantRuntime } from './runtime.ts';
 

@@ -29,11 +29,11 @@ import {
   unauthorized,
 } from '../machinery/status/status.ts';
 import { serveCluster, serveVersion } from '../management/routes/cluster.ts';
-import { CreationRecordError } from '../protocol/creation.ts';
-import { StorageLostError } from '../protocol/keyspace.ts';
-import type { Members } from '../protocol/members.ts';
-import { isSpread, placementOf } from '../protocol/placement.ts';
+import { CreationRecordError } from '../protocol/groups/creation.ts';
+import type { Members } from '../protocol/groups/members.ts';
+import { isSpread, placementOf } from '../protocol/groups/placement.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
+import { StorageLostError } from '../protocol/storage/keyspace.ts';
 import { consoleRedirect } from './browser.ts';
 import type { ClientCall } from './call.ts';
 import { applyConfiguredVersion, reportVersion } from './default-version.ts';

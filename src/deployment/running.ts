@@ -9,8 +9,8 @@ import { CLUSTER_NAME } from '../apiserver/tenants/cluster-resource.ts';
 import { clusterNameOf } from '../apiserver/tenants/resolve.ts';
 import { intercept, partsOf } from '../keyspace/shared/view.ts';
 import { LOCAL_INGRESS_DOMAIN, labelBelow } from '../machinery/meta/ingress.ts';
-import type { Store, WatchStream } from '../protocol/keyspace.ts';
-import { FIRST_RUNNING } from '../protocol/launcher.ts';
+import { FIRST_RUNNING } from '../protocol/services/launcher.ts';
+import type { Store, WatchStream } from '../protocol/storage/keyspace.ts';
 import { sleep } from '../util/delay.ts';
 import { observer } from './observer.ts';
 

@@ -6,8 +6,8 @@ import type { Route } from '../keyspace/routing/route.ts';
 import { routeOf } from '../keyspace/routing/tenant-routes.ts';
 import { MAIN } from '../keyspace/shared/shards.ts';
 import type { Bindings } from '../protocol/bindings.ts';
-import { loopsObject } from '../protocol/loops-object.ts';
-import { type Location, replicaLocations } from '../protocol/placement.ts';
+import { type Location, replicaLocations } from '../protocol/groups/placement.ts';
+import { loopsObject } from '../protocol/services/loops-object.ts';
 import { within } from '../protocol/within.ts';
 import type { TenantRuntime } from './runtime.ts';
 

@@ -9,7 +9,7 @@ import {
   SETTINGS_KEY,
   SETTINGS_PREFIX,
   type StoredRecord,
-} from '../protocol/keyspace.ts';
+} from '../protocol/storage/keyspace.ts';
 
 export type SettingsReader = (
   uid: TenantUid,

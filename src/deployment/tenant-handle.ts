@@ -24,13 +24,19 @@ import { releaseOf } from '../machinery/api/releases.ts';
 import { badRequest, conflict, StatusError, tooManyRequests } from '../machinery/status/status.ts';
 import type { VersionChange } from '../management/versions/change.ts';
 import type { Transition } from '../management/versions/transition.ts';
-import { atRevision } from '../protocol/at-revision.ts';
 import { traitsOfName } from '../protocol/cluster-traits.ts';
-import { resyncOperation, WAKE_LOOPS } from '../protocol/controller-work.ts';
-import { type Keyspace, type Operation, PLAIN_META, type Revision, SETTINGS_KEY } from '../protocol/keyspace.ts';
-import { OPERATION_KEY } from '../protocol/operation-record.ts';
+import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/groups/replica-settings.ts';
 import { logPlatformError } from '../protocol/platform-errors.ts';
-import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../protocol/replica-settings.ts';
+import { resyncOperation, WAKE_LOOPS } from '../protocol/services/controller-work.ts';
+import { atRevision } from '../protocol/storage/at-revision.ts';
+import {
+  type Keyspace,
+  type Operation,
+  PLAIN_META,
+  type Revision,
+  SETTINGS_KEY,
+} from '../protocol/storage/keyspace.ts';
+import { OPERATION_KEY } from '../protocol/storage/operation-record.ts';
 import { allSteps, type Steps } from '../util/steps.ts';
 import { withLazyMap } from './lazy-map.ts';
 import { noSuchCluster } from './not-serving.ts';

@@ -1,4 +1,4 @@
-import type { Revision } from '../protocol/keyspace.ts';
+import type { Revision } from '../protocol/storage/keyspace.ts';
 import type { ConfirmationOptions } from './layers/policy-confirmation.ts';
 import { type OpenShard, ShardedKeyspace } from './layers/sharded.ts';
 import type { ShardedTenant } from './routing/tenant-routes.ts';

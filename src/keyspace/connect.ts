@@ -1,7 +1,7 @@
 /** Assembles the layers through which an isolate reaches a tenant's shards. */
 
 import type { Bindings } from '../protocol/bindings.ts';
-import type { ClaimSeats } from '../protocol/seats.ts';
+import type { ClaimSeats } from '../protocol/services/seats.ts';
 import { LayoutStore } from './admin/layout-store.ts';
 import { ShardMembers } from './admin/members.ts';
 import { Client } from './client/client.ts';

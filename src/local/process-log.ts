@@ -1,7 +1,7 @@
 /** The output of a workerd process. */
 import { existsSync, renameSync } from 'node:fs';
 import type { Readable } from 'node:stream';
-import { FIRST_RUNNING } from '../protocol/launcher.ts';
+import { FIRST_RUNNING } from '../protocol/services/launcher.ts';
 import { type Rotation, rotatingFile } from './rotating-file.ts';
 
 const ROTATION: Rotation = { maxBytes: 32 << 20, maxBackups: 2, maxAgeMs: Infinity, compress: false };

@@ -2,7 +2,7 @@ import { type Agent, type IncomingMessage, type RequestOptions, request } from '
 import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { statusHasCause } from '../machinery/status/server-causes.ts';
-import type { LauncherMessage } from '../protocol/launcher.ts';
+import type { LauncherMessage } from '../protocol/services/launcher.ts';
 import { agentFor, type Endpoint } from './transport/endpoint.ts';
 import { UsageError } from './usage.ts';
 import { statusOf } from './version-report.ts';

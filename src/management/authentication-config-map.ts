@@ -1,6 +1,6 @@
 import { reconcileObjects } from '../apiserver/bootstrap/reconcile.ts';
 import type { Tenant } from '../apiserver/tenants/tenant.ts';
-import { NoSpaceError, TooLargeError } from '../protocol/keyspace.ts';
+import { NoSpaceError, TooLargeError } from '../protocol/storage/keyspace.ts';
 
 const KEY = '/registry/configmaps/kube-system/extension-apiserver-authentication';
 

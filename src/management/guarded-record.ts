@@ -1,7 +1,7 @@
 import type { Tenant } from '../apiserver/tenants/tenant.ts';
-import { atRevision } from '../protocol/at-revision.ts';
-import { putJson } from '../protocol/json-record.ts';
-import type { Operation, Revision } from '../protocol/keyspace.ts';
+import { atRevision } from '../protocol/storage/at-revision.ts';
+import { putJson } from '../protocol/storage/json-record.ts';
+import type { Operation, Revision } from '../protocol/storage/keyspace.ts';
 
 /** The progress of a long operation. Each change is conditional on the last, because a client's requests make them too. */
 export abstract class GuardedRecord<T extends object> {

@@ -5,7 +5,7 @@
 
 import type { ClusterSpec } from '../apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../apiserver/tenants/tenant.ts';
-import type { Placement } from '../protocol/placement.ts';
+import type { Placement } from '../protocol/groups/placement.ts';
 
 type Jurisdiction = Placement['jurisdiction'];
 

@@ -1,7 +1,7 @@
 import type { Tenant } from '../apiserver/tenants/tenant.ts';
 import { firstWriteBy } from '../keyspace/shared/first-write.ts';
-import type { Deadline } from '../protocol/keyspace.ts';
-import { requireInTime } from '../protocol/write-deadline.ts';
+import type { Deadline } from '../protocol/storage/keyspace.ts';
+import { requireInTime } from '../protocol/storage/write-deadline.ts';
 
 /** An operation does not begin after its request's deadline. Once it may have written, it finishes or undoes its steps. */
 export function beginningBy(deadline: Deadline | undefined, tenant: Tenant): Tenant {

@@ -5,9 +5,9 @@ import { ifAbsent, type StoredSettings, underlyingState } from '../apiserver/ten
 import type { Tenant } from '../apiserver/tenants/tenant.ts';
 import { withCause } from '../machinery/status/server-causes.ts';
 import { conflict, type StatusError } from '../machinery/status/status.ts';
-import { parseJson } from '../protocol/json-record.ts';
-import { LAYOUT_KEY, type Layout } from '../protocol/layout.ts';
-import { OPERATION_KEY } from '../protocol/operation-record.ts';
+import { parseJson } from '../protocol/storage/json-record.ts';
+import { LAYOUT_KEY, type Layout } from '../protocol/storage/layout.ts';
+import { OPERATION_KEY } from '../protocol/storage/operation-record.ts';
 
 /** The records in which operations keep their progress. */
 export const RESTORE_KEY = '/gunwale/restore';

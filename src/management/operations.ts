@@ -5,7 +5,7 @@ import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import type { ClusterCondition, ClusterObject, ClusterStatus } from '../apiserver/tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../apiserver/tenants/tenant.ts';
 import type { UserInfo } from '../machinery/api/identity.ts';
-import type { Deadline } from '../protocol/keyspace.ts';
+import type { Deadline } from '../protocol/storage/keyspace.ts';
 import type { Run } from './run.ts';
 
 export interface ManagedCluster {

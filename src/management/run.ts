@@ -7,10 +7,10 @@ import { ifAbsent } from '../apiserver/tenants/settings.ts';
 import type { Tenant } from '../apiserver/tenants/tenant.ts';
 import type { RunFence } from '../keyspace/layers/fence.ts';
 import { tooManyRequests } from '../machinery/status/status.ts';
-import { atRevision } from '../protocol/at-revision.ts';
-import { parseJson, putJson } from '../protocol/json-record.ts';
-import type { Revision, StoredRecord } from '../protocol/keyspace.ts';
-import { OPERATION_KEY, runNumberOf, SupersededError } from '../protocol/operation-record.ts';
+import { atRevision } from '../protocol/storage/at-revision.ts';
+import { parseJson, putJson } from '../protocol/storage/json-record.ts';
+import type { Revision, StoredRecord } from '../protocol/storage/keyspace.ts';
+import { OPERATION_KEY, runNumberOf, SupersededError } from '../protocol/storage/operation-record.ts';
 import { type OperationKind, type OperationRecord, operationConflict, operationInProgress } from './operation-state.ts';
 
 const ATTEMPTS = 5;

@@ -1,8 +1,8 @@
 /** Rows per write with default history and event lifetime, which take hours to settle: one replica on a simulated clock. */
 
 import { firstRow } from '../../durable-objects/replica/sql/sql.ts';
-import type { Condition } from '../../src/protocol/keyspace.ts';
-import { alignedLifetime } from '../../src/protocol/lifetime.ts';
+import type { Condition } from '../../src/protocol/storage/keyspace.ts';
+import { alignedLifetime } from '../../src/protocol/storage/lifetime.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
 import type { Workload } from '../edge/steady-load.ts';
 import { Group } from '../support/replica-group.ts';

@@ -7,7 +7,7 @@ import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root
 import { writePrivately } from '../../src/local/files.ts';
 import { kubeconfig, OPERATOR_KUBECONFIG, operatorKubeconfig } from '../../src/local/kubeconfig.ts';
 import { clusterKeys } from '../../src/local/pki/certificates.ts';
-import type { Placement } from '../../src/protocol/placement.ts';
+import type { Placement } from '../../src/protocol/groups/placement.ts';
 import { Api } from '../e2e/api.ts';
 import { type Bundle, buildBundle } from '../edge/bundle.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';

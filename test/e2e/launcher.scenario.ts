@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { runningEndpoint } from '../../src/local/transport/open.ts';
-import { replicaName } from '../../src/protocol/address.ts';
+import { replicaName } from '../../src/protocol/groups/address.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { askReplica } from '../support/replica-status.ts';
 import { kubectl } from './kubectl.ts';

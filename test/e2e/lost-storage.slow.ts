@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { phaseOf } from '../../src/apiserver/tenants/conditions.ts';
 import { clusterPath } from '../../src/cli/management.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../src/local/object-files.ts';
-import { tenantUidOf } from '../../src/protocol/placement.ts';
+import { tenantUidOf } from '../../src/protocol/groups/placement.ts';
 import {
   clusterObject,
   expectMembers,

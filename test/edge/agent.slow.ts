@@ -17,7 +17,7 @@ import type {
   NodeCredential,
   NodeList,
 } from '../../src/apiserver/tenants/nodes.ts';
-import { AGENT_PATH, PING, TUNNEL_PROTOCOL } from '../../src/protocol/tunnel.ts';
+import { AGENT_PATH, PING, TUNNEL_PROTOCOL } from '../../src/protocol/services/tunnel.ts';
 import {
   buildCommand,
   gunwale,

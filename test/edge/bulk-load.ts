@@ -5,9 +5,9 @@ import { recordMeta } from '../../src/apiserver/resources/meta.ts';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { builtins } from '../../src/machinery/api/resource.ts';
 import { encodeStored } from '../../src/machinery/codec/stored.ts';
-import { encodeProposal, proposalId } from '../../src/protocol/commands.ts';
-import type { Operation } from '../../src/protocol/keyspace.ts';
-import { decodeProposeResponse, decodeResponse } from '../../src/protocol/messages.ts';
+import { encodeProposal, proposalId } from '../../src/protocol/storage/commands.ts';
+import type { Operation } from '../../src/protocol/storage/keyspace.ts';
+import { decodeProposeResponse, decodeResponse } from '../../src/protocol/wire/messages.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
 import type { Rig } from './rig.ts';
 

@@ -10,7 +10,7 @@ import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { USAGE_PATH, type UsageList } from '../../src/apiserver/tenants/usage.ts';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { INGRESS_LINKS_PATH, type IngressLinks, ingressUrls } from '../../src/machinery/meta/ingress.ts';
-import { MAX_CALLS } from '../../src/protocol/tunnel.ts';
+import { MAX_CALLS } from '../../src/protocol/services/tunnel.ts';
 import { buildCommand, gunwale, mockServer, register, startAgent } from '../support/agents.ts';
 import {
   backend,

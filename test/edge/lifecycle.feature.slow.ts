@@ -3,7 +3,7 @@ import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
 import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
-import { tenantUidOf } from '../../src/protocol/placement.ts';
+import { tenantUidOf } from '../../src/protocol/groups/placement.ts';
 import { serve } from '../e2e/auth/peers.ts';
 import { authority } from '../support/authority.ts';
 import { type Rig, startRig } from './rig.ts';

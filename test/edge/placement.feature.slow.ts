@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH, type ClusterSpec } from '../../src/apiserver/tenants/cluster-resource.ts';
-import type { Members } from '../../src/protocol/members.ts';
+import type { Members } from '../../src/protocol/groups/members.ts';
 import { databasesWith } from './disk-support.ts';
 import { type Rig, startRig } from './rig.ts';
 import {

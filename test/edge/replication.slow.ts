@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import { decodeResponse, encodeGet } from '../../src/protocol/messages.ts';
+import { decodeResponse, encodeGet } from '../../src/protocol/wire/messages.ts';
 import { type Rig, startRig } from './rig.ts';
 import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
 

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { VERSION_PATH } from '../../src/apiserver/tenants/management.ts';
-import { decodeResponse } from '../../src/protocol/messages.ts';
+import { decodeResponse } from '../../src/protocol/wire/messages.ts';
 import { RELEASE_0_1_0 } from '../support/release.ts';
 import { type Rig, startRig } from './rig.ts';
 import { expectNothingLost, lead, storedNames, versionsWith, watchLoad } from './rolling-support.ts';

@@ -6,7 +6,7 @@ import { CLUSTER_PATH, type ClusterInfo } from '../../src/apiserver/tenants/mana
 import { makeAuthority } from '../../src/apiserver/tenants/pki.ts';
 import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import { makeAdmin } from '../../src/local/pki/certificates.ts';
-import type { Placement } from '../../src/protocol/placement.ts';
+import type { Placement } from '../../src/protocol/groups/placement.ts';
 import { type Rig, startRig } from './rig.ts';
 
 const placement: Placement = { replicas: 3, locations: ['weur', 'eeur'], jurisdiction: 'eu' };

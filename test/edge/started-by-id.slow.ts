@@ -5,8 +5,8 @@ import { WebSocket } from 'ws';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { JoinToken, NodeCredential, NodeList } from '../../src/apiserver/tenants/nodes.ts';
 import { ALL_CLUSTERS } from '../../src/apiserver/tenants/usage.ts';
-import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/tunnel.ts';
-import { LEDGER_NAME } from '../../src/protocol/usage.ts';
+import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/services/tunnel.ts';
+import { LEDGER_NAME } from '../../src/protocol/services/usage.ts';
 import { startRig } from './rig.ts';
 import { awaitCluster, createCluster, systemOf } from './tenant-support.ts';
 

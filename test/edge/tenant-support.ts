@@ -7,7 +7,7 @@ import {
   TENANCY_VERSION,
 } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { isSettled } from '../../src/apiserver/tenants/conditions.ts';
-import { tenantUidOf } from '../../src/protocol/placement.ts';
+import { tenantUidOf } from '../../src/protocol/groups/placement.ts';
 import { pollUntil } from '../support/poll.ts';
 import type { FetchOptions } from './platform/index.ts';
 import type { Rig } from './rig.ts';

@@ -5,7 +5,7 @@ import { WebSocket } from 'ws';
 import { BEARER_PROTOCOL } from '../../src/apiserver/authn/websocket-protocol.ts';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { LINKS_PATH, SESSION_PATH, type SignInLink } from '../../src/apiserver/tenants/sign-in.ts';
-import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/tunnel.ts';
+import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/services/tunnel.ts';
 import { buildBundle } from './bundle.ts';
 import { type Rig, startRig } from './rig.ts';
 import { systemOf } from './tenant-support.ts';

@@ -9,7 +9,7 @@ import { forgetPolicy } from '../../src/apiserver/policy/bundle.ts';
 import type { AppDeps } from '../../src/apiserver/routes/deps.ts';
 import type { TenantUid, UserInfo } from '../../src/machinery/api/identity.ts';
 import { management } from '../../src/management/hooks.ts';
-import type { Store } from '../../src/protocol/keyspace.ts';
+import type { Store } from '../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from './memory-keyspace.ts';
 import { viewOf } from './view.ts';
 

@@ -14,8 +14,8 @@ import {
   type Version,
   type WorkRow,
 } from '../../durable-objects/keyspace/storage.ts';
-import { compareKeys, inRange, isBefore } from '../../src/protocol/key-order.ts';
-import { metaBytesOf } from '../../src/protocol/records.ts';
+import { compareKeys, inRange, isBefore } from '../../src/protocol/storage/key-order.ts';
+import { metaBytesOf } from '../../src/protocol/storage/records.ts';
 import { lowerBound } from '../../src/util/lower-bound.ts';
 
 /** The state machine's store in maps. Lookups by label name every key, so that selectors scan. */

@@ -14,8 +14,8 @@ import { ShardDeletedError } from '../../src/keyspace/routing/tombstone.ts';
 import { partsOf } from '../../src/keyspace/shared/view.ts';
 import type { TenantUid } from '../../src/machinery/api/identity.ts';
 import type { Bindings } from '../../src/protocol/bindings.ts';
-import { ShardAbsentError, StorageLostError, type Store } from '../../src/protocol/keyspace.ts';
-import { tenantUidOf } from '../../src/protocol/placement.ts';
+import { tenantUidOf } from '../../src/protocol/groups/placement.ts';
+import { ShardAbsentError, StorageLostError, type Store } from '../../src/protocol/storage/keyspace.ts';
 import { type MemoryKeyspace, memoryKeyspace } from './memory-keyspace.ts';
 import { unreplicatedView } from './view.ts';
 

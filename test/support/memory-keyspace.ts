@@ -14,7 +14,7 @@ import {
   KIND,
   proposalId,
   writtenKeys,
-} from '../../src/protocol/commands.ts';
+} from '../../src/protocol/storage/commands.ts';
 import {
   type Batch,
   CompactedError,
@@ -33,11 +33,11 @@ import {
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
-} from '../../src/protocol/keyspace.ts';
-import { decodePolicyResponse, decodeResponse, encodePolicyResponse } from '../../src/protocol/messages.ts';
-import { decodeRecord } from '../../src/protocol/records.ts';
-import { isValueTooLarge } from '../../src/protocol/value-limit.ts';
-import { decodeFrame } from '../../src/protocol/watch.ts';
+} from '../../src/protocol/storage/keyspace.ts';
+import { decodeRecord } from '../../src/protocol/storage/records.ts';
+import { isValueTooLarge } from '../../src/protocol/storage/value-limit.ts';
+import { decodePolicyResponse, decodeResponse, encodePolicyResponse } from '../../src/protocol/wire/messages.ts';
+import { decodeFrame } from '../../src/protocol/wire/watch.ts';
 import { MapStorage } from './map-storage.ts';
 import { wholePage } from './whole-page.ts';
 

@@ -1,8 +1,8 @@
 import { request } from 'node:http';
 import { agentFor, type Endpoint } from '../../src/local/transport/endpoint.ts';
 import { runningEndpoint } from '../../src/local/transport/open.ts';
-import { replicaName } from '../../src/protocol/address.ts';
-import { decodeResponse } from '../../src/protocol/messages.ts';
+import { replicaName } from '../../src/protocol/groups/address.ts';
+import { decodeResponse } from '../../src/protocol/wire/messages.ts';
 import type { StartedCluster } from './local-cluster.ts';
 
 /** What a replica says of itself, as far as tests look at it. */

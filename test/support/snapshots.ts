@@ -12,7 +12,7 @@ import { beginOperation } from '../../src/management/snapshots/jobs.ts';
 import { finishRestore } from '../../src/management/snapshots/restore.ts';
 import type { RestoreStatus } from '../../src/management/snapshots/restore-record.ts';
 import { restore } from '../../src/management/snapshots/upload.ts';
-import { REGISTRY_PREFIX } from '../../src/protocol/keyspace.ts';
+import { REGISTRY_PREFIX } from '../../src/protocol/storage/keyspace.ts';
 import type { MemoryDeployment, MemoryStorage } from './memory-deployment.ts';
 
 export const CORE = '/api/v1/namespaces/default';

@@ -1,4 +1,4 @@
-import type { Keyspace, StoredRecord } from '../../src/protocol/keyspace.ts';
+import type { Keyspace, StoredRecord } from '../../src/protocol/storage/keyspace.ts';
 
 export interface ReadLog {
   /** Keys of the records that lists and gets returned with their values. */

@@ -9,7 +9,7 @@ import {
   type ShardView,
   wrap,
 } from '../../src/keyspace/shared/view.ts';
-import type { Store } from '../../src/protocol/keyspace.ts';
+import type { Store } from '../../src/protocol/storage/keyspace.ts';
 
 /** The view of shards that are not replicated, so that a passive read is a normal one. */
 export function unreplicatedView(

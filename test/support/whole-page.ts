@@ -1,6 +1,6 @@
 import { type ListQuery, type Page, PageReader } from '../../durable-objects/keyspace/list.ts';
 import type { StateMachine } from '../../durable-objects/keyspace/state.ts';
-import { decodeRecord } from '../../src/protocol/records.ts';
+import { decodeRecord } from '../../src/protocol/storage/records.ts';
 
 const ALL: ListQuery = {
   prefix: '/',

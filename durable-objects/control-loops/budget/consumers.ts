@@ -1,6 +1,6 @@
 import type { PodOwner } from '../../../src/controllers/runtime/run.ts';
 import type { Row } from '../../../src/controllers/runtime/work-queue.ts';
-import { type Queue, WORKLOAD_QUEUES } from '../../../src/protocol/control-loops.ts';
+import { type Queue, WORKLOAD_QUEUES } from '../../../src/protocol/services/control-loops.ts';
 import { attemptKey } from '../attempts.ts';
 
 /**

@@ -1,5 +1,5 @@
 /** What the controllers' work costs, in writes or in what is billed as much (`src/apiserver/metrics/cost.ts`). */
-import type { Batch, StoredRecord } from '../../../src/protocol/keyspace.ts';
+import type { Batch, StoredRecord } from '../../../src/protocol/storage/keyspace.ts';
 
 /** An alarm, a notification and the record of attempts. */
 export const WAKE_COST = 1;

@@ -1,4 +1,4 @@
-import { proposalOf } from '../../../src/protocol/commands.ts';
+import { proposalOf } from '../../../src/protocol/storage/commands.ts';
 import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
 import { Rejection } from './rejection.ts';

@@ -6,8 +6,8 @@
  * A row is JSON followed by bytes. Unknown properties are tolerated, so the sender may be newer than the receiver.
  */
 
-import { Reader, Writer } from '../../../src/protocol/bytes.ts';
-import type { Revision } from '../../../src/protocol/keyspace.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
+import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
 import { jsonBytes } from '../../../src/util/json-bytes.ts';
 import { checksum } from '../../keyspace/checksum.ts';
 import type { Answered } from '../../keyspace/outcomes.ts';

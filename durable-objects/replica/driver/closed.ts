@@ -2,9 +2,10 @@
  * A group that was bootstrapped for a rebuild is closed until it has the cluster's settings. Running isolates still
  * cache the lost ones, and would serve it as an empty cluster.
  */
-import { proposalOperations } from '../../../src/protocol/commands.ts';
-import type { Group } from '../../../src/protocol/group.ts';
-import { REGISTRY_PREFIX } from '../../../src/protocol/keyspace.ts';
+
+import type { Group } from '../../../src/protocol/groups/group.ts';
+import { proposalOperations } from '../../../src/protocol/storage/commands.ts';
+import { REGISTRY_PREFIX } from '../../../src/protocol/storage/keyspace.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import { Rejection } from './rejection.ts';
 

@@ -1,4 +1,4 @@
-import type { Revision } from '../../../src/protocol/keyspace.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
 import { SPARE_LIMIT, type SpareLimit, STEP_ROWS } from '../sql/spare-rows.ts';
 import type { Core } from './core.ts';
 import type { Host } from './host.ts';

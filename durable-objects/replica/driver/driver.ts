@@ -1,4 +1,4 @@
-import { encodeEntry, type Format, type ProposalHead } from '../../../src/protocol/commands.ts';
+import { encodeEntry, type Format, type ProposalHead } from '../../../src/protocol/storage/commands.ts';
 import type { RetentionLimits } from '../../keyspace/retention.ts';
 import { type Outcome, StateMachine } from '../../keyspace/state.ts';
 import type { Storage } from '../../keyspace/storage.ts';

@@ -1,5 +1,5 @@
-import { OPERATIONS } from '../../../src/protocol/operations.ts';
-import { timeoutScaleFor } from '../../../src/protocol/timeouts.ts';
+import { OPERATIONS } from '../../../src/protocol/wire/operations.ts';
+import { timeoutScaleFor } from '../../../src/protocol/wire/timeouts.ts';
 import type { Host } from './host.ts';
 import { Rejection } from './rejection.ts';
 

@@ -1,6 +1,6 @@
-import type { Format } from '../../../src/protocol/commands.ts';
-import type { Group } from '../../../src/protocol/group.ts';
-import type { Layout } from '../../../src/protocol/layout.ts';
+import type { Group } from '../../../src/protocol/groups/group.ts';
+import type { Format } from '../../../src/protocol/storage/commands.ts';
+import type { Layout } from '../../../src/protocol/storage/layout.ts';
 import type { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import type { Message } from '../../raft/types.ts';

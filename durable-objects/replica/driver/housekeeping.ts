@@ -5,7 +5,7 @@ import {
   KIND,
   PROPOSAL_WINDOW_MS,
   stampOf,
-} from '../../../src/protocol/commands.ts';
+} from '../../../src/protocol/storage/commands.ts';
 import type { Pins } from '../../keyspace/pins.ts';
 import { Retention, type RetentionLimits } from '../../keyspace/retention.ts';
 import { SPARE_LIMIT } from '../sql/spare-rows.ts';

@@ -1,5 +1,5 @@
 /** When a hibernating leader has to wake. */
-import { SUSPENDED_KEY } from '../../../src/protocol/suspension.ts';
+import { SUSPENDED_KEY } from '../../../src/protocol/storage/suspension.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import type { Host } from './host.ts';
 import type { Housekeeping } from './housekeeping.ts';

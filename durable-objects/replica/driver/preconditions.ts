@@ -1,6 +1,6 @@
 /** Checks that need no log entry. */
-import type { ProposalHead } from '../../../src/protocol/commands.ts';
-import type { Precondition } from '../../../src/protocol/nearby.ts';
+import type { ProposalHead } from '../../../src/protocol/storage/commands.ts';
+import type { Precondition } from '../../../src/protocol/storage/nearby.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import { rangeOf } from '../../keyspace/storage.ts';
 

@@ -1,5 +1,5 @@
-import { type BatchCommand, type Command, type Format, levelOf } from '../../../src/protocol/commands.ts';
-import { fitsRow, MAX_PROPOSAL_BYTES, ROW_PART_BYTES } from '../../../src/protocol/sizes.ts';
+import { type BatchCommand, type Command, type Format, levelOf } from '../../../src/protocol/storage/commands.ts';
+import { fitsRow, MAX_PROPOSAL_BYTES, ROW_PART_BYTES } from '../../../src/protocol/storage/sizes.ts';
 import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
 import { Rejection } from './rejection.ts';

@@ -7,8 +7,8 @@ import {
   setEntryTime,
   withRiders,
   writtenKeys,
-} from '../../../src/protocol/commands.ts';
-import { decodeProposalHead } from '../../../src/protocol/nearby.ts';
+} from '../../../src/protocol/storage/commands.ts';
+import { decodeProposalHead } from '../../../src/protocol/storage/nearby.ts';
 import type { Outcome } from '../../keyspace/state.ts';
 import type { Entry } from '../../raft/types.ts';
 import { AwaitedOutcomes } from './awaited-outcomes.ts';

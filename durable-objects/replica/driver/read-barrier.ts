@@ -1,4 +1,4 @@
-import { type Consistency, isUnconfirmed, type Revision } from '../../../src/protocol/keyspace.ts';
+import { type Consistency, isUnconfirmed, type Revision } from '../../../src/protocol/storage/keyspace.ts';
 import { elapsedSince } from '../../../src/util/elapsed.ts';
 import type { Ready } from '../../raft/types.ts';
 import type { Core } from './core.ts';

@@ -1,4 +1,4 @@
-import type { Revision } from '../../../src/protocol/keyspace.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
 import type { RawNode } from '../../raft/node.ts';
 import type { ReadState } from '../../raft/types.ts';
 import { Rejection } from './rejection.ts';

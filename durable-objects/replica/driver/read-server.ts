@@ -1,4 +1,4 @@
-import { REGISTRY_PREFIX, type Revision } from '../../../src/protocol/keyspace.ts';
+import { REGISTRY_PREFIX, type Revision } from '../../../src/protocol/storage/keyspace.ts';
 import {
   type Encoded,
   encodeChangesResponse,
@@ -6,7 +6,7 @@ import {
   encodeListResponse,
   encodePolicyResponse,
   type ListQuery,
-} from '../../../src/protocol/messages.ts';
+} from '../../../src/protocol/wire/messages.ts';
 import { MemoryExhaustedError } from '../../../src/util/memory-budget.ts';
 import { RECORD_OVERHEAD } from '../../keyspace/cache.ts';
 import { type ChangedPage, changedPage } from '../../keyspace/changed-page.ts';

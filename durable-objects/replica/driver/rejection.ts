@@ -1,5 +1,5 @@
-import type { Revision } from '../../../src/protocol/keyspace.ts';
-import type { Status } from '../../../src/protocol/messages.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
+import type { Status } from '../../../src/protocol/wire/messages.ts';
 
 /** Why a replica does not serve an operation. It becomes the status of the response. */
 export class Rejection extends Error {

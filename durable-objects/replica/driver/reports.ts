@@ -1,4 +1,4 @@
-import { Reader, Writer } from '../../../src/protocol/bytes.ts';
+import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
 import type { Checkpoint, Checkpoints } from '../../keyspace/checkpoints.ts';
 
 /** What a replica tells its peers with every frame of messages. */

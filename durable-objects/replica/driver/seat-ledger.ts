@@ -1,4 +1,4 @@
-import type { SeatRequest } from '../../../src/protocol/seats.ts';
+import type { SeatRequest } from '../../../src/protocol/services/seats.ts';
 
 /** How long a claim lasts. An isolate under load renews its claim several times within it. */
 const CLAIM_MS = 1_000;

@@ -1,6 +1,10 @@
-import type { Revision } from '../../../src/protocol/keyspace.ts';
-import { decodeRecord } from '../../../src/protocol/records.ts';
-import { replicaSettings, STORAGE_LIMITS_KEY, type StorageLimits } from '../../../src/protocol/replica-settings.ts';
+import {
+  replicaSettings,
+  STORAGE_LIMITS_KEY,
+  type StorageLimits,
+} from '../../../src/protocol/groups/replica-settings.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
+import { decodeRecord } from '../../../src/protocol/storage/records.ts';
 import { RETENTION, type RetentionLimits } from '../../keyspace/retention.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 

@@ -1,7 +1,7 @@
-import { Reader } from '../../../src/protocol/bytes.ts';
-import type { Command } from '../../../src/protocol/commands.ts';
-import { isSensitiveKey } from '../../../src/protocol/encrypted-value.ts';
-import { SETTINGS_KEY } from '../../../src/protocol/keyspace.ts';
+import type { Command } from '../../../src/protocol/storage/commands.ts';
+import { isSensitiveKey } from '../../../src/protocol/storage/encrypted-value.ts';
+import { SETTINGS_KEY } from '../../../src/protocol/storage/keyspace.ts';
+import { Reader } from '../../../src/protocol/wire/bytes.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 
 /**

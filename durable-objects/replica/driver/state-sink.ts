@@ -1,4 +1,4 @@
-import { termsOf } from '../../../src/protocol/records.ts';
+import { termsOf } from '../../../src/protocol/storage/records.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
 import type { Answered } from '../../keyspace/outcomes.ts';
 import { type Changes, FIRST_SCALARS, type Storage, type Version, type WorkRow } from '../../keyspace/storage.ts';

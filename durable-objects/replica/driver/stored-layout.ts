@@ -1,6 +1,6 @@
-import { parseJson } from '../../../src/protocol/json-record.ts';
-import { LAYOUT_KEY, type Layout } from '../../../src/protocol/layout.ts';
-import { decodeRecord } from '../../../src/protocol/records.ts';
+import { parseJson } from '../../../src/protocol/storage/json-record.ts';
+import { LAYOUT_KEY, type Layout } from '../../../src/protocol/storage/layout.ts';
+import { decodeRecord } from '../../../src/protocol/storage/records.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 
 /** Caches the shard's {@link Layout} until its record changes. A stale one would move leaders to the wrong place. */

@@ -1,6 +1,6 @@
-import { Reader, Writer } from '../../../src/protocol/bytes.ts';
-import { decodeResponse } from '../../../src/protocol/messages.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
+import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
+import { decodeResponse } from '../../../src/protocol/wire/messages.ts';
 import { decodeFrame, encodeFrame } from '../../raft/codec.ts';
 import type { Message } from '../../raft/types.ts';
 import { decodeReport, encodeReport, type Report } from './reports.ts';

@@ -1,7 +1,7 @@
 /** Room beyond the storage quota for the writes that keep nodes ready, replace pods and update endpoints. */
-import type { AppliedOperation } from '../../../src/protocol/commands.ts';
-import { REGISTRY_PREFIX } from '../../../src/protocol/keyspace.ts';
-import { decodeRecord, HEADER, stampRecord } from '../../../src/protocol/records.ts';
+import type { AppliedOperation } from '../../../src/protocol/storage/commands.ts';
+import { REGISTRY_PREFIX } from '../../../src/protocol/storage/keyspace.ts';
+import { decodeRecord, HEADER, stampRecord } from '../../../src/protocol/storage/records.ts';
 import { type Account, FairShares } from '../../../src/util/fair-shares.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 

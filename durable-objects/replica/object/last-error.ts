@@ -1,5 +1,5 @@
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
-import { CORRUPT, faultCodeOf } from '../../../src/protocol/storage-fault.ts';
+import { CORRUPT, faultCodeOf } from '../../../src/protocol/storage/storage-error.ts';
 import { elapsedSince } from '../../../src/util/elapsed.ts';
 
 const KEY = 'corrupt';

@@ -1,6 +1,6 @@
 import type { Bindings } from '../../../src/protocol/bindings.ts';
-import { encodeProposal, proposalId } from '../../../src/protocol/commands.ts';
-import { firstLayout } from '../../../src/protocol/layout.ts';
+import { deployedPlacement, type Location, locationOf } from '../../../src/protocol/groups/placement.ts';
+import { logLimited } from '../../../src/protocol/platform-errors.ts';
 import {
   GENERATION_HEADER,
   GENERATION_KEY,
@@ -8,12 +8,12 @@ import {
   inGeneration,
   parseGeneration,
   putGeneration,
-} from '../../../src/protocol/loops-generation.ts';
-import { loopsName, loopsObject } from '../../../src/protocol/loops-object.ts';
-import { deployedPlacement, type Location, locationOf } from '../../../src/protocol/placement.ts';
-import { logLimited } from '../../../src/protocol/platform-errors.ts';
-import { decodeRecord } from '../../../src/protocol/records.ts';
-import { telemetryClient } from '../../../src/protocol/telemetry.ts';
+} from '../../../src/protocol/services/loops-generation.ts';
+import { loopsName, loopsObject } from '../../../src/protocol/services/loops-object.ts';
+import { telemetryClient } from '../../../src/protocol/services/telemetry.ts';
+import { encodeProposal, proposalId } from '../../../src/protocol/storage/commands.ts';
+import { firstLayout } from '../../../src/protocol/storage/layout.ts';
+import { decodeRecord } from '../../../src/protocol/storage/records.ts';
 import { within } from '../../../src/protocol/within.ts';
 import { elapsedSince } from '../../../src/util/elapsed.ts';
 import type { Driver } from '../driver/driver.ts';

@@ -1,4 +1,4 @@
-import { call, OPERATIONS } from '../../../src/protocol/operations.ts';
+import { call, OPERATIONS } from '../../../src/protocol/wire/operations.ts';
 import { storedMembers } from '../sql/raft-log.ts';
 import { type AskPeers, repair } from '../sql/repair.ts';
 import type { Peers } from './peers.ts';

@@ -1,10 +1,10 @@
-import { DIAL_MS, dialCalls, linkTo, type ReplicaLink, replicaName } from '../../../src/protocol/address.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
-import { Channel, type Keep } from '../../../src/protocol/channel.ts';
-import { tagOf, withTag } from '../../../src/protocol/group.ts';
-import type { Forwarding, Identity } from '../../../src/protocol/join.ts';
-import { type Caller, OPERATIONS } from '../../../src/protocol/operations.ts';
+import { DIAL_MS, dialCalls, linkTo, type ReplicaLink, replicaName } from '../../../src/protocol/groups/address.ts';
+import { tagOf, withTag } from '../../../src/protocol/groups/group.ts';
+import type { Forwarding, Identity } from '../../../src/protocol/groups/join.ts';
 import { isOverloaded, logPlatformError } from '../../../src/protocol/platform-errors.ts';
+import { Channel, type Keep } from '../../../src/protocol/wire/channel.ts';
+import { type Caller, OPERATIONS } from '../../../src/protocol/wire/operations.ts';
 import { within } from '../../../src/protocol/within.ts';
 import { elapsedSince } from '../../../src/util/elapsed.ts';
 import { isolateMemory } from '../../../src/util/memory-budget.ts';

@@ -3,12 +3,12 @@
  * alarm to clear: writes resume when compaction has freed enough pages.
  */
 
-import { type AppliedOperation, proposalOperations } from '../../../src/protocol/commands.ts';
-import { isEncrypted, isTerminating } from '../../../src/protocol/encrypted-value.ts';
-import { EVENTS_PREFIX, REGISTRY_PREFIX, STAGING_PREFIX } from '../../../src/protocol/keyspace.ts';
+import { EVENT_SHARE, MAX_QUOTA_BYTES } from '../../../src/protocol/groups/replica-settings.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
-import { decodeRecord, HEADER, stampRecord } from '../../../src/protocol/records.ts';
-import { EVENT_SHARE, MAX_QUOTA_BYTES } from '../../../src/protocol/replica-settings.ts';
+import { type AppliedOperation, proposalOperations } from '../../../src/protocol/storage/commands.ts';
+import { isEncrypted, isTerminating } from '../../../src/protocol/storage/encrypted-value.ts';
+import { EVENTS_PREFIX, REGISTRY_PREFIX, STAGING_PREFIX } from '../../../src/protocol/storage/keyspace.ts';
+import { decodeRecord, HEADER, stampRecord } from '../../../src/protocol/storage/records.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import { Rejection } from '../driver/rejection.ts';
 import { FailoverReserve, MAX_RESERVE_BYTES, type Put } from './failover-reserve.ts';

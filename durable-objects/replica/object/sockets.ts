@@ -1,6 +1,6 @@
 import { traitsOf } from '../../../src/protocol/cluster-traits.ts';
-import { STATUSES } from '../../../src/protocol/messages.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
+import { STATUSES } from '../../../src/protocol/wire/messages.ts';
 import {
   decodeControl,
   decodeSpec,
@@ -10,7 +10,7 @@ import {
   WATCH_CLOSE,
   WATCH_WINDOW,
   type WatchSpec,
-} from '../../../src/protocol/watch.ts';
+} from '../../../src/protocol/wire/watch.ts';
 import { isolateMemory } from '../../../src/util/memory-budget.ts';
 import { WatchLease, watchQuota } from '../../../src/util/watch-quota.ts';
 import type { Cursor, Hub, HubSink, WatcherState } from '../../keyspace/watch.ts';

@@ -1,9 +1,14 @@
 /** Counts what a replica is billed for. Storing the counts costs a row too, so it happens at most once a minute. */
 
 import { LRUCache } from 'lru-cache';
-import { emptyInterval, HISTORY_SECONDS, INTERVAL_SECONDS } from '../../../src/protocol/activity.ts';
-import { type Billed, NOTHING_BILLED, type ObjectUsage, sumBilled } from '../../../src/protocol/object-usage.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
+import { emptyInterval, HISTORY_SECONDS, INTERVAL_SECONDS } from '../../../src/protocol/services/activity.ts';
+import {
+  type Billed,
+  NOTHING_BILLED,
+  type ObjectUsage,
+  sumBilled,
+} from '../../../src/protocol/services/object-usage.ts';
 import { elapsedSince } from '../../../src/util/elapsed.ts';
 import { firstRow, type Sql } from '../sql/sql.ts';
 

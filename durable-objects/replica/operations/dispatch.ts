@@ -1,5 +1,5 @@
 /** Turns a table of typed handlers into functions from a request's bytes to those of its response. */
-import { OPERATIONS, type ReplicaOperation } from '../../../src/protocol/operations.ts';
+import { OPERATIONS, type ReplicaOperation } from '../../../src/protocol/wire/operations.ts';
 
 type Table = typeof OPERATIONS;
 

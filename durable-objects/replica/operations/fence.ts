@@ -1,10 +1,10 @@
 /** Prevents a split brain: keeps different groups apart, and ends the replicas that a recovery left behind. */
 
-import { type GroupTag, isFenced, isForeign, isRelated, tagOf } from '../../../src/protocol/group.ts';
-import type { Forwarding, Identity } from '../../../src/protocol/join.ts';
-import { forwardingIn } from '../../../src/protocol/join.ts';
-import { decodeResponse, encodeFailure, STATUSES } from '../../../src/protocol/messages.ts';
+import { type GroupTag, isFenced, isForeign, isRelated, tagOf } from '../../../src/protocol/groups/group.ts';
+import type { Forwarding, Identity } from '../../../src/protocol/groups/join.ts';
+import { forwardingIn } from '../../../src/protocol/groups/join.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
+import { decodeResponse, encodeFailure, STATUSES } from '../../../src/protocol/wire/messages.ts';
 import type { Driver } from '../driver/driver.ts';
 import { forwardingOf, tombstoneResponse } from './tombstone.ts';
 

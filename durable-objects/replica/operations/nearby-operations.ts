@@ -1,7 +1,7 @@
-import type { ProposalHead } from '../../../src/protocol/commands.ts';
-import type { Consistency } from '../../../src/protocol/keyspace.ts';
-import type { ProposalOutcome, ProposalReply } from '../../../src/protocol/messages.ts';
-import { decodeProposalHead } from '../../../src/protocol/nearby.ts';
+import type { ProposalHead } from '../../../src/protocol/storage/commands.ts';
+import type { Consistency } from '../../../src/protocol/storage/keyspace.ts';
+import { decodeProposalHead } from '../../../src/protocol/storage/nearby.ts';
+import type { ProposalOutcome, ProposalReply } from '../../../src/protocol/wire/messages.ts';
 import type { Outcome } from '../../keyspace/state.ts';
 import { requireOpen } from '../driver/closed.ts';
 import type { Driver } from '../driver/driver.ts';

@@ -1,6 +1,6 @@
 /** The handlers that need only the driver. Each rejects a call by throwing a {@link Rejection}. */
-import { type Consistency, isUnconfirmed, POLICY_PREFIXES } from '../../../src/protocol/keyspace.ts';
-import { OPERATIONS } from '../../../src/protocol/operations.ts';
+import { type Consistency, isUnconfirmed, POLICY_PREFIXES } from '../../../src/protocol/storage/keyspace.ts';
+import { OPERATIONS } from '../../../src/protocol/wire/operations.ts';
 import { requireOpen, requireOpenFor } from '../driver/closed.ts';
 import type { Driver } from '../driver/driver.ts';
 import { Rejection } from '../driver/rejection.ts';

@@ -1,11 +1,18 @@
 /** Rebuilds a group from this replica alone, as etcd's `--force-new-cluster` does. */
-import { COMMAND_LEVEL, encodeEntry, encodeProposal, KIND, proposalId } from '../../../src/protocol/commands.ts';
-import { resyncOperation } from '../../../src/protocol/controller-work.ts';
-import { beginEpoch } from '../../../src/protocol/epoch.ts';
-import type { Group, Recovery } from '../../../src/protocol/group.ts';
-import { type Operation, POLICY_FLOOR_KEY, SETTINGS_KEY } from '../../../src/protocol/keyspace.ts';
-import { decodeRecord } from '../../../src/protocol/records.ts';
-import { REVISIONS_PER_MS, type Standing } from '../../../src/protocol/recovery.ts';
+
+import type { Group, Recovery } from '../../../src/protocol/groups/group.ts';
+import { REVISIONS_PER_MS, type Standing } from '../../../src/protocol/groups/recovery.ts';
+import { resyncOperation } from '../../../src/protocol/services/controller-work.ts';
+import {
+  COMMAND_LEVEL,
+  encodeEntry,
+  encodeProposal,
+  KIND,
+  proposalId,
+} from '../../../src/protocol/storage/commands.ts';
+import { beginEpoch } from '../../../src/protocol/storage/epoch.ts';
+import { type Operation, POLICY_FLOOR_KEY, SETTINGS_KEY } from '../../../src/protocol/storage/keyspace.ts';
+import { decodeRecord } from '../../../src/protocol/storage/records.ts';
 import type { StateMachine } from '../../keyspace/state.ts';
 import type { RaftLog } from '../sql/raft-log.ts';
 import type { WriteCount } from '../sql/write-count.ts';

@@ -1,6 +1,6 @@
-import type { Members, MembersRequest } from '../../../src/protocol/members.ts';
-import { OPERATION_KEY, runNumberOf } from '../../../src/protocol/operation-record.ts';
-import { decodeRecord } from '../../../src/protocol/records.ts';
+import type { Members, MembersRequest } from '../../../src/protocol/groups/members.ts';
+import { OPERATION_KEY, runNumberOf } from '../../../src/protocol/storage/operation-record.ts';
+import { decodeRecord } from '../../../src/protocol/storage/records.ts';
 import type { Driver } from '../driver/driver.ts';
 import { Rejection } from '../driver/rejection.ts';
 

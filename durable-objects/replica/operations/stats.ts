@@ -1,6 +1,6 @@
 /** What a replica reports to a scrape of `/metrics`. Nothing here runs, or is stored, unless the cluster is scraped. */
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
-import type { ReplicaStats } from '../../../src/protocol/stats.ts';
+import type { ReplicaStats } from '../../../src/protocol/services/stats.ts';
 import type { KeyCounts } from '../../keyspace/counts.ts';
 import type { Driver } from '../driver/driver.ts';
 import type { ReadServer } from '../driver/read-server.ts';

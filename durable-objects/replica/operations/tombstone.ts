@@ -1,6 +1,6 @@
-import { compareViews, isRelated } from '../../../src/protocol/group.ts';
-import type { Forwarding, PurgeRequest, Tombstone } from '../../../src/protocol/join.ts';
-import { encodeFailure } from '../../../src/protocol/messages.ts';
+import { compareViews, isRelated } from '../../../src/protocol/groups/group.ts';
+import type { Forwarding, PurgeRequest, Tombstone } from '../../../src/protocol/groups/join.ts';
+import { encodeFailure } from '../../../src/protocol/wire/messages.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
 import { jsonBytes } from '../../../src/util/json-bytes.ts';
 import type { Driver } from '../driver/driver.ts';

@@ -1,5 +1,5 @@
-import { bootstrappedGroup, type Group } from '../../../src/protocol/group.ts';
-import type { Identity, JoinRequest, JoinState, PurgeRequest, Tombstone } from '../../../src/protocol/join.ts';
+import { bootstrappedGroup, type Group } from '../../../src/protocol/groups/group.ts';
+import type { Identity, JoinRequest, JoinState, PurgeRequest, Tombstone } from '../../../src/protocol/groups/join.ts';
 import { firstRow, type Sql } from './sql.ts';
 
 /** The token of a purged disk. */

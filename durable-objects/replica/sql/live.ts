@@ -1,8 +1,8 @@
 /** Maintains the live keys and the label index. Both derive from the versions, so they can be rebuilt if corrupt. */
 
-import { isBefore } from '../../../src/protocol/key-order.ts';
-import type { RecordMeta, Revision } from '../../../src/protocol/keyspace.ts';
-import { decodeMeta, metaBytesOf, metaOf } from '../../../src/protocol/records.ts';
+import { isBefore } from '../../../src/protocol/storage/key-order.ts';
+import type { RecordMeta, Revision } from '../../../src/protocol/storage/keyspace.ts';
+import { decodeMeta, metaBytesOf, metaOf } from '../../../src/protocol/storage/records.ts';
 import { checksum } from '../../keyspace/checksum.ts';
 import { labelTermsOf } from '../../keyspace/index-terms.ts';
 import { type Changes, EVERYTHING, type Version } from '../../keyspace/storage.ts';

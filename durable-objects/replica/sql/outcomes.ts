@@ -1,5 +1,5 @@
-import { latin1, Reader, Writer } from '../../../src/protocol/bytes.ts';
-import { PROPOSAL_ID_LENGTH } from '../../../src/protocol/commands.ts';
+import { PROPOSAL_ID_LENGTH } from '../../../src/protocol/storage/commands.ts';
+import { latin1, Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
 import type { Answered } from '../../keyspace/outcomes.ts';
 
 function bytesOf(text: string): Uint8Array {

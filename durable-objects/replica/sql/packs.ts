@@ -5,9 +5,9 @@
  * release reads after a rollback, and what is left of a corrupt pack.
  */
 
-import { Reader, Writer } from '../../../src/protocol/bytes.ts';
-import { isBefore } from '../../../src/protocol/key-order.ts';
-import { LEASES_PREFIX, type Revision } from '../../../src/protocol/keyspace.ts';
+import { isBefore } from '../../../src/protocol/storage/key-order.ts';
+import { LEASES_PREFIX, type Revision } from '../../../src/protocol/storage/keyspace.ts';
+import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
 import { checksum } from '../../keyspace/checksum.ts';
 import { at, between } from '../../keyspace/recent.ts';
 import { type Changes, type Range, rangeOf, type Version } from '../../keyspace/storage.ts';

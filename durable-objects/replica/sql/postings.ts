@@ -3,7 +3,7 @@
  * block of postings, and changes collect in one buffer row before they are merged into the blocks.
  */
 
-import { compareKeys, inRange, isBefore, successor } from '../../../src/protocol/key-order.ts';
+import { compareKeys, inRange, isBefore, successor } from '../../../src/protocol/storage/key-order.ts';
 import { lowerBound } from '../../../src/util/lower-bound.ts';
 import { checksum } from '../../keyspace/checksum.ts';
 import type { KeyBatch, Range } from '../../keyspace/storage.ts';

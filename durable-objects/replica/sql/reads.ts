@@ -1,6 +1,6 @@
-import { isBefore, successor } from '../../../src/protocol/key-order.ts';
-import type { Revision } from '../../../src/protocol/keyspace.ts';
-import { metaBytesOf } from '../../../src/protocol/records.ts';
+import { isBefore, successor } from '../../../src/protocol/storage/key-order.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
+import { metaBytesOf } from '../../../src/protocol/storage/records.ts';
 import { checksum } from '../../keyspace/checksum.ts';
 import type { Lookup } from '../../keyspace/index-terms.ts';
 import {

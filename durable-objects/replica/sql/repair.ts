@@ -3,7 +3,7 @@
  * accepted only if it matches the checksum stored here: a peer's may differ, and this replica acknowledged its own.
  */
 
-import type { RowRequest } from '../../../src/protocol/operation-codecs.ts';
+import type { RowRequest } from '../../../src/protocol/wire/operation-codecs.ts';
 import { sleep } from '../../../src/util/delay.ts';
 import type { Version } from '../../keyspace/storage.ts';
 import { decodeEntry, encodeEntry } from '../../raft/codec.ts';

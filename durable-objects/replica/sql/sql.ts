@@ -1,4 +1,4 @@
-import { ROW_PART_BYTES } from '../../../src/protocol/sizes.ts';
+import { ROW_PART_BYTES } from '../../../src/protocol/storage/sizes.ts';
 import { concatBytes } from '../../../src/util/bytes.ts';
 
 /** The part of a Durable Object's SQL API that the stores use, so that tests can supply any SQLite. */

@@ -1,5 +1,5 @@
-import { PROPOSAL_WINDOW_MS, proposalId, stampOf } from '../../../src/protocol/commands.ts';
-import type { Revision } from '../../../src/protocol/keyspace.ts';
+import { PROPOSAL_WINDOW_MS, proposalId, stampOf } from '../../../src/protocol/storage/commands.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
 import { checksum, plus, shareOf } from '../../keyspace/checksum.ts';
 import type { Answered, StampRange } from '../../keyspace/outcomes.ts';
 import {

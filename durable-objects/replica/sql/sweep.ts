@@ -2,7 +2,7 @@
  * Finds the dead rows of `versions`. A version at or below the compaction point makes the one it replaced unreadable, and
  * itself too if it is a tombstone. `scalars.swept` is the revision up to which those rows are gone.
  */
-import type { Revision } from '../../../src/protocol/keyspace.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
 import { STEP_ROWS } from './spare-rows.ts';
 import { firstRow, PART_BYTES, type Sql } from './sql.ts';
 

@@ -1,4 +1,4 @@
-import { Reader, Writer } from '../../../src/protocol/bytes.ts';
+import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
 import { checksum } from '../../keyspace/checksum.ts';
 import type { Version } from '../../keyspace/storage.ts';
 

@@ -1,4 +1,4 @@
-import type { Revision } from '../../../src/protocol/keyspace.ts';
+import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
 
 const KEY = 'skipped-revisions';
 

@@ -3,7 +3,7 @@ import { mapOf, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../machinery/api/resource.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import type { ListRequest, RecordMeta, Selector, StoredRecord } from '../../protocol/keyspace.ts';
+import type { ListRequest, RecordMeta, Selector, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import { keyOf } from '../resources/keys.ts';
 

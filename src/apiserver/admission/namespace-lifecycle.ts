@@ -1,5 +1,5 @@
 import { forbidden, notFound, type StatusError, type Subject } from '../../machinery/status/status.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import type { Plugin } from '../context/context.ts';
 import { refusal } from './chain.ts';
 

@@ -4,7 +4,7 @@ import { deepCopy, type KubeObject } from '../../machinery/api/object.ts';
 import type { ResourceList } from '../../machinery/api/resource-lists.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { plainError } from '../../machinery/status/status.ts';
-import type { Condition, Operation, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Condition, Operation, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import type { Settings } from '../config/admission/configuration.ts';
 import type { Attributes, Charge, Plugin } from '../context/context.ts';
 import { keyOf } from '../resources/keys.ts';

@@ -3,7 +3,7 @@ import { isEnabled } from '../../machinery/api/features.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
 import { countValues } from '../../machinery/codec/json.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { Config } from '../config/index.ts';
 import { queuedOutbound } from '../outbound/connection-queue.ts';

@@ -1,6 +1,6 @@
 import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import type { Config } from '../config/index.ts';
 import { resolveService, SimulatedServiceError, viaOf } from '../outbound/service.ts';
 import { OFFLINE, type OutboundRequest } from '../outbound/types.ts';

@@ -1,7 +1,7 @@
 import { unauthenticatedBudget } from '../../keyspace/shared/view.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { parseRfc3339 } from '../../machinery/api/time.ts';
-import type { ListPage, Selector } from '../../protocol/keyspace.ts';
+import type { ListPage, Selector } from '../../protocol/storage/keyspace.ts';
 import type { TokenBucket } from '../../util/token-bucket.ts';
 import type { Config } from '../config/index.ts';
 import { keys, parseRecord, readStored } from './stored.ts';

@@ -4,7 +4,7 @@
  * It grants nothing, so a storage error just leaves the default order.
  */
 import { ANONYMOUS } from '../../machinery/api/identity.ts';
-import { type Keyspace, PLAIN_META } from '../../protocol/keyspace.ts';
+import { type Keyspace, PLAIN_META } from '../../protocol/storage/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 import { digest } from './static-token.ts';

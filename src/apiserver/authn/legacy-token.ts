@@ -2,8 +2,8 @@
 
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
 import { logLimited } from '../../protocol/platform-errors.ts';
+import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { Config } from '../config/index.ts';
 import { perConfig } from './per-config.ts';

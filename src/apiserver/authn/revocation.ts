@@ -1,6 +1,6 @@
 /** Tells a long-running request when its issued credential ends. The requests of an isolate share one watch of its record. */
 
-import type { Keyspace, WatchStream } from '../../protocol/keyspace.ts';
+import type { Keyspace, WatchStream } from '../../protocol/storage/keyspace.ts';
 import { credentialKey, type IssuedCredential } from '../policy/issued-credentials.ts';
 
 /** Settles when the credential is revoked, when no replica can report that any more, or when `signal` is aborted. */

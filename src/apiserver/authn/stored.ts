@@ -1,5 +1,5 @@
 import type { KubeObject } from '../../machinery/api/object.ts';
-import type { Keyspace, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Keyspace, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 
 export const parseRecord = (record: StoredRecord | undefined): KubeObject | undefined =>

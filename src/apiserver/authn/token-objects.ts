@@ -2,7 +2,7 @@
 
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { unauthorized } from '../../machinery/status/status.ts';
-import type { Consistency, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Consistency, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { perConfig } from './per-config.ts';
 import { parseRecord } from './stored.ts';

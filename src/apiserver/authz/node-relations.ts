@@ -2,7 +2,7 @@ import { recordsOf } from '../../keyspace/shared/pages.ts';
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { containerNodeNumber } from '../../machinery/meta/container-nodes.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 
 /** Kinds of objects that a node may be related to. */

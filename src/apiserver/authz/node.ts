@@ -1,6 +1,6 @@
 import { type Features, isEnabled } from '../../machinery/api/features.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { defaultRules } from '../config/bootstrap-table.ts';
 import type { Attributes, Verdict } from '../policy/authorizer.ts';
 import { policyRules } from '../policy/rbac-index.ts';

@@ -1,7 +1,7 @@
 import type { TenantUid } from '../../machinery/api/identity.ts';
-import { atRevision } from '../../protocol/at-revision.ts';
-import { controllerWork, enqueue } from '../../protocol/controller-work.ts';
-import type { Batch, Condition, Keyspace, Operation, StoredRecord } from '../../protocol/keyspace.ts';
+import { controllerWork, enqueue } from '../../protocol/services/controller-work.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
+import type { Batch, Condition, Keyspace, Operation, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { startupWork } from '../config/active-loops.ts';
 import { MARKER } from '../config/bootstrap-marker.ts';
 import type { Config } from '../config/index.ts';

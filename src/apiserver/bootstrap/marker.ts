@@ -1,9 +1,9 @@
 /** The record that says that a tenant is bootstrapped, and which settings its objects reflect. */
 
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
-import { type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/control-loops.ts';
-import { resyncOperation } from '../../protocol/controller-work.ts';
-import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
+import { type LoopName, loopNames, WORKLOAD_QUEUES } from '../../protocol/services/control-loops.ts';
+import { resyncOperation } from '../../protocol/services/controller-work.ts';
+import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { jsonBytes, parseJsonBytes } from '../../util/json-bytes.ts';
 import { isGatedLoop, runsLoop } from '../config/active-loops.ts';
 import { rootCA } from '../config/agents.ts';

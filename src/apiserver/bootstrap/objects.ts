@@ -1,7 +1,7 @@
 import { defaultObjects } from '../../machinery/api/default-objects.ts';
 import { mapOf, objects } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type KubeObject, type ManagedFieldsEntry } from '../../machinery/api/object.ts';
-import { isLoopOn } from '../../protocol/control-loops.ts';
+import { isLoopOn } from '../../protocol/services/control-loops.ts';
 import { kubernetesEndpoint } from '../config/agents.ts';
 import { bootstrapTable } from '../config/bootstrap-table.ts';
 import { endpointAddress, hostPort, kubernetesServiceAddress, serviceRanges } from '../config/fields/network.ts';

@@ -13,7 +13,7 @@ import { builtinKind } from '../../machinery/apply/kind-type.ts';
 import { updateManagedFields } from '../../machinery/apply/managed-fields.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';
-import type { Operation, WorkItem } from '../../protocol/keyspace.ts';
+import type { Operation, WorkItem } from '../../protocol/storage/keyspace.ts';
 import { builtinRow } from '../admission/lookup.ts';
 import { keyOf } from '../resources/keys.ts';
 import { recordMeta, workOfPut } from '../resources/meta.ts';

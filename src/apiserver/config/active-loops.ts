@@ -1,9 +1,9 @@
 /** The optional control loops that a cluster runs. */
 import type { Resource } from '../../machinery/api/resource.ts';
 import { compareVersions } from '../../machinery/api/version.ts';
-import { CONTROL_LOOPS, isLoopOn, type LoopName } from '../../protocol/control-loops.ts';
-import { controllerWork } from '../../protocol/controller-work.ts';
-import type { WorkItem } from '../../protocol/keyspace.ts';
+import { CONTROL_LOOPS, isLoopOn, type LoopName } from '../../protocol/services/control-loops.ts';
+import { controllerWork } from '../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../protocol/storage/keyspace.ts';
 import { rootCA } from './agents.ts';
 import type { Config } from './index.ts';
 import { servedApis } from './served-apis.ts';

@@ -2,7 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import type { ApiSettings } from './served-apis.ts';
 

@@ -2,8 +2,12 @@ import * as v from 'valibot';
 import { shardsFault } from '../../keyspace/shared/shards.ts';
 import { withGates } from '../../machinery/api/features.ts';
 import { INGRESS_MODES } from '../../machinery/meta/ingress.ts';
-import { loopNames } from '../../protocol/control-loops.ts';
-import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
+import {
+  DEFAULT_COMPACTION_SECONDS,
+  MAX_QUOTA_BYTES,
+  MIN_QUOTA_BYTES,
+} from '../../protocol/groups/replica-settings.ts';
+import { loopNames } from '../../protocol/services/control-loops.ts';
 import { bounded } from '../../util/work-meter.ts';
 import { settingsFault, settingsSchema } from './admission/configuration.ts';
 import { choiceFault } from './admission/order.ts';

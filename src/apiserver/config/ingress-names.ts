@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { isGeneratedHost } from '../../machinery/meta/ingress.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { JURISDICTIONS, tenantUidOf, tenantUidParts } from '../../protocol/placement.ts';
+import { JURISDICTIONS, tenantUidOf, tenantUidParts } from '../../protocol/groups/placement.ts';
 import { trimRight } from '../../util/go-strings.ts';
 import type { Config } from './index.ts';
 

@@ -1,7 +1,7 @@
 import type { RequestInfo, TenantUid, UserInfo } from '../../machinery/api/identity.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import type { Batch, Keyspace } from '../../protocol/keyspace.ts';
+import type { Batch, Keyspace } from '../../protocol/storage/keyspace.ts';
 import type { AuditRecord } from '../audit/event.ts';
 import type { Config } from '../config/index.ts';
 import type { Extent } from '../flowcontrol/estimate.ts';

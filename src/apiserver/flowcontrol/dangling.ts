@@ -1,6 +1,6 @@
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
-import type { WorkItem } from '../../protocol/keyspace.ts';
+import type { WorkItem } from '../../protocol/storage/keyspace.ts';
 
 const GROUP_VERSION = 'flowcontrol.apiserver.k8s.io/v1';
 

@@ -1,5 +1,5 @@
 import type { RequestInfo, TenantUid } from '../../machinery/api/identity.ts';
-import type { ClaimSeats } from '../../protocol/seats.ts';
+import type { ClaimSeats } from '../../protocol/services/seats.ts';
 import { sleep } from '../../util/delay.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import type { FlowMetrics } from '../metrics/flow-metrics.ts';

@@ -1,5 +1,5 @@
 import type { RequestInfo, UserInfo } from '../../machinery/api/identity.ts';
-import type { SeatClaim } from '../../protocol/seats.ts';
+import type { SeatClaim } from '../../protocol/services/seats.ts';
 import type { FlowCounts, FlowMetrics } from '../metrics/flow-metrics.ts';
 import type { Classification, FlowIndex, PriorityLevel } from '../policy/flow-schemas.ts';
 import { QueueSet, type Ticket } from './queue-set.ts';

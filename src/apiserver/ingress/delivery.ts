@@ -7,7 +7,7 @@ import {
   TOO_MANY_CALLS,
   TOO_MANY_SOCKETS,
   type Upload,
-} from '../../protocol/tunnel.ts';
+} from '../../protocol/services/tunnel.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { TunnelError, throughAgent } from '../nodes/outbound.ts';
 import { AGENT_TOO_OLD, applicationTunnelOf, type Tunnels } from '../nodes/tunnel.ts';

@@ -2,7 +2,7 @@
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { labelBelow } from '../../machinery/meta/ingress.ts';
-import { isIdempotent } from '../../protocol/tunnel.ts';
+import { isIdempotent } from '../../protocol/services/tunnel.ts';
 import { sum } from '../../util/counts.ts';
 import { spend } from '../../util/work-meter.ts';
 import type { Config } from '../config/index.ts';

@@ -1,7 +1,7 @@
 /** Whether an endpoint leads to its pod. Slices can be outdated or written by hand, and nodes reuse addresses. */
 import { at, int, objects, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import type { Revision } from '../../protocol/keyspace.ts';
+import type { Revision } from '../../protocol/storage/keyspace.ts';
 import { isDeleting, isSandboxGone } from '../resources/controlled.ts';
 import type { Endpoint } from './services.ts';
 

@@ -4,7 +4,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { estimateValues } from '../../machinery/codec/limits.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { ingressClassOf, isEdgeClass, SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { allocate, spend, temporary } from '../../util/work-meter.ts';
 import type { Budget } from './budgets.ts';
 import { Page } from './page.ts';

@@ -5,7 +5,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
-import type { Keyspace, ListRequest, Revision, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Keyspace, ListRequest, Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { sum } from '../../util/counts.ts';
 import { newMeter, spend } from '../../util/work-meter.ts';

@@ -1,4 +1,4 @@
-import { emptyInterval, type Interval, LATENCY_SECONDS, mergeIntervals } from '../../protocol/activity.ts';
+import { emptyInterval, type Interval, LATENCY_SECONDS, mergeIntervals } from '../../protocol/services/activity.ts';
 import { isLasting } from '../request/info.ts';
 import { LOG_EVENT_BYTES } from './cost.ts';
 import type { RequestOutcome } from './request-metrics.ts';

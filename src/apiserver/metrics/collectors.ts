@@ -4,8 +4,8 @@ import type { ReplicaReport } from '../../keyspace/admin/replica-stats.ts';
 import { type Features, gateSpecs, isEnabled } from '../../machinery/api/features.ts';
 import { type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { versionInfo } from '../../machinery/api/version.ts';
-import type { ProcessStats } from '../../protocol/process-stats.ts';
-import type { QueueStats, ReplicaStats } from '../../protocol/stats.ts';
+import type { ProcessStats } from '../../protocol/services/process-stats.ts';
+import type { QueueStats, ReplicaStats } from '../../protocol/services/stats.ts';
 import { type Family, Series } from './prometheus.ts';
 
 export interface ShardReport {

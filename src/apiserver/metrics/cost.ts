@@ -1,7 +1,12 @@
 /** What Cloudflare would bill for a cluster, from its requests and from what its replicas have counted. */
 
-import { type Activity, HISTORY_SECONDS, INTERVAL_SECONDS, type UsageTotals } from '../../protocol/activity.ts';
-import { meteringOf, type ObjectUsage, sumBilled } from '../../protocol/object-usage.ts';
+import {
+  type Activity,
+  HISTORY_SECONDS,
+  INTERVAL_SECONDS,
+  type UsageTotals,
+} from '../../protocol/services/activity.ts';
+import { meteringOf, type ObjectUsage, sumBilled } from '../../protocol/services/object-usage.ts';
 
 interface Price {
   /** In a month. */

@@ -1,4 +1,4 @@
-import { seriesBytes } from '../../protocol/series-limit.ts';
+import { seriesBytes } from '../../protocol/services/series-limit.ts';
 import { isolateMemory, type Reservation } from '../../util/memory-budget.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { gzipInit, prefersGzip } from '../request/compression.ts';

@@ -1,6 +1,6 @@
 import type { RequestInfo } from '../../machinery/api/identity.ts';
-import { SeriesLimit } from '../../protocol/series-limit.ts';
-import { AUDIT_ERRORS, type Sample } from '../../protocol/telemetry.ts';
+import { SeriesLimit } from '../../protocol/services/series-limit.ts';
+import { AUDIT_ERRORS, type Sample } from '../../protocol/services/telemetry.ts';
 import type { AuditLevel } from '../config/audit/policy.ts';
 import { ActivityLog } from './activity.ts';
 import { AdmissionMetrics } from './admission-metrics.ts';

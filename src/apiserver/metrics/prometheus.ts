@@ -1,7 +1,7 @@
 /** A small Prometheus registry: counters, gauges and histograms, rendered in text format 0.0.4. */
 
-import type { SeriesLimit } from '../../protocol/series-limit.ts';
-import { addSamples, type Sample } from '../../protocol/telemetry.ts';
+import type { SeriesLimit } from '../../protocol/services/series-limit.ts';
+import { addSamples, type Sample } from '../../protocol/services/telemetry.ts';
 import { floatText } from '../../util/go-numbers.ts';
 
 /** How isolates' values combine: counters are summed over all isolates ever, gauges over live ones, limits not at all. */

@@ -1,14 +1,14 @@
-import type { Activity } from '../../protocol/activity.ts';
-import { REPORT_SECONDS } from '../../protocol/object-usage.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import type { Activity } from '../../protocol/services/activity.ts';
+import { REPORT_SECONDS } from '../../protocol/services/object-usage.ts';
 import {
   addSamples,
   type MetricsReport,
   type MetricsTotals,
   type Sample,
   type TelemetryClient,
-} from '../../protocol/telemetry.ts';
-import type { ShardMap } from '../../protocol/usage.ts';
+} from '../../protocol/services/telemetry.ts';
+import type { ShardMap } from '../../protocol/services/usage.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import type { Metrics } from './metrics.ts';
 

@@ -1,7 +1,7 @@
 import type { ShardedTenant } from '../../keyspace/routing/tenant-routes.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import { type TelemetryClient, telemetryClient } from '../../protocol/telemetry.ts';
-import type { ShardMap } from '../../protocol/usage.ts';
+import { type TelemetryClient, telemetryClient } from '../../protocol/services/telemetry.ts';
+import type { ShardMap } from '../../protocol/services/usage.ts';
 import type { Metrics } from './metrics.ts';
 import { MetricsReporter, type ReporterRuntime } from './reporter.ts';
 

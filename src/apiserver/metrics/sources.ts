@@ -1,10 +1,10 @@
 import type { Bindings } from '../../protocol/bindings.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { loopsObject } from '../../protocol/loops-object.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import type { ProcessStats } from '../../protocol/process-stats.ts';
-import type { QueueStats } from '../../protocol/stats.ts';
+import { loopsObject } from '../../protocol/services/loops-object.ts';
+import type { ProcessStats } from '../../protocol/services/process-stats.ts';
+import type { QueueStats } from '../../protocol/services/stats.ts';
 import { within } from '../../protocol/within.ts';
 
 const TIMEOUT_MS = 3_000;

@@ -2,9 +2,9 @@ import { remindLeader } from '../../keyspace/client/remind.ts';
 import { routeOf, type ShardedTenant } from '../../keyspace/routing/tenant-routes.ts';
 import { MAIN } from '../../keyspace/shared/shards.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Keep } from '../../protocol/channel.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { type TelemetryClient, telemetryClient } from '../../protocol/telemetry.ts';
+import { type TelemetryClient, telemetryClient } from '../../protocol/services/telemetry.ts';
+import type { Keep } from '../../protocol/wire/channel.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 
 const REMINDER_MS = 10_000;

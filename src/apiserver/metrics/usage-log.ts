@@ -1,5 +1,5 @@
-import { emptyInterval, HISTORY_SECONDS, INTERVAL_SECONDS } from '../../protocol/activity.ts';
-import type { UsageReport } from '../../protocol/usage.ts';
+import { emptyInterval, HISTORY_SECONDS, INTERVAL_SECONDS } from '../../protocol/services/activity.ts';
+import type { UsageReport } from '../../protocol/services/usage.ts';
 
 export type ServedUsage = Pick<UsageReport, 'requests' | 'writes' | 'intervals'>;
 

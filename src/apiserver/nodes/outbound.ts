@@ -5,7 +5,7 @@ import type { TenantUid } from '../../machinery/api/identity.ts';
 import { serviceUnavailable } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { type AgentIdentity, type CallOptions, callPath, NOT_CONNECTED } from '../../protocol/tunnel.ts';
+import { type AgentIdentity, type CallOptions, callPath, NOT_CONNECTED } from '../../protocol/services/tunnel.ts';
 import type { Config } from '../config/index.ts';
 import { egressOutbound } from '../outbound/egress.ts';
 import { NO_EGRESS, outboundOf } from '../outbound/index.ts';

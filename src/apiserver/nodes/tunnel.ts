@@ -2,7 +2,7 @@
 
 import { serviceUnavailable } from '../../machinery/status/status.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import { tenantObject } from '../../protocol/placement.ts';
+import { tenantObject } from '../../protocol/groups/placement.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import {
   BROKEN_HEADER,
@@ -10,7 +10,7 @@ import {
   NOT_CONNECTED,
   NOT_CONNECTED_HEADER,
   type TunnelStatus,
-} from '../../protocol/tunnel.ts';
+} from '../../protocol/services/tunnel.ts';
 import { within } from '../../protocol/within.ts';
 import type { NodeAgent } from '../policy/node-agents.ts';
 

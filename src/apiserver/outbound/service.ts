@@ -5,7 +5,7 @@ import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
 import { isSimulatedAddress, SIMULATED_LABEL } from '../../machinery/meta/simulation.ts';
-import type { Consistency, Keyspace, Selector } from '../../protocol/keyspace.ts';
+import type { Consistency, Keyspace, Selector } from '../../protocol/storage/keyspace.ts';
 
 /** Where a Service is reached. */
 export interface ServiceAddress {

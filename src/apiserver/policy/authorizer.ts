@@ -1,5 +1,5 @@
 import type { UserInfo } from '../../machinery/api/identity.ts';
-import type { Keyspace, Requirement } from '../../protocol/keyspace.ts';
+import type { Keyspace, Requirement } from '../../protocol/storage/keyspace.ts';
 import type { parseAbacPolicy } from '../config/authz/abac.ts';
 import type { FieldRequirement } from '../request/selectors.ts';
 import type { PolicyBundle } from './bundle.ts';

@@ -11,7 +11,13 @@ import type { TenantUid } from '../../machinery/api/identity.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { parseTree } from '../../machinery/codec/json.ts';
-import { EPOCH_KEY, type Epoch, FIRST_EPOCH, parseEpoch } from '../../protocol/epoch.ts';
+import {
+  FIRST_GENERATION,
+  GENERATION_KEY,
+  type Generation,
+  parseGeneration,
+} from '../../protocol/services/loops-generation.ts';
+import { EPOCH_KEY, type Epoch, FIRST_EPOCH, parseEpoch } from '../../protocol/storage/epoch.ts';
 import {
   isPolicyKey,
   type Keyspace,
@@ -23,8 +29,7 @@ import {
   type Revision,
   SETTINGS_KEY,
   type StoredRecord,
-} from '../../protocol/keyspace.ts';
-import { FIRST_GENERATION, GENERATION_KEY, type Generation, parseGeneration } from '../../protocol/loops-generation.ts';
+} from '../../protocol/storage/keyspace.ts';
 import { within } from '../../protocol/within.ts';
 import { heapSize } from '../../util/heap-size.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';

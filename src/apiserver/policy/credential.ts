@@ -1,5 +1,5 @@
 import type { RequestInfo } from '../../machinery/api/identity.ts';
-import type { Condition } from '../../protocol/keyspace.ts';
+import type { Condition } from '../../protocol/storage/keyspace.ts';
 
 /**
  * A credential that was accepted on cached records, such as a token's service account. A write commits on condition that

@@ -9,9 +9,9 @@ import { withDeadlineOf } from '../../keyspace/shared/first-write.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
-import { type Batch, OutcomeUnknownError, type ProposeResult } from '../../protocol/keyspace.ts';
+import { type Batch, OutcomeUnknownError, type ProposeResult } from '../../protocol/storage/keyspace.ts';
+import { DeadlineExceededError, deadlinesOf, isLate } from '../../protocol/storage/write-deadline.ts';
 import { within } from '../../protocol/within.ts';
-import { DeadlineExceededError, deadlinesOf, isLate } from '../../protocol/write-deadline.ts';
 import { Settlement } from '../../util/settled-elsewhere.ts';
 import { noteCommitted, notePolicyRevision, type PolicyBundle, policyFor, withOperations } from './bundle.ts';
 

@@ -4,7 +4,7 @@ import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { type Apis, builtins, type Resource } from '../../machinery/api/resource.ts';
 import { conflict, StatusError, tooManyRequests, unauthorized } from '../../machinery/status/status.ts';
-import { checkFence, type Fence } from '../../protocol/fence.ts';
+import { checkFence, type Fence } from '../../protocol/storage/fence.ts';
 import {
   type Batch,
   type Condition,
@@ -15,8 +15,8 @@ import {
   type Keyspace,
   type ProposeResult,
   type Revision,
-} from '../../protocol/keyspace.ts';
-import { DeadlineExceededError, isLate } from '../../protocol/write-deadline.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { DeadlineExceededError, isLate } from '../../protocol/storage/write-deadline.ts';
 import type { TokenBucket } from '../../util/token-bucket.ts';
 import type { AuthorizationData, AuthorizerChain } from './authorizer.ts';
 import {

@@ -1,6 +1,6 @@
 /** The records of issued credentials. They are policy, so every isolate caches them and notices a revocation. */
 
-import type { Revision, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import type { CredentialInfo } from '../tenants/credentials.ts';
 import type { HostGrant } from '../tenants/node-hosts.ts';

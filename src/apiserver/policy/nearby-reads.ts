@@ -1,5 +1,5 @@
 import { StatusError } from '../../machinery/status/status.ts';
-import type { Batch, Condition, Consistency, Keyspace, Revision } from '../../protocol/keyspace.ts';
+import type { Batch, Condition, Consistency, Keyspace, Revision } from '../../protocol/storage/keyspace.ts';
 
 const NEARBY: Consistency = { type: 'leader', nearby: true };
 

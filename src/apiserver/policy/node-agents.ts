@@ -1,6 +1,6 @@
 /** The records of nodes that have joined through an agent. They are policy, so routing a call costs no read. */
 
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 
 export const AGENTS_PREFIX = '/gunwale/settings/agents/';

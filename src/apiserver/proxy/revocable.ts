@@ -4,7 +4,7 @@
  * cannot pause one, so relaying them would break large transfers such as `kubectl cp`.
  */
 
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { contentLength } from '../../util/content-length.ts';
 import { revocationOf } from '../authn/revocation.ts';
 import type { RequestContext } from '../context/context.ts';

@@ -5,7 +5,7 @@ import { at, int, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { badRequest } from '../../machinery/status/status.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { builtinRow } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import { BASE64_LOG_PROTOCOL } from '../outbound/egress-protocol.ts';

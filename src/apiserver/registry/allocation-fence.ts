@@ -1,5 +1,5 @@
-import { ALLOCATION_FENCE_KEY } from '../../protocol/allocation-fence.ts';
-import { touch } from '../../protocol/json-record.ts';
+import { ALLOCATION_FENCE_KEY } from '../../protocol/storage/allocation-fence.ts';
+import { touch } from '../../protocol/storage/json-record.ts';
 import { runsWorkloads } from '../config/fields/workloads.ts';
 import { isAllocated } from '../resources/controlled.ts';
 import type { Allocate, Companions, Scope } from '../resources/scope.ts';

@@ -1,5 +1,5 @@
 import type { KubeObject } from '../../machinery/api/object.ts';
-import type { Operation } from '../../protocol/keyspace.ts';
+import type { Operation } from '../../protocol/storage/keyspace.ts';
 import type { Allocate, Scope } from '../resources/scope.ts';
 import { fenceOnAllocation, fenceOnTakeover } from './allocation-fence.ts';
 import { markQuota, releaseQuota } from './quotas.ts';

@@ -1,5 +1,5 @@
 import { internalError, tooManyRequests } from '../../machinery/status/status.ts';
-import type { Batch, Keyspace, ProposeResult } from '../../protocol/keyspace.ts';
+import type { Batch, Keyspace, ProposeResult } from '../../protocol/storage/keyspace.ts';
 import { charge } from '../admission/chain.ts';
 import type { Attributes, Charge } from '../context/context.ts';
 

@@ -1,7 +1,7 @@
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { notFound } from '../../machinery/status/status.ts';
-import { holds } from '../../protocol/selector-match.ts';
+import { holds } from '../../protocol/storage/selector-match.ts';
 import type { RequestContext } from '../context/context.ts';
 import { textStart } from '../outbound/response-text.ts';
 import { parseListOptions } from '../request/list-options.ts';

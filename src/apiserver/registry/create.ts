@@ -6,7 +6,7 @@ import { alreadyExists, forbidden, invalid, StatusError } from '../../machinery/
 import { validateCreate } from '../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../machinery/validation/limit.ts';
 import { privilegeErrors } from '../../machinery/validation/pods/privileged.ts';
-import type { Condition, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Condition, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';
 import { prefetchForPod } from '../admission/lookup.ts';

@@ -17,8 +17,8 @@ import {
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
-} from '../../protocol/keyspace.ts';
-import { holds } from '../../protocol/selector-match.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { holds } from '../../protocol/storage/selector-match.ts';
 import type { RequestContext } from '../context/context.ts';
 import { fieldValue, META_FIELDS } from '../resources/meta.ts';
 import { whileUnchanged } from './definition-watch.ts';

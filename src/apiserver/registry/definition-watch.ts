@@ -1,6 +1,6 @@
 import type { Resource } from '../../machinery/api/resource.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import type { StoredRecord, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
+import type { StoredRecord, WatchEvent, WatchStream } from '../../protocol/storage/keyspace.ts';
 import { builtinRow } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import { currentPolicy } from '../policy/bundle.ts';

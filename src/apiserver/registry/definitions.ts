@@ -5,7 +5,7 @@ import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../mach
 import { builtins, type Resource } from '../../machinery/api/resource.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { CLEANUP_FINALIZER, establish, withConditions } from '../../machinery/extensions/establish.ts';
-import type { ListRequest } from '../../protocol/keyspace.ts';
+import type { ListRequest } from '../../protocol/storage/keyspace.ts';
 import { namedAs } from '../admission/lookup.ts';
 import type { RequestContext } from '../context/context.ts';
 import { currentPolicy } from '../policy/bundle.ts';

@@ -2,7 +2,7 @@ import { pagesOf, requestAfter } from '../../keyspace/shared/pages.ts';
 import { visitPage } from '../../keyspace/shared/single-page.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { expired, StatusError } from '../../machinery/status/status.ts';
-import { CompactedError, type ListRequest, type Revision, type StoredRecord } from '../../protocol/keyspace.ts';
+import { CompactedError, type ListRequest, type Revision, type StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { readDeleteOptions } from '../context/body.ts';
 import type { RequestContext } from '../context/context.ts';
 import { type ListOptions, parseListOptions } from '../request/list-options.ts';

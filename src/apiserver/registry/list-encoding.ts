@@ -8,7 +8,7 @@ import { RawManagedFields } from '../../machinery/codec/raw-managed-fields.ts';
 import { itemsJson, type ListMetadata, listJson, objectText, parseStored } from '../../machinery/codec/stored.ts';
 import { type RecordEncoder, recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
 import { isMetadataAsStored } from '../../machinery/printers/partial.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { encoder, encodeText } from '../request/encode.ts';
 import type { Negotiated } from '../request/negotiate.ts';

@@ -3,7 +3,7 @@
 import { KEY_PAGE_BYTES, pagesOf, requestAfter, yieldToOthers } from '../../keyspace/shared/pages.ts';
 import type { RecordCursor } from '../../keyspace/shared/record-cursor.ts';
 import type { ListMetadata } from '../../machinery/codec/stored.ts';
-import type { ListPage, ListRequest } from '../../protocol/keyspace.ts';
+import type { ListPage, ListRequest } from '../../protocol/storage/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import { encodeContinue } from '../request/continue.ts';
 import type { ListEncoding } from './list-encoding.ts';

@@ -11,7 +11,7 @@ import {
   type ListPage,
   type ListRequest,
   type Revision,
-} from '../../protocol/keyspace.ts';
+} from '../../protocol/storage/keyspace.ts';
 import { objectId } from '../../util/object-id.ts';
 import type { RequestContext } from '../context/context.ts';
 import { type ContinueToken, decodeContinue, encodeContinue } from '../request/continue.ts';

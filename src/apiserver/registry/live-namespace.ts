@@ -2,7 +2,7 @@
 import { holds } from '../../keyspace/layers/sharded.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import type { StatusError } from '../../machinery/status/status.ts';
-import type { Condition, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Condition, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { isReview } from '../admission/matching/reviews.ts';
 import { ACTIVE, namespaceKey, namespaceRefusal } from '../admission/namespace-lifecycle.ts';
 import { readConfirmed, type Scope, subject } from '../resources/scope.ts';

@@ -40,7 +40,7 @@ import {
   unknownBodyFormat,
   unsupportedMediaType,
 } from '../../machinery/status/status.ts';
-import { TooLargeError } from '../../protocol/keyspace.ts';
+import { TooLargeError } from '../../protocol/storage/keyspace.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { LARGE_BYTES, reserveForTree } from '../request/memory.ts';
 import type { WriteOptions } from '../request/options.ts';

@@ -13,7 +13,7 @@ import {
   toPartialObjectMetadataList,
 } from '../../machinery/printers/partial.ts';
 import { parseIncludeObject, toTable } from '../../machinery/printers/table.ts';
-import type { EncodedResponse, StoredRecord } from '../../protocol/keyspace.ts';
+import type { EncodedResponse, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import { bufferedResponse } from '../request/buffered-response.ts';
 import { acceptsGzip, GZIP_THRESHOLD, gzipInit } from '../request/compression.ts';

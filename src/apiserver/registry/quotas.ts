@@ -1,5 +1,5 @@
 import type { KubeObject } from '../../machinery/api/object.ts';
-import type { Operation } from '../../protocol/keyspace.ts';
+import type { Operation } from '../../protocol/storage/keyspace.ts';
 import { quotaMark } from '../policy/quota-marks.ts';
 import type { Allocate, Scope } from '../resources/scope.ts';
 

@@ -1,6 +1,6 @@
 import type { Resource } from '../../machinery/api/resource.ts';
 import { badRequest, notFound } from '../../machinery/status/status.ts';
-import type { Consistency } from '../../protocol/keyspace.ts';
+import type { Consistency } from '../../protocol/storage/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import { parseResourceVersion } from '../request/list-options.ts';
 import { queryFlag } from '../request/numbers.ts';

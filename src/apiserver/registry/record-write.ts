@@ -1,6 +1,6 @@
 /** Optimistic concurrency for updates and deletes: decide on a record that may be stale, and commit if it is still current. */
 import { conflict } from '../../machinery/status/status.ts';
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { decideWrite, Retry } from '../policy/decide-write.ts';
 import { OPTIMISTIC_LOCK, type Scope, subject } from '../resources/scope.ts';
 

@@ -8,7 +8,7 @@ import { validateUpdate } from '../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../machinery/validation/limit.ts';
 import { gatesForUpdate } from '../../machinery/validation/pods/features-in-use.ts';
 import { privilegeErrors } from '../../machinery/validation/pods/privileged.ts';
-import type { Condition, Operation, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Condition, Operation, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { admit, validate } from '../admission/chain.ts';
 import { deviceAccessFaults } from '../admission/device-access.ts';
 import { paramAccessFaults } from '../admission/policies/param-access.ts';

@@ -4,7 +4,7 @@ import type { JsonObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { type IncludeObject, parseIncludeObject } from '../../machinery/printers/table.ts';
 import { expired, resourceVersionTooLarge } from '../../machinery/status/status.ts';
-import type { WatchEvent } from '../../protocol/keyspace.ts';
+import type { WatchEvent } from '../../protocol/storage/keyspace.ts';
 import type { RequestContext } from '../context/context.ts';
 import type { ListOptions } from '../request/list-options.ts';
 import type { Negotiated } from '../request/negotiate.ts';

@@ -5,7 +5,7 @@ import type { Resource } from '../../machinery/api/resource.ts';
 import { watchEventJson } from '../../machinery/codec/stored.ts';
 import { recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
 import type { IncludeObject } from '../../machinery/printers/table.ts';
-import type { WatchEvent } from '../../protocol/keyspace.ts';
+import type { WatchEvent } from '../../protocol/storage/keyspace.ts';
 import { concatBytes } from '../../util/bytes.ts';
 import { JSON_TYPE, type MediaType, PROTOBUF_TYPE, type Transform } from '../request/negotiate.ts';
 import { canSplice, type Presenter, presenterOf, toObject } from './present.ts';

@@ -1,7 +1,7 @@
 /** Moves events from a keyspace stream to the client, with backpressure, bookmarks and a time limit. */
 
 import { PADDING_MS } from '../../protocol/edge.ts';
-import type { WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
+import type { WatchEvent, WatchStream } from '../../protocol/storage/keyspace.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { shutdown } from '../../util/shutdown.ts';
 import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';

@@ -1,7 +1,7 @@
 import { isEnabled } from '../../machinery/api/features.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { badRequest } from '../../machinery/status/status.ts';
-import type { WatchRequest, WatchStream } from '../../protocol/keyspace.ts';
+import type { WatchRequest, WatchStream } from '../../protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
 import { revocationOf } from '../authn/revocation.ts';

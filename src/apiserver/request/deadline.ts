@@ -1,5 +1,5 @@
 import { badRequest, timeout } from '../../machinery/status/status.ts';
-import type { Deadline } from '../../protocol/keyspace.ts';
+import type { Deadline } from '../../protocol/storage/keyspace.ts';
 import { parseDuration } from './numbers.ts';
 
 /** What kube-apiserver gives a request at most, and where the client names no time. */

@@ -10,7 +10,10 @@ import {
   timeout,
   tooManyRequests,
 } from '../../machinery/status/status.ts';
-import { EpochEndedError } from '../../protocol/epoch.ts';
+import { logLimited } from '../../protocol/platform-errors.ts';
+import { ReplacedError } from '../../protocol/services/loops-generation.ts';
+import { isAtSpendingLimit, noteSpendingLimit, SPENDING_LIMIT } from '../../protocol/spending-limit.ts';
+import { EpochEndedError } from '../../protocol/storage/epoch.ts';
 import {
   CompactedError,
   FutureRevisionError,
@@ -22,12 +25,9 @@ import {
   StorageLostError,
   TooLargeError,
   UnavailableError,
-} from '../../protocol/keyspace.ts';
-import { ReplacedError } from '../../protocol/loops-generation.ts';
-import { logLimited } from '../../protocol/platform-errors.ts';
-import { isAtSpendingLimit, noteSpendingLimit, SPENDING_LIMIT } from '../../protocol/spending-limit.ts';
-import { StorageFaultError } from '../../protocol/storage-fault.ts';
-import { DeadlineExceededError } from '../../protocol/write-deadline.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { StorageFaultError } from '../../protocol/storage/storage-error.ts';
+import { DeadlineExceededError } from '../../protocol/storage/write-deadline.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
 import { encodeTree } from './encode.ts';

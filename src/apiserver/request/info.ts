@@ -1,6 +1,6 @@
 import type { RequestInfo } from '../../machinery/api/identity.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
-import { HOST_CHANGES_PATH } from '../../protocol/node-host.ts';
+import { HOST_CHANGES_PATH } from '../../protocol/services/node-host.ts';
 import { trim } from '../../util/go-strings.ts';
 import { matchNonResource } from './non-resource-routes.ts';
 import { integerFault, queryFlag } from './numbers.ts';

@@ -1,6 +1,6 @@
 import type { Resource } from '../../machinery/api/resource.ts';
 import { badRequest, causes, invalid, plainError, type StatusCause } from '../../machinery/status/status.ts';
-import type { Consistency, Requirement, Revision } from '../../protocol/keyspace.ts';
+import type { Consistency, Requirement, Revision } from '../../protocol/storage/keyspace.ts';
 import { integerFault, queryFlag, queryInteger } from './numbers.ts';
 import { parseFieldSelector, parseLabelSelector } from './selectors.ts';
 

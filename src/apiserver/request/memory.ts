@@ -1,7 +1,7 @@
 /** What a request holds of the isolate's memory budget while it works on one object. */
 import type { JsonValue } from '../../machinery/api/object.ts';
 import { estimateValues, treeSize } from '../../machinery/codec/limits.ts';
-import type { GetResult, Keyspace } from '../../protocol/keyspace.ts';
+import type { GetResult, Keyspace } from '../../protocol/storage/keyspace.ts';
 import { isolateMemory, MemoryExhaustedError, type Reservation, type WorkKind } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
 import { endsOnce } from './ends-once.ts';

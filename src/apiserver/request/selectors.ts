@@ -1,7 +1,7 @@
 import type { Resource } from '../../machinery/api/resource.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../../machinery/meta/labels.ts';
 import { badRequest, StatusError } from '../../machinery/status/status.ts';
-import type { Requirement } from '../../protocol/keyspace.ts';
+import type { Requirement } from '../../protocol/storage/keyspace.ts';
 
 type Token = { kind: 'symbol' | 'word' | 'end'; text: string };
 const SYMBOLS = ['==', '!=', '=', '!', '(', ')', ',', '>', '<'];

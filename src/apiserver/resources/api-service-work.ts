@@ -2,7 +2,7 @@ import { aggregatedVersion, isAggregated, isAutomanaged, serviceTerm } from '../
 import { mapOf, objects, text } from '../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { SERVICE_LABEL } from '../../machinery/meta/ingress.ts';
-import type { WorkItem } from '../../protocol/keyspace.ts';
+import type { WorkItem } from '../../protocol/storage/keyspace.ts';
 import { saysLocal } from './api-service-availability.ts';
 
 const isDefinition = ({ kind, apiVersion }: JsonObject) =>

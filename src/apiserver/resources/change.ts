@@ -2,7 +2,7 @@
 import type { Features } from '../../machinery/api/features.ts';
 import { at, groupOf } from '../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
-import type { WorkItem } from '../../protocol/keyspace.ts';
+import type { WorkItem } from '../../protocol/storage/keyspace.ts';
 
 export interface Change {
   /** The new state, in the version of the request; for a deletion, the last one. */

@@ -13,7 +13,7 @@ import {
 } from '../../machinery/meta/structural.ts';
 import { treeSize } from '../../machinery/meta/tree-size.ts';
 import { requestEntityTooLarge } from '../../machinery/status/status.ts';
-import type { RecordMeta } from '../../protocol/keyspace.ts';
+import type { RecordMeta } from '../../protocol/storage/keyspace.ts';
 import { isDefinition } from './deletion.ts';
 import { recordMeta } from './meta.ts';
 

@@ -4,7 +4,7 @@ import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
 import { plainError, type StatusError } from '../../machinery/status/status.ts';
-import type { ValueTag } from '../../protocol/keyspace.ts';
+import type { ValueTag } from '../../protocol/storage/keyspace.ts';
 
 const MAX_REQUEST_BYTES = 1536 << 10;
 /** etcd's client rejects a larger request itself. */

@@ -1,7 +1,7 @@
 import type { Resource } from '../../machinery/api/resource.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
 import { badRequest, notFound } from '../../machinery/status/status.ts';
-import type { Requirement, Selector } from '../../protocol/keyspace.ts';
+import type { Requirement, Selector } from '../../protocol/storage/keyspace.ts';
 
 /** Key prefix of a resource's records, without a trailing slash. Resources that store nothing have none. */
 function root(resource: Resource): string {

@@ -5,7 +5,7 @@ import { at, atPath, condition, int } from '../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type JsonValue, type KubeObject } from '../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../machinery/api/resource.ts';
 import { namesDecided } from '../../machinery/extensions/establish.ts';
-import type { RecordMeta, ValueTag, WorkItem } from '../../protocol/keyspace.ts';
+import type { RecordMeta, ValueTag, WorkItem } from '../../protocol/storage/keyspace.ts';
 import { flowSchemaTerms, flowSchemaWork } from '../flowcontrol/dangling.ts';
 import {
   CLUSTER_NAME_LABEL,

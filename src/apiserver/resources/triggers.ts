@@ -4,8 +4,8 @@ import { entriesOfClass } from '../../machinery/api/extended-resource-claims.ts'
 import { isEnabled } from '../../machinery/api/features.ts';
 import { at, condition, list, mapOf, text, texts } from '../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
-import { controllerWork as work } from '../../protocol/controller-work.ts';
-import type { WorkItem } from '../../protocol/keyspace.ts';
+import { controllerWork as work } from '../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../protocol/storage/keyspace.ts';
 import { SCHEDULER_USER } from '../authn/loopback.ts';
 import { allResourceClaimNames, claimNames } from '../authz/node-relations.ts';
 import {

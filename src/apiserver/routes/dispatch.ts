@@ -3,7 +3,7 @@ import { groupVersionOf } from '../../machinery/api/fields.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
 import { badRequest, internalError, plainError, StatusError } from '../../machinery/status/status.ts';
-import { isPolicyKey } from '../../protocol/keyspace.ts';
+import { isPolicyKey } from '../../protocol/storage/keyspace.ts';
 import { serveAggregated } from '../aggregation/serve.ts';
 import { withSimulatedMetrics } from '../aggregation/simulated-metrics/version.ts';
 import type { Config } from '../config/index.ts';

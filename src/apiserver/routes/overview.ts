@@ -2,9 +2,9 @@
 
 import type { ReplicaReport } from '../../keyspace/admin/replica-stats.ts';
 import { shardNames } from '../../keyspace/shared/shards.ts';
-import type { Activity } from '../../protocol/activity.ts';
-import type { ObjectUsage } from '../../protocol/object-usage.ts';
-import type { Location } from '../../protocol/placement.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
+import type { Activity } from '../../protocol/services/activity.ts';
+import type { ObjectUsage } from '../../protocol/services/object-usage.ts';
 import type { RequestContext } from '../context/context.ts';
 import { respondJson } from '../context/json-body.ts';
 import { estimateCost } from '../metrics/cost.ts';

@@ -8,7 +8,7 @@ import { MembershipError, type ShardMembers } from '../../keyspace/admin/members
 import { shardNames } from '../../keyspace/shared/shards.ts';
 import { badRequest, forbidden, serviceUnavailable } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { DeadlineExceededError } from '../../protocol/write-deadline.ts';
+import { DeadlineExceededError } from '../../protocol/storage/write-deadline.ts';
 import type { RequestContext } from '../context/context.ts';
 import { readJson } from '../context/json-body.ts';
 import type { AppDeps, PathHandler } from './deps.ts';

@@ -1,6 +1,6 @@
 import type { Context } from 'hono';
 import { wrap } from '../../keyspace/shared/view.ts';
-import { type Keyspace, OutcomeUnknownError, OverloadedError } from '../../protocol/keyspace.ts';
+import { type Keyspace, OutcomeUnknownError, OverloadedError } from '../../protocol/storage/keyspace.ts';
 import { sleep as realSleep } from '../../util/delay.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import { enabledPlugins } from '../admission/plugins.ts';

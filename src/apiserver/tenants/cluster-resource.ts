@@ -4,7 +4,7 @@ import type { ShardSpec } from '../../keyspace/shared/shards.ts';
 import type { ObjectMeta } from '../../machinery/api/object.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Subject } from '../../machinery/status/status.ts';
-import { type Placement, tenantUidParts } from '../../protocol/placement.ts';
+import { type Placement, tenantUidParts } from '../../protocol/groups/placement.ts';
 import type { Protection } from '../config/protections.ts';
 import type { HostClaim } from './node-hosts.ts';
 

@@ -4,7 +4,7 @@ import { LRUCache } from 'lru-cache';
 import { readFrom } from '../../keyspace/shared/read-from.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
-import { putJson } from '../../protocol/json-record.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
 import {
   type Batch,
   type Condition,
@@ -13,7 +13,7 @@ import {
   type Operation,
   PLAIN_META,
   type Revision,
-} from '../../protocol/keyspace.ts';
+} from '../../protocol/storage/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import { jsonBytes, parseJsonBytes } from '../../util/json-bytes.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';

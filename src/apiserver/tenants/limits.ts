@@ -2,7 +2,7 @@
 import { formatQuantity, QuantityError, unitsOf } from '../../machinery/api/quantity.ts';
 import { causes, type StatusCause } from '../../machinery/status/status.ts';
 import { type ClusterTraits, traitsOfName } from '../../protocol/cluster-traits.ts';
-import { MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
+import { MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../../protocol/groups/replica-settings.ts';
 import { durationMilliseconds } from '../config/authz/configuration.ts';
 import { MAX_SIMULATED_NODES } from '../config/fields/workloads.ts';
 import type { Config } from '../config/index.ts';

@@ -3,7 +3,7 @@
 import * as v from 'valibot';
 import { unshardable } from '../../keyspace/shared/shards.ts';
 import { RELEASES, type Release } from '../../machinery/api/releases.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
 
 export const CLUSTER_PATH = '/gunwale/v1/clusters/default';
 /** Unlike the route above, it also serves a cluster whose settings cannot be changed there. */

@@ -1,5 +1,5 @@
 /** Nodes that run `gunwale agent`, as the Worker, the CLI and the agent see them. */
-import type { TunnelStatus } from '../../protocol/tunnel.ts';
+import type { TunnelStatus } from '../../protocol/services/tunnel.ts';
 
 /** Lists a cluster's agents to its own administrators. */
 export const NODES_PATH = '/gunwale/nodes';

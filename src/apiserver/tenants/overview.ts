@@ -1,7 +1,7 @@
 /** The response of `/gunwale/overview` and of `clusters/NAME/overview`, as the Worker and the console see it. */
 
-import type { Activity } from '../../protocol/activity.ts';
-import type { Location } from '../../protocol/placement.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
+import type { Activity } from '../../protocol/services/activity.ts';
 import type { CostEstimate } from '../metrics/cost.ts';
 
 export interface ReplicaView {

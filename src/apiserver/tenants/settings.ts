@@ -15,9 +15,9 @@ import {
   serviceUnavailable,
 } from '../../machinery/status/status.ts';
 import { traitsOfName } from '../../protocol/cluster-traits.ts';
-import { ShardAbsentError } from '../../protocol/keyspace.ts';
-import type { Placement } from '../../protocol/placement.ts';
-import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
+import { MAX_QUOTA_BYTES } from '../../protocol/groups/replica-settings.ts';
+import { ShardAbsentError } from '../../protocol/storage/keyspace.ts';
 import { jsonBytes, parseJsonBytes } from '../../util/json-bytes.ts';
 import { frontProxyError } from '../config/authn/front-proxy.ts';
 import { type Config, parseConfig, SETTING_NAMES } from '../config/index.ts';

@@ -1,5 +1,5 @@
 import type { TenantUid } from '../../machinery/api/identity.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
 
 /** A directory entry: all that is needed to reach a tenant's storage. */
 export interface TenantRef {

@@ -8,7 +8,6 @@ import { EgressAgents } from '../../egress/agents.ts';
 import { failureOf } from '../../egress/failures.ts';
 import { openPeer, type Reply, replyOf } from '../../egress/requests.ts';
 import { handshakeHeaders } from '../../egress/streams/websocket.ts';
-import type { Stream } from '../../protocol/multiplexer.ts';
 import {
   type CallHead,
   isIdempotent,
@@ -16,7 +15,8 @@ import {
   type ResponseHead,
   seatOf,
   TOO_MANY_SOCKETS,
-} from '../../protocol/tunnel.ts';
+} from '../../protocol/services/tunnel.ts';
+import type { Stream } from '../../protocol/wire/multiplexer.ts';
 import { sendHead } from '../../util/send-head.ts';
 import { SharedSeats } from '../../util/shared-seats.ts';
 import { utf8Bytes } from '../../util/utf8-bytes.ts';

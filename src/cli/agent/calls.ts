@@ -20,8 +20,13 @@ import { type Reply, replyTo } from '../../egress/requests.ts';
 import { handshakeHeaders } from '../../egress/streams/websocket.ts';
 import { ipcPath } from '../../local/platform/files.ts';
 import { fieldsOf } from '../../local/tls-proxy/request-head.ts';
-import type { Stream } from '../../protocol/multiplexer.ts';
-import { AGENT_PATH, APPLICATIONS_PARAMETER, type CallHead, type ResponseHead } from '../../protocol/tunnel.ts';
+import {
+  AGENT_PATH,
+  APPLICATIONS_PARAMETER,
+  type CallHead,
+  type ResponseHead,
+} from '../../protocol/services/tunnel.ts';
+import type { Stream } from '../../protocol/wire/multiplexer.ts';
 import { Applications } from './applications.ts';
 import type { NodeIdentity } from './identity.ts';
 import { credentialHeaders, HANDSHAKE_MS, type Upstream } from './upstream.ts';

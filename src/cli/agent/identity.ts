@@ -3,7 +3,7 @@ import { generateKeyPairSync, X509Certificate } from 'node:crypto';
 import type { AgentSettings, NodeCredential } from '../../apiserver/tenants/nodes.ts';
 import { CA_LIFETIME_MS, type KeyPair, makeLeaf } from '../../apiserver/tenants/pki.ts';
 import { isIssuedBy, parseBundle } from '../../local/pki/x509.ts';
-import { AGENT_PATH, type AgentIdentity } from '../../protocol/tunnel.ts';
+import { AGENT_PATH, type AgentIdentity } from '../../protocol/services/tunnel.ts';
 import { say } from '../output.ts';
 import { clientOf } from './join.ts';
 import { KUBELET_SERVER_NAME, writeToken } from './kubelet-files.ts';

@@ -6,7 +6,7 @@ import { makeAuthority } from '../../apiserver/tenants/pki.ts';
 import { parseBundle } from '../../local/pki/x509.ts';
 import { UsageError } from '../../local/usage.ts';
 import { dnsSubdomainErrors } from '../../machinery/meta/names.ts';
-import { AGENT_PATH } from '../../protocol/tunnel.ts';
+import { AGENT_PATH } from '../../protocol/services/tunnel.ts';
 import { trimRight } from '../../util/go-strings.ts';
 import { Client, hasStatus } from '../client.ts';
 import { say } from '../output.ts';

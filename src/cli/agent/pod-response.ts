@@ -3,7 +3,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { headersOf } from '../../egress/requests.ts';
-import { INVALID_RESPONSE, type ResponseHead } from '../../protocol/tunnel.ts';
+import { INVALID_RESPONSE, type ResponseHead } from '../../protocol/services/tunnel.ts';
 
 const MAX_HEAD_BYTES = 64 << 10;
 const TOO_LARGE = `its headers exceed ${MAX_HEAD_BYTES >> 10} KiB`;

@@ -1,7 +1,6 @@
 /** The agent's end of the tunnel: one WebSocket, dialled again whenever it ends. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { WebSocket } from 'ws';
-import { Multiplexer, ProtocolError, type Stream } from '../../protocol/multiplexer.ts';
 import {
   APPLICATIONS_PARAMETER,
   type CallHead,
@@ -9,7 +8,8 @@ import {
   PING_INTERVAL_MS,
   type ResponseHead,
   SILENCE_MS,
-} from '../../protocol/tunnel.ts';
+} from '../../protocol/services/tunnel.ts';
+import { Multiplexer, ProtocolError, type Stream } from '../../protocol/wire/multiplexer.ts';
 import { say } from '../output.ts';
 import { backoffMs } from './backoff.ts';
 

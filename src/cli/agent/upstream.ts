@@ -3,7 +3,7 @@ import type { ClientRequest, OutgoingHttpHeaders } from 'node:http';
 import { Agent, request } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { WebSocket } from 'ws';
-import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../protocol/tunnel.ts';
+import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../protocol/services/tunnel.ts';
 import { proxyOptions, trustOptions } from '../client.ts';
 import type { AgentState } from './state.ts';
 

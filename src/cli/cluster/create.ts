@@ -8,7 +8,7 @@ import {
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { UsageError } from '../../local/usage.ts';
 import { snapshotProtections } from '../../management/snapshots/format.ts';
-import { JURISDICTIONS } from '../../protocol/placement.ts';
+import { JURISDICTIONS } from '../../protocol/groups/placement.ts';
 import { shellWord } from '../../util/shell.ts';
 import type { Client } from '../client.ts';
 import { type ImportFlags, withImportFlags } from '../import/flags.ts';

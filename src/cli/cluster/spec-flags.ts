@@ -5,7 +5,7 @@ import type { ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
 import { SECRET_FORMATS, type SecretFormat } from '../../apiserver/tenants/cluster-resource.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { names, UsageError } from '../../local/usage.ts';
-import { LOCATIONS, type Placement } from '../../protocol/placement.ts';
+import { LOCATIONS, type Placement } from '../../protocol/groups/placement.ts';
 import { daysAsHours } from '../../util/days.ts';
 import { locationList, replicaCount, shardList } from '../deploy/flags.ts';
 import { locationWarning } from '../deploy/placement.ts';

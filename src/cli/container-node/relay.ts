@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket, type TcpNetConnectOpts } from 'node:net';
 import { Readable, type Writable } from 'node:stream';
-import { Multiplexer, ProtocolError, type Stream } from '../../protocol/multiplexer.ts';
+import { Multiplexer, ProtocolError, type Stream } from '../../protocol/wire/multiplexer.ts';
 
 const LENGTH_BYTES = 4;
 const MAX_FRAME_BYTES = 1 << 17;

@@ -6,7 +6,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { unshardable } from '../../keyspace/shared/shards.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { duration } from '../../local/options.ts';
-import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/placement.ts';
+import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/groups/placement.ts';
 import { withYesFlag } from '../confirm.ts';
 import { declareSettingFlags } from '../setting-flags.ts';
 

@@ -1,6 +1,6 @@
 /** Chooses the placement of a new deployment and protects that of an existing one. */
 import { UsageError } from '../../local/usage.ts';
-import { LOCATIONS_WITHIN, type Location, type Placement } from '../../protocol/placement.ts';
+import { LOCATIONS_WITHIN, type Location, type Placement } from '../../protocol/groups/placement.ts';
 
 export const PLACEMENT_FLAGS = ['replicas', 'locations', 'jurisdiction'] as const;
 

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 import { fingerprintOf, generateRootKey } from '../../apiserver/tenants/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
-import { type Placement, parsePlacement } from '../../protocol/placement.ts';
+import { type Placement, parsePlacement } from '../../protocol/groups/placement.ts';
 import { type AddressInputs, planAddresses } from './addresses.ts';
 import { withBindings } from './bindings.ts';
 import { lostKeyError } from './ci.ts';

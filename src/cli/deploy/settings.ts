@@ -11,7 +11,7 @@ import { releaseFlags } from '../../local/flags/release.ts';
 import { readForRelease } from '../../local/flags/release-check.ts';
 import { type Settings, sameGroup, settingsOf, validateSettings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
-import { MAX_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
+import { MAX_QUOTA_BYTES } from '../../protocol/groups/replica-settings.ts';
 import type { DeployFlags } from './flags.ts';
 
 const MIN_TOKEN_LENGTH = 16;

@@ -1,5 +1,5 @@
 /** Checks the Raft group. Cloudflare does not report where an object runs, so round trips are the evidence. */
-import { locationOf, type Placement } from '../../protocol/placement.ts';
+import { locationOf, type Placement } from '../../protocol/groups/placement.ts';
 import type { Members, MembersResponse } from '../cluster-api.ts';
 import type { Check } from './session.ts';
 

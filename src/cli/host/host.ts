@@ -8,7 +8,7 @@ import { type HostInfo, LOCAL_HOST } from '../../apiserver/tenants/node-hosts.ts
 import { lockFolder } from '../../local/folder-lock.ts';
 import { onStopSignal } from '../../local/signals.ts';
 import { UsageError } from '../../local/usage.ts';
-import { HOST_PATH } from '../../protocol/node-host.ts';
+import { HOST_PATH } from '../../protocol/services/node-host.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { systemClient } from '../management.ts';
 import { say } from '../output.ts';

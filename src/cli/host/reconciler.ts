@@ -11,7 +11,7 @@ import type {
   NodeTokenRequest,
 } from '../../apiserver/tenants/node-hosts.ts';
 import { containerNodeName } from '../../machinery/meta/container-nodes.ts';
-import { HOST_CHANGES_PATH, HOST_PATH, HOST_WAIT_MS } from '../../protocol/node-host.ts';
+import { HOST_CHANGES_PATH, HOST_PATH, HOST_WAIT_MS } from '../../protocol/services/node-host.ts';
 import { backoff } from '../../util/delay.ts';
 import { backoffMs } from '../agent/backoff.ts';
 import type { Client } from '../client.ts';

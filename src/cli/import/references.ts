@@ -17,7 +17,7 @@ import type { KubeObject } from '../../machinery/api/object.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';
 import { addressText } from '../../machinery/meta/cidr.ts';
 import { builtinAt, type Entry, encodeEntry, type PlainRecord } from '../../management/snapshots/entries.ts';
-import { REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
+import { REGISTRY_PREFIX } from '../../protocol/storage/keyspace.ts';
 import { finalizerNoter } from './finalizers.ts';
 import { labelOf, type Notes } from './notes.ts';
 import { addressesOf } from './service-range.ts';

@@ -3,7 +3,7 @@
 import { MAIN } from '../../keyspace/shared/shards.ts';
 import { UsageError } from '../../local/usage.ts';
 import { ORIGINS_HEADER } from '../../management/snapshots/format.ts';
-import type { ShardOrigin } from '../../protocol/replica-view.ts';
+import type { ShardOrigin } from '../../protocol/storage/replica-view.ts';
 import type { Client } from '../client.ts';
 import { clusterName } from '../management.ts';
 import { say } from '../output.ts';

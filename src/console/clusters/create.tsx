@@ -8,7 +8,7 @@ import {
   versionOf,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { DEFAULT_RELEASE, RELEASES } from '../../machinery/api/releases.ts';
-import type { Location } from '../../protocol/placement.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
 import { daysAsHours } from '../../util/days.ts';
 import type { Access } from '../access.ts';
 import { NAME_RULE } from '../api/client.ts';

@@ -1,5 +1,5 @@
 /** From counted intervals to the values of charts. */
-import { emptyInterval, INTERVAL_SECONDS, type Interval, LATENCY_SECONDS } from '../../protocol/activity.ts';
+import { emptyInterval, INTERVAL_SECONDS, type Interval, LATENCY_SECONDS } from '../../protocol/services/activity.ts';
 
 /** Every interval of the last `seconds`, also the empty ones. */
 export function windowOf(intervals: readonly Interval[], now: number, seconds: number): Interval[] {

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { type Activity, addInterval, INTERVAL_SECONDS } from '../../protocol/activity.ts';
+import { type Activity, addInterval, INTERVAL_SECONDS } from '../../protocol/services/activity.ts';
 import { Tabs } from '../components/tabs.tsx';
 import { compact, count, latency } from '../format.ts';
 import { param, withParams } from '../route.ts';

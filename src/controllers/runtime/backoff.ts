@@ -1,7 +1,7 @@
 /** How long an item waits after a run that did not finish it. */
 
-import type { Controller } from '../../protocol/control-loops.ts';
-import type { WorkItem } from '../../protocol/keyspace.ts';
+import type { Controller } from '../../protocol/services/control-loops.ts';
+import type { WorkItem } from '../../protocol/storage/keyspace.ts';
 import { backoff } from '../../util/delay.ts';
 
 type Queue = Controller | WorkItem['loop'];

@@ -14,8 +14,8 @@ import { PATCH_VERSIONS, releaseOf } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { parseTree } from '../../machinery/codec/json.ts';
 import { MAX_BODY_BYTES } from '../../machinery/codec/limits.ts';
-import { CAUSES_HEADER } from '../../protocol/fence.ts';
-import type { Keyspace, Outbox, Revision } from '../../protocol/keyspace.ts';
+import { CAUSES_HEADER } from '../../protocol/storage/fence.ts';
+import type { Keyspace, Outbox, Revision } from '../../protocol/storage/keyspace.ts';
 import { errorOfResponse, failedAs } from './api-error.ts';
 import { type StepMeter, stepsOfBytes } from './step-meter.ts';
 

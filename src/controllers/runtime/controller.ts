@@ -1,6 +1,6 @@
 import { controllerUser } from '../../apiserver/authn/loopback.ts';
 import type { LeaderLease } from '../../apiserver/resources/workload-triggers/leases.ts';
-import type { WorkloadQueue } from '../../protocol/control-loops.ts';
+import type { WorkloadQueue } from '../../protocol/services/control-loops.ts';
 import { isLostRace } from './api-error.ts';
 import type { Handler } from './client.ts';
 import type { Caller } from './connection.ts';

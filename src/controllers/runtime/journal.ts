@@ -1,5 +1,5 @@
 /** The recent changes of `main`, in the order in which the controllers have learned of them. */
-import type { Revision, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { type CacheAccount, isolateMemory, type MemoryBudget } from '../../util/memory-budget.ts';
 
 const MAX_BYTES = 6 << 20;

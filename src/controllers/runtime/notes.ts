@@ -1,4 +1,4 @@
-import type { Revision } from '../../protocol/keyspace.ts';
+import type { Revision } from '../../protocol/storage/keyspace.ts';
 import { isFromFuture } from '../../util/elapsed.ts';
 
 type Storage = Pick<DurableObjectStorage, 'get' | 'put' | 'delete'>;

@@ -1,6 +1,6 @@
 import { SharedRound } from '../../keyspace/layers/shared-round.ts';
 import type { LatestRevision } from '../../keyspace/shared/view.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 
 class UnconfirmedError extends Error {}
 

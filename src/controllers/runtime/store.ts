@@ -5,7 +5,7 @@
 import { detached } from '../../keyspace/layers/recent-records.ts';
 import { mayLeaveMain } from '../../keyspace/shared/shards.ts';
 import type { Query } from '../../keyspace/shared/single-page.ts';
-import { byKey } from '../../protocol/key-order.ts';
+import { byKey } from '../../protocol/storage/key-order.ts';
 import {
   type Consistency,
   type GetResult,
@@ -15,8 +15,8 @@ import {
   REGISTRY_PREFIX,
   type Revision,
   type StoredRecord,
-} from '../../protocol/keyspace.ts';
-import { passes } from '../../protocol/selector-match.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { passes } from '../../protocol/storage/selector-match.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { type Change, Journal } from './journal.ts';
 import type { Snapshot } from './view-snapshot.ts';

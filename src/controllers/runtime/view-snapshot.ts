@@ -1,7 +1,7 @@
 /** The state of a view. Replicas have neighbouring keys, so each summary shares what it can with the one before it. */
 
-import { isBefore, positionOf, successor } from '../../protocol/key-order.ts';
-import type { Revision, StoredRecord } from '../../protocol/keyspace.ts';
+import { isBefore, positionOf, successor } from '../../protocol/storage/key-order.ts';
+import type { Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { lowerBound } from '../../util/lower-bound.ts';
 import { shareWith, sizeBeside } from '../../util/structural-sharing.ts';
 

@@ -1,6 +1,6 @@
 /** Copies of large views in the ControlLoops object's storage, which outlast hibernation and eviction. Safe to lose. */
 
-import type { Revision } from '../../protocol/keyspace.ts';
+import type { Revision } from '../../protocol/storage/keyspace.ts';
 import { shareWith } from '../../util/structural-sharing.ts';
 import { bytesAfter, type Changes, type Entry, type Snapshot, Summaries } from './view-snapshot.ts';
 

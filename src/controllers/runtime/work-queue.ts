@@ -1,4 +1,4 @@
-import type { Queue } from '../../protocol/control-loops.ts';
+import type { Queue } from '../../protocol/services/control-loops.ts';
 import { type Retry, retryOf } from './backoff.ts';
 import type { Result } from './outcome.ts';
 import type { Task } from './task.ts';

@@ -10,8 +10,8 @@ import { matchesLabelSelector, requirementsOf } from '../../machinery/api/label-
 import type { JsonObject, KubeObject, OwnerReference } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { stringifyJson } from '../../machinery/codec/json.ts';
-import { controllerWork } from '../../protocol/controller-work.ts';
-import type { WorkItem } from '../../protocol/keyspace.ts';
+import { controllerWork } from '../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../protocol/storage/keyspace.ts';
 import { ApiError, conflictError } from '../runtime/api-error.ts';
 import { type ControllerClient, core, type Filter, pathTo } from '../runtime/client.ts';
 import { unlessMissing } from '../runtime/connection.ts';

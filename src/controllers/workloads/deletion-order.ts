@@ -2,7 +2,7 @@
 import { isReady, nodeNameOf, phaseOf } from '../../apiserver/resources/controlled.ts';
 import { at, int, objects } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { compareKeys } from '../../protocol/key-order.ts';
+import { compareKeys } from '../../protocol/storage/key-order.ts';
 import { ownValue } from '../../util/own.ts';
 import { DELETION_COST, readySince } from './pods.ts';
 

@@ -3,7 +3,7 @@
 import { phaseOf } from '../../apiserver/resources/controlled.ts';
 import { at } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import type { Selector } from '../../protocol/keyspace.ts';
+import type { Selector } from '../../protocol/storage/keyspace.ts';
 import { type ControllerClient, core } from '../runtime/client.ts';
 import { againIn, type Outcome } from '../runtime/outcome.ts';
 import { readView } from '../runtime/views.ts';

@@ -1,6 +1,6 @@
 /** The controllers of `--workload-controllers`, by queue. */
 
-import type { WorkloadQueue } from '../../protocol/control-loops.ts';
+import type { WorkloadQueue } from '../../protocol/services/control-loops.ts';
 import { type Controller, managed, optimistic, retryingConflicts } from '../runtime/controller.ts';
 import { wakeAdopters } from './adoption.ts';
 import { autoscalingControllers } from './autoscaling/index.ts';

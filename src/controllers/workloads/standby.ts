@@ -8,7 +8,7 @@ import { wakesWorkloads, workloadWork } from '../../apiserver/resources/workload
 import { durationOf, type LeaderLease, RENEWAL_MS } from '../../apiserver/resources/workload-triggers/leases.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { controllerWork, parseControllerWork } from '../../protocol/controller-work.ts';
+import { controllerWork, parseControllerWork } from '../../protocol/services/controller-work.ts';
 import type { ControllerClient } from '../runtime/client.ts';
 import { Resources } from '../runtime/locate.ts';
 import type { Outcome } from '../runtime/outcome.ts';

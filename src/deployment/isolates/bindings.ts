@@ -1,6 +1,6 @@
 /** Inside a cluster's isolate: the Worker's usual bindings, made of calls to the gateway. */
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Location } from '../../protocol/placement.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
 import {
   type GatewayCalls,
   type IsolateBindings,

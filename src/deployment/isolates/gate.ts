@@ -10,8 +10,8 @@ import type { TenantRef } from '../../apiserver/tenants/tenant.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import { initialRef, readCluster } from '../../management/lifecycle/objects.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { within } from '../../protocol/within.ts';
 
 /** An older state is read again in the background, so a busy cluster never waits for `system`. */

@@ -1,10 +1,10 @@
 import { WorkerEntrypoint } from 'cloudflare:workers';
-import { linkTo, parseReplicaUrl, type ReplicaLink } from '../../protocol/address.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { type CreationRequest, creationRecord } from '../../protocol/creation.ts';
-import { tenantOfName } from '../../protocol/loops-object.ts';
-import { tenantObject } from '../../protocol/placement.ts';
+import { linkTo, parseReplicaUrl, type ReplicaLink } from '../../protocol/groups/address.ts';
+import { type CreationRequest, creationRecord } from '../../protocol/groups/creation.ts';
+import { tenantObject } from '../../protocol/groups/placement.ts';
+import { tenantOfName } from '../../protocol/services/loops-object.ts';
 import { isIsolateStopped } from '../index.ts';
 import type { ClusterId } from './gate.ts';
 import {

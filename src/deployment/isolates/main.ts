@@ -8,7 +8,7 @@ import type { DeploymentConfig } from '../../apiserver/tenants/tenant-config.ts'
 import { keyspaceClient } from '../../keyspace/connect.ts';
 import { StatusError } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { creationRecord } from '../../protocol/creation.ts';
+import { creationRecord } from '../../protocol/groups/creation.ts';
 import { type ShutdownMessage, shutdown } from '../../util/shutdown.ts';
 import { watchQuota } from '../../util/watch-quota.ts';
 import { type Call, isServerAccess } from '../call.ts';

@@ -4,7 +4,7 @@ import type { ClientRequest } from '../../apiserver/request/client-request.ts';
 import type { TenantSecrets } from '../../apiserver/tenants/root-key.ts';
 import type { TenantRef } from '../../apiserver/tenants/tenant.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Location } from '../../protocol/placement.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
 import type { ShutdownMessage } from '../../util/shutdown.ts';
 import type { Call } from '../call.ts';
 

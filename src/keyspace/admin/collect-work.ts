@@ -1,6 +1,6 @@
-import { enqueue } from '../../protocol/controller-work.ts';
-import { EPOCH_KEY, inEpoch } from '../../protocol/epoch.ts';
-import type { Operation } from '../../protocol/keyspace.ts';
+import { enqueue } from '../../protocol/services/controller-work.ts';
+import { EPOCH_KEY, inEpoch } from '../../protocol/storage/epoch.ts';
+import type { Operation } from '../../protocol/storage/keyspace.ts';
 import type { KeyspaceView } from '../shared/view.ts';
 
 const ROWS = 1_000;

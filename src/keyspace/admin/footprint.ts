@@ -1,5 +1,5 @@
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Footprint, ShardMap } from '../../protocol/usage.ts';
+import type { Footprint, ShardMap } from '../../protocol/services/usage.ts';
 import { routeTo } from '../routing/route.ts';
 import { ShardDeletedError } from '../routing/tombstone.ts';
 import { MAIN } from '../shared/shards.ts';

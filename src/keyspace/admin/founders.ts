@@ -4,8 +4,8 @@
  */
 
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { JoinResponse } from '../../protocol/join.ts';
-import { firstMembers } from '../../protocol/placement.ts';
+import type { JoinResponse } from '../../protocol/groups/join.ts';
+import { firstMembers } from '../../protocol/groups/placement.ts';
 import { readIdentity } from '../routing/join.ts';
 import { unlessSilent } from '../routing/silence.ts';
 import { type ShardRef, shardRoute } from '../routing/tenant-routes.ts';

@@ -1,8 +1,8 @@
-import { atRevision } from '../../protocol/at-revision.ts';
-import { putJson, readJson } from '../../protocol/json-record.ts';
-import { type Keyspace, type Operation, OverloadedError } from '../../protocol/keyspace.ts';
-import { LAYOUT_KEY, type Layout } from '../../protocol/layout.ts';
-import type { Location } from '../../protocol/placement.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
+import { putJson, readJson } from '../../protocol/storage/json-record.ts';
+import { type Keyspace, type Operation, OverloadedError } from '../../protocol/storage/keyspace.ts';
+import { LAYOUT_KEY, type Layout } from '../../protocol/storage/layout.ts';
 
 const ATTEMPTS = 20;
 

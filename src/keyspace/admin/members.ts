@@ -1,8 +1,8 @@
-import { type Group, isForeign, tagOf } from '../../protocol/group.ts';
-import type { JoinResponse } from '../../protocol/join.ts';
-import { UnavailableError } from '../../protocol/keyspace.ts';
-import type { Members, MembersRequest } from '../../protocol/members.ts';
-import type { Location } from '../../protocol/placement.ts';
+import { type Group, isForeign, tagOf } from '../../protocol/groups/group.ts';
+import type { JoinResponse } from '../../protocol/groups/join.ts';
+import type { Members, MembersRequest } from '../../protocol/groups/members.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
+import { UnavailableError } from '../../protocol/storage/keyspace.ts';
 import type { RunFence } from '../layers/fence.ts';
 import { joinStep } from '../routing/join.ts';
 import { measureRoundTrip } from '../routing/nearest.ts';

@@ -1,6 +1,6 @@
-import type { Layout } from '../../protocol/layout.ts';
-import type { Members } from '../../protocol/members.ts';
-import { type Location, replicaLocations } from '../../protocol/placement.ts';
+import type { Members } from '../../protocol/groups/members.ts';
+import { type Location, replicaLocations } from '../../protocol/groups/placement.ts';
+import type { Layout } from '../../protocol/storage/layout.ts';
 
 export interface MovePlan {
   /** Members that fit the placement, in the order of its locations. */

@@ -1,8 +1,8 @@
-import { isFenced } from '../../protocol/group.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
-import { firstLayout, type Layout } from '../../protocol/layout.ts';
-import type { Members } from '../../protocol/members.ts';
-import { type Placement, replicaLocations } from '../../protocol/placement.ts';
+import { isFenced } from '../../protocol/groups/group.ts';
+import type { Members } from '../../protocol/groups/members.ts';
+import { type Placement, replicaLocations } from '../../protocol/groups/placement.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
+import { firstLayout, type Layout } from '../../protocol/storage/layout.ts';
 import { Client } from '../client/client.ts';
 import { fenced, fencedShard, type RunFence } from '../layers/fence.ts';
 import { purgeFormerMembers } from '../routing/purge.ts';

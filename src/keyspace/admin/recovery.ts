@@ -1,9 +1,9 @@
-import { epochOf } from '../../protocol/group.ts';
-import type { JoinResponse } from '../../protocol/join.ts';
-import { UnavailableError } from '../../protocol/keyspace.ts';
-import type { Members } from '../../protocol/members.ts';
-import { call, OPERATIONS } from '../../protocol/operations.ts';
-import type { RecoverRequest, Standing } from '../../protocol/recovery.ts';
+import { epochOf } from '../../protocol/groups/group.ts';
+import type { JoinResponse } from '../../protocol/groups/join.ts';
+import type { Members } from '../../protocol/groups/members.ts';
+import type { RecoverRequest, Standing } from '../../protocol/groups/recovery.ts';
+import { UnavailableError } from '../../protocol/storage/keyspace.ts';
+import { call, OPERATIONS } from '../../protocol/wire/operations.ts';
 import { Client } from '../client/client.ts';
 import { readIdentity } from '../routing/join.ts';
 import { readPassive } from '../routing/passive.ts';

@@ -8,9 +8,9 @@ import {
   type ListRequest,
   type StoredRecord,
   UnavailableError,
-} from '../../protocol/keyspace.ts';
-import { OPERATIONS, type ReplicaOperation } from '../../protocol/operations.ts';
-import type { ReplicaView } from '../../protocol/replica-view.ts';
+} from '../../protocol/storage/keyspace.ts';
+import type { ReplicaView } from '../../protocol/storage/replica-view.ts';
+import { OPERATIONS, type ReplicaOperation } from '../../protocol/wire/operations.ts';
 import { type Route, tryCall } from '../routing/route.ts';
 import { RUNTIME } from '../shared/dependencies.ts';
 import { resumedPage } from '../shared/resumed-page.ts';

@@ -1,6 +1,6 @@
-import { OPERATIONS } from '../../protocol/operations.ts';
-import type { ReplicaStats } from '../../protocol/stats.ts';
-import { describeFault, faultIn } from '../../protocol/storage-fault.ts';
+import type { ReplicaStats } from '../../protocol/services/stats.ts';
+import { describeFault, faultIn } from '../../protocol/storage/storage-error.ts';
+import { OPERATIONS } from '../../protocol/wire/operations.ts';
 import { readPassive } from '../routing/passive.ts';
 import type { Route } from '../routing/route.ts';
 import { followTombstone } from '../routing/tombstone.ts';

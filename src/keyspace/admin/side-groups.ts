@@ -1,7 +1,7 @@
 /** Creates, finds and erases the Raft groups of shards beside `main`. */
 
 import type { Bindings } from '../../protocol/bindings.ts';
-import { firstLayout } from '../../protocol/layout.ts';
+import { firstLayout } from '../../protocol/storage/layout.ts';
 import { Client } from '../client/client.ts';
 import { purgeShard } from '../routing/purge.ts';
 import { routeTo } from '../routing/route.ts';

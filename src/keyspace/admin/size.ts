@@ -1,5 +1,5 @@
 import type { Bindings } from '../../protocol/bindings.ts';
-import { OPERATIONS } from '../../protocol/operations.ts';
+import { OPERATIONS } from '../../protocol/wire/operations.ts';
 import { readPassively } from '../routing/passive.ts';
 import { type ShardRef, shardRoute } from '../routing/tenant-routes.ts';
 

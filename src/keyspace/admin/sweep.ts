@@ -1,4 +1,4 @@
-import { call, OPERATIONS } from '../../protocol/operations.ts';
+import { call, OPERATIONS } from '../../protocol/wire/operations.ts';
 import type { Route } from '../routing/route.ts';
 
 const TIMEOUT_MS = 5_000;

@@ -1,3 +1,5 @@
+import { isOverloaded, isRetryable, logPlatformError } from '../../protocol/platform-errors.ts';
+import { noteSpendingLimit } from '../../protocol/spending-limit.ts';
 import {
   type Batch,
   CompactedError,
@@ -7,20 +9,18 @@ import {
   OverloadedError,
   TooLargeError,
   UnavailableError,
-} from '../../protocol/keyspace.ts';
-import type { ReplicaResponse, Status } from '../../protocol/messages.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../../protocol/storage/storage-error.ts';
+import { requireInTime } from '../../protocol/storage/write-deadline.ts';
+import type { ReplicaResponse, Status } from '../../protocol/wire/messages.ts';
 import {
   OPERATIONS,
   type ReplicaOperation,
   responseTo,
   type TypedResponse,
   withSuspect,
-} from '../../protocol/operations.ts';
-import { isOverloaded, isRetryable, logPlatformError } from '../../protocol/platform-errors.ts';
-import { noteSpendingLimit } from '../../protocol/spending-limit.ts';
-import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../../protocol/storage-fault.ts';
-import { timeoutScaleFor } from '../../protocol/timeouts.ts';
-import { requireInTime } from '../../protocol/write-deadline.ts';
+} from '../../protocol/wire/operations.ts';
+import { timeoutScaleFor } from '../../protocol/wire/timeouts.ts';
 import { backoff } from '../../util/delay.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
 import { noteLatency } from '../routing/nearby.ts';

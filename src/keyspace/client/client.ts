@@ -1,4 +1,4 @@
-import { encodeProposal, proposalId } from '../../protocol/commands.ts';
+import { encodeProposal, proposalId } from '../../protocol/storage/commands.ts';
 import {
   type Batch,
   type Consistency,
@@ -15,10 +15,10 @@ import {
   UnavailableError,
   type WatchRequest,
   type WatchStream,
-} from '../../protocol/keyspace.ts';
-import type { Precondition } from '../../protocol/nearby.ts';
-import { OPERATIONS, type ReplicaOperation } from '../../protocol/operations.ts';
-import { isValueTooLarge } from '../../protocol/value-limit.ts';
+} from '../../protocol/storage/keyspace.ts';
+import type { Precondition } from '../../protocol/storage/nearby.ts';
+import { isValueTooLarge } from '../../protocol/storage/value-limit.ts';
+import { OPERATIONS, type ReplicaOperation } from '../../protocol/wire/operations.ts';
 import { outcomeRace } from '../routing/nearby.ts';
 import { locateReplicas } from '../routing/nearest.ts';
 import { majorityPolicyRevision } from '../routing/passive.ts';

@@ -3,7 +3,7 @@
  * While an isolate has watches on a shard, it compares the replicas' revisions by passive reads.
  */
 
-import type { Revision } from '../../protocol/keyspace.ts';
+import type { Revision } from '../../protocol/storage/keyspace.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
 import { appliedRevisions } from '../routing/passive.ts';
 import type { Route } from '../routing/route.ts';

@@ -1,6 +1,6 @@
-import type { Consistency, GetResult, ListRequest, PolicyChanges, Revision } from '../../protocol/keyspace.ts';
-import type { GetRequest, ListResponse } from '../../protocol/messages.ts';
-import { OPERATIONS, type ReplicaOperation } from '../../protocol/operations.ts';
+import type { Consistency, GetResult, ListRequest, PolicyChanges, Revision } from '../../protocol/storage/keyspace.ts';
+import type { GetRequest, ListResponse } from '../../protocol/wire/messages.ts';
+import { OPERATIONS, type ReplicaOperation } from '../../protocol/wire/operations.ts';
 import { nearbyFollower, readNearby } from '../routing/nearby.ts';
 import type { Route } from '../routing/route.ts';
 

@@ -1,4 +1,4 @@
-import { OPERATIONS } from '../../protocol/operations.ts';
+import { OPERATIONS } from '../../protocol/wire/operations.ts';
 import type { Route } from '../routing/route.ts';
 import { RUNTIME } from '../shared/dependencies.ts';
 import { ATTEMPT_MS, Calls } from './calls.ts';

@@ -1,6 +1,6 @@
-import type { Keyspace } from '../../protocol/keyspace.ts';
-import type { GetRequest } from '../../protocol/messages.ts';
-import { OPERATIONS } from '../../protocol/operations.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
+import type { GetRequest } from '../../protocol/wire/messages.ts';
+import { OPERATIONS } from '../../protocol/wire/operations.ts';
 import { type Route, tryCall } from '../routing/route.ts';
 
 /** A replica waits 3 s for a revision. */

@@ -1,5 +1,5 @@
-import { OPERATIONS } from '../../protocol/operations.ts';
-import type { SeatClaim } from '../../protocol/seats.ts';
+import type { SeatClaim } from '../../protocol/services/seats.ts';
+import { OPERATIONS } from '../../protocol/wire/operations.ts';
 import { type Route, tryCall } from '../routing/route.ts';
 
 const CALL_MS = 1_000;

@@ -1,6 +1,6 @@
 /** The frames of one watch socket on their way to the reader, under the memory budget. */
 
-import { FRAME_BYTES, WATCH_WINDOW } from '../../protocol/watch.ts';
+import { FRAME_BYTES, WATCH_WINDOW } from '../../protocol/wire/watch.ts';
 import { sleep } from '../../util/delay.ts';
 import { type MemoryBudget, MemoryExhaustedError, type Reservation } from '../../util/memory-budget.ts';
 

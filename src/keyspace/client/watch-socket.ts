@@ -1,7 +1,7 @@
-import type { Revision } from '../../protocol/keyspace.ts';
-import { decodeResponse, type ReplicaResponse, STATUSES, type Status } from '../../protocol/messages.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { decodeFrame, encodeSpec, PING, WATCH_CLOSE, type WatchSpec } from '../../protocol/watch.ts';
+import type { Revision } from '../../protocol/storage/keyspace.ts';
+import { decodeResponse, type ReplicaResponse, STATUSES, type Status } from '../../protocol/wire/messages.ts';
+import { decodeFrame, encodeSpec, PING, WATCH_CLOSE, type WatchSpec } from '../../protocol/wire/watch.ts';
 import type { Route } from '../routing/route.ts';
 import { Liveness, PING_CHECK_MS } from './watch-liveness.ts';
 

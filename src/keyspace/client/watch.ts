@@ -1,3 +1,4 @@
+import { isOverloaded } from '../../protocol/platform-errors.ts';
 import {
   FutureRevisionError,
   OverloadedError,
@@ -5,9 +6,8 @@ import {
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
-} from '../../protocol/keyspace.ts';
-import { isOverloaded } from '../../protocol/platform-errors.ts';
-import { decodeFrame, encodeControl, WATCH_WINDOW, type WatchStart } from '../../protocol/watch.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { decodeFrame, encodeControl, WATCH_WINDOW, type WatchStart } from '../../protocol/wire/watch.ts';
 import { backoff } from '../../util/delay.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { locateReplicas } from '../routing/nearest.ts';

@@ -11,7 +11,7 @@ import type {
   ListRequest,
   Revision,
   StoredRecord,
-} from '../../protocol/keyspace.ts';
+} from '../../protocol/storage/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { wrap } from '../shared/view.ts';
 import { detached } from './recent-records.ts';

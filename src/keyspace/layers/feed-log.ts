@@ -1,7 +1,7 @@
 /**
  * A feed's recent events, for followers that were busy or join late. Eviction raises `floor`, so no gap goes unnoticed.
  */
-import type { Revision, WatchEvent } from '../../protocol/keyspace.ts';
+import type { Revision, WatchEvent } from '../../protocol/storage/keyspace.ts';
 import type { CacheAccount, MemoryBudget } from '../../util/memory-budget.ts';
 
 /** Memory of a decoded event besides its value. */

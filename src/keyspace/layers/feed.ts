@@ -1,4 +1,4 @@
-import type { Revision, Selector, WatchEvent, WatchStream } from '../../protocol/keyspace.ts';
+import type { Revision, Selector, WatchEvent, WatchStream } from '../../protocol/storage/keyspace.ts';
 import type { MemoryBudget } from '../../util/memory-budget.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import type { Dependencies } from '../shared/dependencies.ts';

@@ -1,4 +1,4 @@
-import type { Revision, Selector } from '../../protocol/keyspace.ts';
+import type { Revision, Selector } from '../../protocol/storage/keyspace.ts';
 import { isolateMemory, type MemoryBudget } from '../../util/memory-budget.ts';
 import { Feed, type FeedDependencies, type Interest } from './feed.ts';
 

@@ -2,7 +2,7 @@
  * Makes writes conditional on a run's number in every Raft group that they reach, so that a stalled run cannot write
  * after its successor. See `protocol/operation-record.ts`.
  */
-import { atRevision } from '../../protocol/at-revision.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
 import {
   type Batch,
   type Condition,
@@ -12,8 +12,8 @@ import {
   PLAIN_META,
   type ProposeResult,
   type Revision,
-} from '../../protocol/keyspace.ts';
-import { OPERATION_KEY, runNumberOf, SupersededError } from '../../protocol/operation-record.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { OPERATION_KEY, runNumberOf, SupersededError } from '../../protocol/storage/operation-record.ts';
 import { intercept, type ShardView, wrap } from '../shared/view.ts';
 
 const ATTEMPTS = 10;

@@ -9,8 +9,8 @@ import {
   type ProposeResult,
   type Revision,
   type StoredRecord,
-} from '../../protocol/keyspace.ts';
-import { timeoutScaleFor } from '../../protocol/timeouts.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { timeoutScaleFor } from '../../protocol/wire/timeouts.ts';
 import {
   type Basis,
   type Clock,

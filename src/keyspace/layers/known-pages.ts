@@ -1,4 +1,4 @@
-import type { EncodedResponse, ListPage } from '../../protocol/keyspace.ts';
+import type { EncodedResponse, ListPage } from '../../protocol/storage/keyspace.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 import { pageMemory } from '../shared/pages.ts';
 

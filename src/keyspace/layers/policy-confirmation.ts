@@ -3,8 +3,8 @@
  * that floor only shortly after `main` has confirmed the policy revision. Only requests for leases cause a confirmation.
  */
 
-import type { Keep } from '../../protocol/channel.ts';
-import type { Consistency, PolicyReader, Revision } from '../../protocol/keyspace.ts';
+import type { Consistency, PolicyReader, Revision } from '../../protocol/storage/keyspace.ts';
+import type { Keep } from '../../protocol/wire/channel.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
 import { type ShardView, wrap } from '../shared/view.ts';
 

@@ -6,8 +6,8 @@ import type {
   ProposeResult,
   Revision,
   StoredRecord,
-} from '../../protocol/keyspace.ts';
-import { decodeRecord, encodeBody, stampRecord } from '../../protocol/records.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { decodeRecord, encodeBody, stampRecord } from '../../protocol/storage/records.ts';
 import { BudgetedCache } from '../../util/budgeted-cache.ts';
 
 const MAX_BYTES = 2 << 20;

@@ -1,3 +1,4 @@
+import { logPlatformError } from '../../protocol/platform-errors.ts';
 import {
   type Batch,
   type Condition,
@@ -21,10 +22,9 @@ import {
   type WatchRequest,
   type WatchStream,
   type WorkItem,
-} from '../../protocol/keyspace.ts';
-import { logPlatformError } from '../../protocol/platform-errors.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { DeadlineExceededError, requireInTime } from '../../protocol/storage/write-deadline.ts';
 import { within } from '../../protocol/within.ts';
-import { DeadlineExceededError, requireInTime } from '../../protocol/write-deadline.ts';
 import { ifShardGone } from '../routing/tombstone.ts';
 import { MAIN, Placement, type ShardSpec } from '../shared/shards.ts';
 import { isEmpty } from '../shared/single-page.ts';

@@ -1,4 +1,4 @@
-import { type Keyspace, type ListPage, type ListRequest, UnavailableError } from '../../protocol/keyspace.ts';
+import { type Keyspace, type ListPage, type ListRequest, UnavailableError } from '../../protocol/storage/keyspace.ts';
 import { Settlement, settledElsewhere } from '../../util/settled-elsewhere.ts';
 import type { Platform } from './key-locking.ts';
 import { KnownPages } from './known-pages.ts';

@@ -1,4 +1,10 @@
-import { type Consistency, type Keyspace, keysOf, LEASES_PREFIX, type Revision } from '../../protocol/keyspace.ts';
+import {
+  type Consistency,
+  type Keyspace,
+  keysOf,
+  LEASES_PREFIX,
+  type Revision,
+} from '../../protocol/storage/keyspace.ts';
 import { readFrom } from '../shared/read-from.ts';
 import { mayLeaveMain } from '../shared/shards.ts';
 import { type KeyspaceView, type LatestRevision, wrap } from '../shared/view.ts';

@@ -7,7 +7,7 @@ import {
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
-} from '../../protocol/keyspace.ts';
+} from '../../protocol/storage/keyspace.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { type Pages, pagesOf } from '../shared/pages.ts';
 import { type Feed, type FeedDependencies, type FeedEnd, type Follower, revisionOf } from './feed.ts';

@@ -1,5 +1,7 @@
-import { atRevision } from '../../protocol/at-revision.ts';
-import { touch } from '../../protocol/json-record.ts';
+import { STORAGE_LIMITS_KEY } from '../../protocol/groups/replica-settings.ts';
+import { GENERATION_KEY } from '../../protocol/services/loops-generation.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
+import { touch } from '../../protocol/storage/json-record.ts';
 import {
   type Batch,
   type Condition,
@@ -16,10 +18,8 @@ import {
   type ProposeResult,
   type Revision,
   type StoredRecord,
-} from '../../protocol/keyspace.ts';
-import { GENERATION_KEY } from '../../protocol/loops-generation.ts';
-import { STORAGE_LIMITS_KEY } from '../../protocol/replica-settings.ts';
-import { SUSPENDED_KEY } from '../../protocol/suspension.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { SUSPENDED_KEY } from '../../protocol/storage/suspension.ts';
 import { readFrom } from '../shared/read-from.ts';
 import { isExpendable, prefixesOf, type ShardSpec } from '../shared/shards.ts';
 import type { ShardView } from '../shared/view.ts';

@@ -1,5 +1,12 @@
-import type { Batch, Condition, Operation, ProposeResult, Revision, StoredRecord } from '../../protocol/keyspace.ts';
-import { DeadlineExceededError, deadlinesOf, requireInTime } from '../../protocol/write-deadline.ts';
+import type {
+  Batch,
+  Condition,
+  Operation,
+  ProposeResult,
+  Revision,
+  StoredRecord,
+} from '../../protocol/storage/keyspace.ts';
+import { DeadlineExceededError, deadlinesOf, requireInTime } from '../../protocol/storage/write-deadline.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 
 type Put = Extract<Operation, { type: 'put' }>;

@@ -1,4 +1,4 @@
-import type { JoinResponse } from '../../protocol/join.ts';
+import type { JoinResponse } from '../../protocol/groups/join.ts';
 
 /** Tokens of first members by id; integer keys, so that equal lists have equal JSON. */
 type Founders = Record<number, string>;

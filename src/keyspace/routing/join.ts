@@ -1,7 +1,7 @@
-import type { ReplicaLink } from '../../protocol/address.ts';
-import type { JoinRequest, JoinResponse } from '../../protocol/join.ts';
-import { call, OPERATIONS } from '../../protocol/operations.ts';
+import type { ReplicaLink } from '../../protocol/groups/address.ts';
+import type { JoinRequest, JoinResponse } from '../../protocol/groups/join.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { call, OPERATIONS } from '../../protocol/wire/operations.ts';
 
 /** Includes creating the object, possibly on another continent. */
 const JOIN_MS = 4_000;

@@ -3,8 +3,8 @@
  * serves the request as usual.
  */
 
-import { call, OPERATIONS, type ReplicaOperation, type TypedResponse } from '../../protocol/operations.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { call, OPERATIONS, type ReplicaOperation, type TypedResponse } from '../../protocol/wire/operations.ts';
 import { measureIfSlow } from './nearest.ts';
 import type { Route } from './route.ts';
 import { unlessSilent } from './silence.ts';

@@ -3,12 +3,18 @@
  * idle. They come from the leader that a majority has named within 30 s, if there is one.
  */
 
-import type { GetResult, Revision } from '../../protocol/keyspace.ts';
-import { encodeFailure } from '../../protocol/messages.ts';
-import { call, OPERATIONS, type ReplicaOperation, responseTo, type TypedResponse } from '../../protocol/operations.ts';
+import type { Standing } from '../../protocol/groups/recovery.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import type { Standing } from '../../protocol/recovery.ts';
-import { faultCodeOf, faultIn } from '../../protocol/storage-fault.ts';
+import type { GetResult, Revision } from '../../protocol/storage/keyspace.ts';
+import { faultCodeOf, faultIn } from '../../protocol/storage/storage-error.ts';
+import { encodeFailure } from '../../protocol/wire/messages.ts';
+import {
+  call,
+  OPERATIONS,
+  type ReplicaOperation,
+  responseTo,
+  type TypedResponse,
+} from '../../protocol/wire/operations.ts';
 import type { Route } from './route.ts';
 import { impatientLink, NO_KEYS } from './silence.ts';
 import { followTombstone } from './tombstone.ts';

@@ -1,9 +1,9 @@
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { PurgeRequest, Tombstone } from '../../protocol/join.ts';
-import { UnavailableError } from '../../protocol/keyspace.ts';
-import { recordedIds } from '../../protocol/layout.ts';
-import type { Members } from '../../protocol/members.ts';
-import { call, OPERATIONS } from '../../protocol/operations.ts';
+import type { PurgeRequest, Tombstone } from '../../protocol/groups/join.ts';
+import type { Members } from '../../protocol/groups/members.ts';
+import { UnavailableError } from '../../protocol/storage/keyspace.ts';
+import { recordedIds } from '../../protocol/storage/layout.ts';
+import { call, OPERATIONS } from '../../protocol/wire/operations.ts';
 import { MAIN } from '../shared/shards.ts';
 import { readIdentity } from './join.ts';
 import type { Route } from './route.ts';

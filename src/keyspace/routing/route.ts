@@ -1,15 +1,21 @@
-import { linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } from '../../protocol/address.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Keep } from '../../protocol/channel.ts';
-import { compareViews, type Group, isRelated } from '../../protocol/group.ts';
-import { forwardingIn } from '../../protocol/join.ts';
-import { type Revision, ShardAbsentError, type StorageLostError } from '../../protocol/keyspace.ts';
-import type { Layout } from '../../protocol/layout.ts';
-import type { Members, MembersRequest } from '../../protocol/members.ts';
-import type { ReplicaResponse } from '../../protocol/messages.ts';
-import { call, OPERATIONS, type ReplicaOperation, type TypedResponse } from '../../protocol/operations.ts';
-import { deployedPlacement, isSpread, type Location, locationOf, type Placement } from '../../protocol/placement.ts';
+import { linkTo, ownsReplica, type ReplicaLink, slotCount, slotOf, spareId } from '../../protocol/groups/address.ts';
+import { compareViews, type Group, isRelated } from '../../protocol/groups/group.ts';
+import { forwardingIn } from '../../protocol/groups/join.ts';
+import type { Members, MembersRequest } from '../../protocol/groups/members.ts';
+import {
+  deployedPlacement,
+  isSpread,
+  type Location,
+  locationOf,
+  type Placement,
+} from '../../protocol/groups/placement.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { type Revision, ShardAbsentError, type StorageLostError } from '../../protocol/storage/keyspace.ts';
+import type { Layout } from '../../protocol/storage/layout.ts';
+import type { Keep } from '../../protocol/wire/channel.ts';
+import type { ReplicaResponse } from '../../protocol/wire/messages.ts';
+import { call, OPERATIONS, type ReplicaOperation, type TypedResponse } from '../../protocol/wire/operations.ts';
 import { isolateMemory, type MemoryBudget } from '../../util/memory-budget.ts';
 import type { Settlement } from '../../util/settled-elsewhere.ts';
 import { bootstrapGroup } from './bootstrap.ts';

@@ -1,9 +1,9 @@
 /** Finds a group whose known replicas are gone without a forwarding address, or tells that its storage is lost. */
 
-import { compareViews } from '../../protocol/group.ts';
-import type { JoinResponse } from '../../protocol/join.ts';
-import { isTotalLoss, StorageLostError } from '../../protocol/keyspace.ts';
-import type { Members } from '../../protocol/members.ts';
+import { compareViews } from '../../protocol/groups/group.ts';
+import type { JoinResponse } from '../../protocol/groups/join.ts';
+import type { Members } from '../../protocol/groups/members.ts';
+import { isTotalLoss, StorageLostError } from '../../protocol/storage/keyspace.ts';
 import { elapsedSince } from '../../util/elapsed.ts';
 import { readIdentity } from './join.ts';
 import { purgeRemoved } from './purge.ts';

@@ -1,6 +1,6 @@
-import { channelTo, type ReplicaLink } from '../../protocol/address.ts';
-import type { Channel, Keep } from '../../protocol/channel.ts';
-import { OPERATIONS, operationNamed, responseTo } from '../../protocol/operations.ts';
+import { channelTo, type ReplicaLink } from '../../protocol/groups/address.ts';
+import type { Channel, Keep } from '../../protocol/wire/channel.ts';
+import { OPERATIONS, operationNamed, responseTo } from '../../protocol/wire/operations.ts';
 
 /** Calls that follow each other this closely are worth a socket. Leader election renews its lease every 2 s. */
 const BUSY_MS = 3_000;

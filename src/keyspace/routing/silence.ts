@@ -2,10 +2,10 @@
  * Fails a call to a silent replica early. Otherwise an isolate would wait a whole timeout for a region that is down.
  */
 
-import type { ReplicaLink } from '../../protocol/address.ts';
-import type { Keep } from '../../protocol/channel.ts';
-import type { GetRequest } from '../../protocol/messages.ts';
-import { type Caller, call, OPERATIONS } from '../../protocol/operations.ts';
+import type { ReplicaLink } from '../../protocol/groups/address.ts';
+import type { Keep } from '../../protocol/wire/channel.ts';
+import type { GetRequest } from '../../protocol/wire/messages.ts';
+import { type Caller, call, OPERATIONS } from '../../protocol/wire/operations.ts';
 import type { Contact } from './contact.ts';
 
 /** The cheapest request that a replica serves. */

@@ -1,4 +1,4 @@
-import type { Placement } from '../../protocol/placement.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
 import { MAIN, type ShardSpec } from '../shared/shards.ts';
 import { newMemory, type ShardMemory } from './route.ts';
 

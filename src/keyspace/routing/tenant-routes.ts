@@ -1,9 +1,9 @@
 /** Builds the routes to a tenant's shards. */
 
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { Keep } from '../../protocol/channel.ts';
-import type { Store } from '../../protocol/keyspace.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
+import type { Store } from '../../protocol/storage/keyspace.ts';
+import type { Keep } from '../../protocol/wire/channel.ts';
 import { MAIN, type ShardSpec } from '../shared/shards.ts';
 import type { ShardView } from '../shared/view.ts';
 import { type Route, routeTo } from './route.ts';

@@ -1,14 +1,14 @@
 /** What a client does with the response of a purged replica. */
 
-import { forwardingIn } from '../../protocol/join.ts';
+import { forwardingIn } from '../../protocol/groups/join.ts';
 import {
   isTotalLoss,
   isUnreachable,
   OverloadedError,
   ShardAbsentError,
   StorageLostError,
-} from '../../protocol/keyspace.ts';
-import type { ReplicaResponse } from '../../protocol/messages.ts';
+} from '../../protocol/storage/keyspace.ts';
+import type { ReplicaResponse } from '../../protocol/wire/messages.ts';
 import { isExpendable, type ShardSpec } from '../shared/shards.ts';
 import type { Route } from './route.ts';
 

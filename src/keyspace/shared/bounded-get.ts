@@ -1,5 +1,5 @@
 /** Bounds the responses to point reads that are on their way to an isolate, whose sizes it cannot know in advance. */
-import { type Consistency, type GetResult, TooLargeError } from '../../protocol/keyspace.ts';
+import { type Consistency, type GetResult, TooLargeError } from '../../protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 
 /** This many reads at a time accept any size, so that a large object usually takes one round trip. */

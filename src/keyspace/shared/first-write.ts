@@ -5,8 +5,8 @@ import {
   type Keyspace,
   OutcomeUnknownError,
   type ProposeResult,
-} from '../../protocol/keyspace.ts';
-import { requireInTime } from '../../protocol/write-deadline.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { requireInTime } from '../../protocol/storage/write-deadline.ts';
 import { wrap } from './view.ts';
 
 type Send = (batch: Batch) => Promise<ProposeResult>;

@@ -1,6 +1,6 @@
 /** Reads a collection in pages under the isolate's memory budget, so that concurrent large lists cannot exhaust it. */
 
-import type { Keyspace, ListPage, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Keyspace, ListPage, ListRequest, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { sleep } from '../../util/delay.ts';
 import { isolateMemory, type MemoryBudget, type Reservation } from '../../util/memory-budget.ts';
 

@@ -1,8 +1,8 @@
 /**
  * `unchanged` conditions travel beside a proposal, and the leader checks them. The log's format has no such condition.
  */
-import type { Batch, Condition, ProposeResult } from '../../protocol/keyspace.ts';
-import type { Precondition } from '../../protocol/nearby.ts';
+import type { Batch, Condition, ProposeResult } from '../../protocol/storage/keyspace.ts';
+import type { Precondition } from '../../protocol/storage/nearby.ts';
 
 /** The leader found the precondition at this index unmet, and proposed nothing. */
 export class PreconditionError extends Error {

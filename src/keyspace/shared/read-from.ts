@@ -1,4 +1,4 @@
-import { type Consistency, FutureRevisionError, type Revision } from '../../protocol/keyspace.ts';
+import { type Consistency, FutureRevisionError, type Revision } from '../../protocol/storage/keyspace.ts';
 
 const LINEARIZABLE: Consistency = { type: 'linearizable' };
 

@@ -1,4 +1,4 @@
-import type { Keyspace, ListPage, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Keyspace, ListPage, ListRequest, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { type PageOptions, type Pages, pagesOf, RESUME_WAIT_MS, requestAfter } from './pages.ts';
 
 /**

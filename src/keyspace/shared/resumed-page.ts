@@ -1,5 +1,5 @@
-import type { ListPage, ListRequest } from '../../protocol/keyspace.ts';
-import type { ListResponse } from '../../protocol/messages.ts';
+import type { ListPage, ListRequest } from '../../protocol/storage/keyspace.ts';
+import type { ListResponse } from '../../protocol/wire/messages.ts';
 
 /** Reads one page. A replica interrupts a long scan that has found nothing yet; it continues at the same revision. */
 export async function resumedPage(

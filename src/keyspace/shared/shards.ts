@@ -1,5 +1,5 @@
 /** Maps keys to shards. Every key has exactly one shard, so its revisions are comparable. */
-import { EVENTS_PREFIX, LEASES_PREFIX } from '../../protocol/keyspace.ts';
+import { EVENTS_PREFIX, LEASES_PREFIX } from '../../protocol/storage/keyspace.ts';
 
 /** The shard that every tenant has. It holds every key that is not assigned to another. */
 export const MAIN = 'main';

@@ -1,5 +1,5 @@
 /** Reads for callers that keep their own cursor, and hold no memory between two pages. */
-import type { Keyspace, ListPage, ListRequest } from '../../protocol/keyspace.ts';
+import type { Keyspace, ListPage, ListRequest } from '../../protocol/storage/keyspace.ts';
 import { pagesOf } from './pages.ts';
 
 /** A range of the current state, as a quorum confirms it. */

@@ -1,6 +1,6 @@
 /** What callers get of a cluster's storage. Every part is required, so a wrapper that drops one does not compile. */
 
-import type { Keyspace, Outbox, PolicyReader, Revision, Store } from '../../protocol/keyspace.ts';
+import type { Keyspace, Outbox, PolicyReader, Revision, Store } from '../../protocol/storage/keyspace.ts';
 import { TokenBucket } from '../../util/token-bucket.ts';
 
 /** The highest revision of `main` that this isolate has read or written. Undefined if a key or prefix leaves that shard. */

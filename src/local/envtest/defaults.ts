@@ -1,4 +1,4 @@
-import type { LoopName } from '../../protocol/control-loops.ts';
+import type { LoopName } from '../../protocol/services/control-loops.ts';
 import { parseBool } from '../../util/go-strings.ts';
 import { pluginFlags } from '../flags/admission.ts';
 import type { ParsedFlags } from '../flags/group.ts';

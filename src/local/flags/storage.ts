@@ -1,6 +1,10 @@
 import { unitsOf } from '../../machinery/api/quantity.ts';
-import { type LoopName, loopNames } from '../../protocol/control-loops.ts';
-import { DEFAULT_COMPACTION_SECONDS, MAX_QUOTA_BYTES, MIN_QUOTA_BYTES } from '../../protocol/replica-settings.ts';
+import {
+  DEFAULT_COMPACTION_SECONDS,
+  MAX_QUOTA_BYTES,
+  MIN_QUOTA_BYTES,
+} from '../../protocol/groups/replica-settings.ts';
+import { type LoopName, loopNames } from '../../protocol/services/control-loops.ts';
 import { names } from '../usage.ts';
 import { type FlagGroup, flagGroup, setting, toggle } from './group.ts';
 import { converted, duration, reject, string } from './values.ts';

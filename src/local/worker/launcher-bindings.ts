@@ -1,4 +1,4 @@
 import { env } from 'cloudflare:workers';
-import type { LauncherBindings } from '../../protocol/launcher.ts';
+import type { LauncherBindings } from '../../protocol/services/launcher.ts';
 
 export const launcherBindings = env as LauncherBindings;

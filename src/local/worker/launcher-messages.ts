@@ -1,6 +1,6 @@
 import { replaceConfig, replaceRootKey, shutDown } from '../../deployment/index.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
-import type { LauncherMessage } from '../../protocol/launcher.ts';
+import type { LauncherMessage } from '../../protocol/services/launcher.ts';
 import { suspendAtStart } from './suspend-at-start.ts';
 
 export async function handleLauncherMessage(message: LauncherMessage, env: Bindings): Promise<Response> {

@@ -1,4 +1,4 @@
-import type { Requirement } from '../../protocol/keyspace.ts';
+import type { Requirement } from '../../protocol/storage/keyspace.ts';
 import { spend } from '../../util/work-meter.ts';
 import { objectAt, objects, objectsAt, size, texts } from './fields.ts';
 import { isObject, type JsonObject, type JsonValue } from './object.ts';

@@ -1,5 +1,5 @@
 /** Protobuf of built-in records in their storage version, and the sizes from which a list computes its length. */
-import type { StoredRecord } from '../../protocol/keyspace.ts';
+import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { keepsRawJson, type Message } from './plan.ts';
 import { messageOf } from './protobuf.ts';
 import { writeEnvelope, writeWatchFrame } from './protobuf-envelope.ts';

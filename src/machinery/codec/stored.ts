@@ -3,7 +3,7 @@
  * offsets in the tag let answers be made by copying bytes, which is what most reads do.
  */
 
-import { type StoredRecord, TooLargeError, type ValueTag } from '../../protocol/keyspace.ts';
+import { type StoredRecord, TooLargeError, type ValueTag } from '../../protocol/storage/keyspace.ts';
 import { compareText } from '../../util/go-strings.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject, setKey } from '../api/object.ts';
 import { arrange } from './arrange.ts';

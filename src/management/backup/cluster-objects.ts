@@ -11,7 +11,7 @@ import type { ShardSpec } from '../../keyspace/shared/shards.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored, encodeStored } from '../../machinery/codec/stored.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
 import { clusterKey } from '../lifecycle/objects.ts';
 import type { Entry, PlainRecord } from '../snapshots/entries.ts';
 

@@ -14,7 +14,7 @@ import type { StoredSettings } from '../../apiserver/tenants/settings.ts';
 import type { TenantRef } from '../../apiserver/tenants/tenant.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import type { Release } from '../../machinery/api/releases.ts';
-import { type Placement, parsePlacement } from '../../protocol/placement.ts';
+import { type Placement, parsePlacement } from '../../protocol/groups/placement.ts';
 
 export const BACKUP_PATH = '/gunwale/backup';
 

@@ -9,7 +9,7 @@ import { MARKER } from '../../apiserver/config/bootstrap-marker.ts';
 import { CREDENTIALS_PREFIX } from '../../apiserver/policy/issued-credentials.ts';
 import { AGENTS_PREFIX } from '../../apiserver/policy/node-agents.ts';
 import type { Query } from '../../keyspace/shared/single-page.ts';
-import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
+import { type Operation, PLAIN_META, type StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { CREATION_TTL_SECONDS, CREATIONS_PREFIX } from '../quotas/creations.ts';
 import { QUOTAS_KEY } from '../quotas/records.ts';
 import { fieldsOf, jsonLine, SnapshotError } from '../snapshots/format.ts';

@@ -4,8 +4,8 @@ import type { Deployment, Tenant, TenantRef } from '../../apiserver/tenants/tena
 import { type Query, visitPage } from '../../keyspace/shared/single-page.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import type { Consistency, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
-import { tenantUidParts } from '../../protocol/placement.ts';
+import { tenantUidParts } from '../../protocol/groups/placement.ts';
+import type { Consistency, ListRequest, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { clusterKey } from '../lifecycle/objects.ts';
 import { lineOf } from '../snapshots/entries.ts';
 import { joinLines, jsonLine } from '../snapshots/format.ts';

@@ -14,7 +14,7 @@ import {
   ShardAbsentError,
   StorageLostError,
   UnavailableError,
-} from '../../protocol/keyspace.ts';
+} from '../../protocol/storage/keyspace.ts';
 import { clusterKey, eachRecord, readCluster } from '../lifecycle/objects.ts';
 import { ifGivenUp, type ShardOwner, unlessGivenUp } from '../shards/availability.ts';
 import { refusal } from './recreate.ts';

@@ -17,8 +17,8 @@ import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { unauthorized } from '../../machinery/status/status.ts';
-import { putJson } from '../../protocol/json-record.ts';
-import type { Operation } from '../../protocol/keyspace.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
+import type { Operation } from '../../protocol/storage/keyspace.ts';
 import { displacedBy, hasRoom } from './allowance.ts';
 
 const ATTEMPTS = 60;

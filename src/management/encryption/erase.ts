@@ -6,7 +6,7 @@ import { ShardMembers } from '../../keyspace/admin/members.ts';
 import { sweepReplicas } from '../../keyspace/admin/sweep.ts';
 import { shardRoute } from '../../keyspace/routing/tenant-routes.ts';
 import { RUNTIME } from '../../keyspace/shared/dependencies.ts';
-import type { Members } from '../../protocol/members.ts';
+import type { Members } from '../../protocol/groups/members.ts';
 import type { ClusterRun, StepResult } from '../operations.ts';
 import { replaceReplicas } from '../placement/step.ts';
 

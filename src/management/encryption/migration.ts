@@ -3,8 +3,8 @@
 import { keyVersionOf, withNewKey } from '../../apiserver/tenants/encryption/settings.ts';
 import { ifAbsent } from '../../apiserver/tenants/settings.ts';
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
-import { putJson, readJson } from '../../protocol/json-record.ts';
-import { type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
+import { putJson, readJson } from '../../protocol/storage/json-record.ts';
+import { type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import { ENCRYPTION_KEY } from '../operation-state.ts';
 import type { StepResult } from '../operations.ts';

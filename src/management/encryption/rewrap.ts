@@ -7,7 +7,7 @@ import { fingerprintOf, rootKeysOf, withAnyRootKey } from '../../apiserver/tenan
 import { decryptSettings, ifAbsent } from '../../apiserver/tenants/settings.ts';
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import { badRequest, conflict } from '../../machinery/status/status.ts';
-import { SETTINGS_KEY } from '../../protocol/keyspace.ts';
+import { SETTINGS_KEY } from '../../protocol/storage/keyspace.ts';
 import { initialRef, publishedTenant, readCluster } from '../lifecycle/objects.ts';
 import { beginningBy } from '../operation-deadline.ts';
 import type { Subresource, SubresourceRequest } from '../operations.ts';

@@ -1,7 +1,7 @@
 /** Writes sensitive records again, which encrypts them with the newest data key. */
 import { visitPage } from '../../keyspace/shared/single-page.ts';
-import { ENCRYPTED_PREFIXES } from '../../protocol/encrypted-value.ts';
-import type { Keyspace, Revision, StoredRecord } from '../../protocol/keyspace.ts';
+import { ENCRYPTED_PREFIXES } from '../../protocol/storage/encrypted-value.ts';
+import type { Keyspace, Revision, StoredRecord } from '../../protocol/storage/keyspace.ts';
 
 const PAGE_BYTES = 512 << 10;
 const BATCH_RECORDS = 64;

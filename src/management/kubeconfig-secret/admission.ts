@@ -18,7 +18,7 @@ import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../machinery/meta/names.ts';
 import { causes, invalid, type StatusCause } from '../../machinery/status/status.ts';
-import { atRevision } from '../../protocol/at-revision.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
 import { mayIssueCredentials } from '../credentials/permission.ts';
 import { annotatedOwner, clusterKey } from '../lifecycle/objects.ts';
 import { isServer } from '../lifecycle/owners.ts';

@@ -4,7 +4,7 @@ import { tokenHash, tokenId } from '../../apiserver/authn/issued-token-format.ts
 import { Tunnels } from '../../apiserver/nodes/tunnel.ts';
 import { credentialKey, parseCredential } from '../../apiserver/policy/issued-credentials.ts';
 import type { CredentialInfo, NewCredential } from '../../apiserver/tenants/credentials.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { isRecreated } from '../backup/recreated.ts';
 import { addCredential, listCredentials, revokeCredentials, validity } from '../credentials/store.ts';
 import type { ManagedCluster } from '../operations.ts';

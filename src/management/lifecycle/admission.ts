@@ -21,7 +21,7 @@ import type { UserInfo } from '../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { invalid } from '../../machinery/status/status.ts';
-import { JURISDICTIONS, LOCATIONS_WITHIN, type Placement } from '../../protocol/placement.ts';
+import { JURISDICTIONS, LOCATIONS_WITHIN, type Placement } from '../../protocol/groups/placement.ts';
 import { isRecreation } from '../backup/recreated.ts';
 import { admitNodes } from '../nodes/privilege.ts';
 import { admitBulkChange } from '../quotas/operations.ts';

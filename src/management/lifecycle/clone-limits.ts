@@ -10,7 +10,7 @@ import {
 import { limitsOf } from '../../apiserver/tenants/limits.ts';
 import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
-import { REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
+import { REGISTRY_PREFIX } from '../../protocol/storage/keyspace.ts';
 import { withInherited } from '../settings/inherit.ts';
 import { stillInherited } from '../settings/resolve.ts';
 import { publishedTenant, readCluster } from './objects.ts';

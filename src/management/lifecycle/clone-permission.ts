@@ -11,7 +11,7 @@ import { type ClusterObject, isReady, TENANCY_GROUP } from '../../apiserver/tena
 import { failureOf } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
-import { SupersededError } from '../../protocol/operation-record.ts';
+import { SupersededError } from '../../protocol/storage/operation-record.ts';
 import { PermanentError } from '../operations.ts';
 import { haveSameOwner, imposeLimits, operatorLimits } from '../quotas/operator-limits.ts';
 import { privilegedCopy } from './clone-limits.ts';

@@ -14,7 +14,7 @@ import {
 import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';
 import { causes, invalid, type StatusCause, type StatusError } from '../../machinery/status/status.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
 import { cloneRefusal } from '../jurisdiction.ts';
 import { nodesAskedBy } from '../nodes/placement.ts';
 import { type ManagedCluster, PermanentError } from '../operations.ts';

@@ -3,7 +3,7 @@
 import { SECRET_FORMATS, TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { MAX_CONTAINER_NODES } from '../../machinery/meta/container-nodes.ts';
-import { JURISDICTIONS, LOCATIONS } from '../../protocol/placement.ts';
+import { JURISDICTIONS, LOCATIONS } from '../../protocol/groups/placement.ts';
 
 export const DEFINITION_NAME: string = `clusters.${TENANCY_GROUP}`;
 /** Raise it with every change of this file, so that existing deployments install the change. */

@@ -10,7 +10,7 @@ import {
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { finalizerWait } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
-import { putJson, readJson } from '../../protocol/json-record.ts';
+import { putJson, readJson } from '../../protocol/storage/json-record.ts';
 import type { RunResult } from '../operations.ts';
 import { expiryOf } from './expiry.ts';
 import { callSystem, OPERATOR, readCluster, retryOnConflict } from './objects.ts';

@@ -9,9 +9,9 @@ import {
 } from '../../apiserver/tenants/conditions.ts';
 import { ifAbsent } from '../../apiserver/tenants/settings.ts';
 import type { Deployment, TenantRef } from '../../apiserver/tenants/tenant.ts';
-import { enqueue, WAKE_LOOPS } from '../../protocol/controller-work.ts';
-import { readGeneration } from '../../protocol/loops-generation.ts';
-import { loopsObject } from '../../protocol/loops-object.ts';
+import { enqueue, WAKE_LOOPS } from '../../protocol/services/controller-work.ts';
+import { readGeneration } from '../../protocol/services/loops-generation.ts';
+import { loopsObject } from '../../protocol/services/loops-object.ts';
 import { within } from '../../protocol/within.ts';
 import { someNames } from '../../util/some-names.ts';
 import type { ReconcileStep } from '../operations.ts';

@@ -11,8 +11,8 @@ import type { Deployment, Tenant, TenantRef } from '../../apiserver/tenants/tena
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { StatusError } from '../../machinery/status/status.ts';
-import type { Keyspace, ListRequest, StoredRecord } from '../../protocol/keyspace.ts';
-import { firstMembers, type Placement, tenantUidOf } from '../../protocol/placement.ts';
+import { firstMembers, type Placement, tenantUidOf } from '../../protocol/groups/placement.ts';
+import type { Keyspace, ListRequest, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { callTenant } from '../tenant-api.ts';
 
 const PAGE_BYTES = 1 << 20;

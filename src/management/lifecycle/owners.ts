@@ -6,7 +6,7 @@ import { parseLabelSelector } from '../../apiserver/request/selectors.ts';
 import { CLUSTER_RESOURCE, OWNER_LABEL } from '../../apiserver/tenants/cluster-resource.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import { forbidden } from '../../machinery/status/status.ts';
-import type { Keyspace, StoredRecord } from '../../protocol/keyspace.ts';
+import type { Keyspace, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { hex } from '../../util/cache.ts';
 import { clusterKey } from './objects.ts';
 

@@ -6,11 +6,11 @@ import { type StoredSettings, withState } from '../../apiserver/tenants/settings
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { withFounders } from '../../keyspace/admin/founders.ts';
 import { putLayout } from '../../keyspace/admin/layout-store.ts';
-import { enqueue, WAKE_LOOPS } from '../../protocol/controller-work.ts';
-import { putJson } from '../../protocol/json-record.ts';
-import type { Revision } from '../../protocol/keyspace.ts';
-import { firstLayout } from '../../protocol/layout.ts';
-import { OPERATION_KEY, SupersededError } from '../../protocol/operation-record.ts';
+import { enqueue, WAKE_LOOPS } from '../../protocol/services/controller-work.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
+import type { Revision } from '../../protocol/storage/keyspace.ts';
+import { firstLayout } from '../../protocol/storage/layout.ts';
+import { OPERATION_KEY, SupersededError } from '../../protocol/storage/operation-record.ts';
 import type { OperationRecord } from '../operation-state.ts';
 import type { ClusterRun, ManagedCluster, StepResult } from '../operations.ts';
 import { settingsStatus } from '../settings/status.ts';

@@ -10,10 +10,10 @@ import {
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { MAIN } from '../../keyspace/shared/shards.ts';
 import { DEFAULT_RELEASE, releaseOf } from '../../machinery/api/releases.ts';
-import { enqueue, WAKE_LOOPS } from '../../protocol/controller-work.ts';
-import { StorageLostError } from '../../protocol/keyspace.ts';
-import { SupersededError } from '../../protocol/operation-record.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { enqueue, WAKE_LOOPS } from '../../protocol/services/controller-work.ts';
+import { StorageLostError } from '../../protocol/storage/keyspace.ts';
+import { SupersededError } from '../../protocol/storage/operation-record.ts';
 import { awaitRestore, isRecreated } from '../backup/recreated.ts';
 import { operationInProgress } from '../operation-state.ts';
 import {

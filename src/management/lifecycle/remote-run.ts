@@ -3,9 +3,9 @@
 import type { Bindings } from '../../protocol/bindings.ts';
 import { CircuitBreaker } from '../../protocol/circuit-breaker.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { type LoopsInstance, loopsName, loopsObject } from '../../protocol/loops-object.ts';
-import type { Location } from '../../protocol/placement.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
 import { logPlatformError, repeatIfRetryable } from '../../protocol/platform-errors.ts';
+import { type LoopsInstance, loopsName, loopsObject } from '../../protocol/services/loops-object.ts';
 import { within } from '../../protocol/within.ts';
 import { jsonBytes } from '../../util/json-bytes.ts';
 import type { RunResult } from '../operations.ts';

@@ -6,7 +6,7 @@ import { recordsOf } from '../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { isSimulated } from '../../machinery/meta/simulation.ts';
-import { type ListRequest, REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
+import { type ListRequest, REGISTRY_PREFIX } from '../../protocol/storage/keyspace.ts';
 import type { ManagedCluster } from '../operations.ts';
 import type { Restore } from '../snapshots/restore-record.ts';
 import { readCluster } from './objects.ts';

@@ -5,7 +5,7 @@ import { failureOf } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { readFrom } from '../../keyspace/shared/read-from.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import type { Location } from '../../protocol/placement.ts';
+import type { Location } from '../../protocol/groups/placement.ts';
 import { isApart } from '../jurisdiction.ts';
 import { expiryOf } from './expiry.ts';
 import { clusterKey, initialRef, ownerOf } from './objects.ts';

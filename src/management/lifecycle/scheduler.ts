@@ -1,6 +1,6 @@
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
-import type { Keyspace, Operation } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import type { Keyspace, Operation } from '../../protocol/storage/keyspace.ts';
 import { backoff } from '../../util/delay.ts';
 import type { RunResult } from '../operations.ts';
 import { admitRuns, type Slot } from './run-slots.ts';

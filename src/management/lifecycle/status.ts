@@ -14,7 +14,7 @@ import { at } from '../../machinery/api/fields.ts';
 import { deepEqual, isObject, type JsonValue } from '../../machinery/api/object.ts';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { formatTime } from '../../machinery/api/time.ts';
-import { SupersededError } from '../../protocol/operation-record.ts';
+import { SupersededError } from '../../protocol/storage/operation-record.ts';
 import { expiryOf } from './expiry.ts';
 import { callSystem, initialRef, isConflict, readCluster } from './objects.ts';
 import { isOvertaken } from './supersession.ts';

@@ -4,7 +4,7 @@ import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts'
 import { conditionOf, STORAGE_LOST } from '../../apiserver/tenants/conditions.ts';
 import { shardsOf } from '../../apiserver/tenants/settings-source.ts';
 import type { Deployment, TenantRef } from '../../apiserver/tenants/tenant.ts';
-import { isTotalLoss, StorageLostError } from '../../protocol/keyspace.ts';
+import { isTotalLoss, StorageLostError } from '../../protocol/storage/keyspace.ts';
 import type { ReconcileStep } from '../operations.ts';
 import { ifGivenUp, type ShardOwner } from '../shards/availability.ts';
 import { type Condition, liveCluster, updateStatus } from './status.ts';

@@ -8,7 +8,7 @@ import { conditionOf } from '../../apiserver/tenants/conditions.ts';
 import type { TenantRef } from '../../apiserver/tenants/tenant.ts';
 import { deepEqual, type JsonValue } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { SupersededError } from '../../protocol/operation-record.ts';
+import { SupersededError } from '../../protocol/storage/operation-record.ts';
 import type { ClusterRun, ManagedCluster } from '../operations.ts';
 import { Run } from '../run.ts';
 import { clusterKey, readCluster } from './objects.ts';

@@ -1,7 +1,7 @@
 import { CLUSTER_FINALIZER, type ClusterObject, isReady } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
-import { UnavailableError } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { UnavailableError } from '../../protocol/storage/keyspace.ts';
 import { removeKubeconfigSecret } from '../kubeconfig-secret/step.ts';
 import type { RunResult } from '../operations.ts';
 import { lostForDeletion, withRemedy } from '../placement/lost-replicas.ts';

@@ -1,5 +1,5 @@
 /** Each cluster's next run, as a record in `system`. Keys sort by time, so finding what is due reads only the first few. */
-import { type Keyspace, type Operation, PLAIN_META, type StoredRecord } from '../../protocol/keyspace.ts';
+import { type Keyspace, type Operation, PLAIN_META, type StoredRecord } from '../../protocol/storage/keyspace.ts';
 
 const PREFIX = '/gunwale/timers/';
 const TIME_DIGITS = 16;

@@ -25,7 +25,7 @@ import { isRelease, RELEASES } from '../../machinery/api/releases.ts';
 import { estimateValues, MAX_VALUES, treeSize } from '../../machinery/codec/limits.ts';
 import { dnsLabelErrors } from '../../machinery/meta/names.ts';
 import { causes, type StatusCause } from '../../machinery/status/status.ts';
-import { LOCATIONS_WITHIN } from '../../protocol/placement.ts';
+import { LOCATIONS_WITHIN } from '../../protocol/groups/placement.ts';
 import { jsonBytes } from '../../util/json-bytes.ts';
 import { scheduleRefusal } from '../jurisdiction.ts';
 import { OFFLINE_NODES } from '../nodes/conditions.ts';

@@ -10,7 +10,7 @@ import type { Attributes, Charge, Plugin } from '../../apiserver/context/context
 import { type ClusterObject, TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { tooManyRequests } from '../../machinery/status/status.ts';
-import { putJson } from '../../protocol/json-record.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
 import { sleep } from '../../util/delay.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import { ownerOf } from './objects.ts';

@@ -5,8 +5,8 @@ import type { Assignment, HostChanges, HostGrant, HostPlan, HostSync } from '../
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import type { Keyspace, StoredRecord } from '../../protocol/keyspace.ts';
-import { HOST_WAIT_MS } from '../../protocol/node-host.ts';
+import { HOST_WAIT_MS } from '../../protocol/services/node-host.ts';
+import type { Keyspace, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { isExpired } from '../lifecycle/expiry.ts';
 import { clusterKey, eachRecord, isConflict } from '../lifecycle/objects.ts';
 import { patchStatus } from '../lifecycle/status.ts';

@@ -3,8 +3,8 @@
 import { Tunnels } from '../../apiserver/nodes/tunnel.ts';
 import { conditionOf, NODES_READY } from '../../apiserver/tenants/conditions.ts';
 import { containerNodeName, isContainerNode } from '../../machinery/meta/container-nodes.ts';
-import { wakeLocalHost } from '../../protocol/node-host.ts';
-import { SupersededError } from '../../protocol/operation-record.ts';
+import { wakeLocalHost } from '../../protocol/services/node-host.ts';
+import { SupersededError } from '../../protocol/storage/operation-record.ts';
 import { revokeCredentials } from '../credentials/store.ts';
 import type { Condition } from '../lifecycle/status.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';

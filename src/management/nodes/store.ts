@@ -14,8 +14,8 @@ import {
   tooManyRequests,
   unauthorized,
 } from '../../machinery/status/status.ts';
-import { putJson } from '../../protocol/json-record.ts';
-import type { Operation } from '../../protocol/keyspace.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
+import type { Operation } from '../../protocol/storage/keyspace.ts';
 import { elapsedSince, isFromFuture } from '../../util/elapsed.ts';
 import { deletion, expired, newCredential, type PolicyStore, updatePolicy, validity } from '../credentials/store.ts';
 

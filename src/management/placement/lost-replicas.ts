@@ -11,8 +11,8 @@ import { readPassive } from '../../keyspace/routing/passive.ts';
 import { PurgeError } from '../../keyspace/routing/purge.ts';
 import { type ShardRef, shardRoute } from '../../keyspace/routing/tenant-routes.ts';
 import { MAIN } from '../../keyspace/shared/shards.ts';
-import { isFenced } from '../../protocol/group.ts';
-import { OPERATIONS } from '../../protocol/operations.ts';
+import { isFenced } from '../../protocol/groups/group.ts';
+import { OPERATIONS } from '../../protocol/wire/operations.ts';
 import { callSystem } from '../lifecycle/objects.ts';
 
 /** Adds the remedy to the error of a replica that cannot be purged. */

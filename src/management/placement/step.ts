@@ -12,9 +12,9 @@ import { routeOf, type ShardRef } from '../../keyspace/routing/tenant-routes.ts'
 import { RUNTIME } from '../../keyspace/shared/dependencies.ts';
 import { MAIN, type ShardSpec } from '../../keyspace/shared/shards.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
-import { firstLayout, type Layout } from '../../protocol/layout.ts';
-import type { Members } from '../../protocol/members.ts';
-import type { Placement } from '../../protocol/placement.ts';
+import type { Members } from '../../protocol/groups/members.ts';
+import type { Placement } from '../../protocol/groups/placement.ts';
+import { firstLayout, type Layout } from '../../protocol/storage/layout.ts';
 import { publishUnlessSuperseded } from '../lifecycle/supersession.ts';
 import type { ClusterRun, StepResult } from '../operations.ts';
 import { shardsStatus } from '../settings/status.ts';

@@ -1,8 +1,8 @@
 /** Each owner's creations of the last day, as one record each, so that concurrent ones do not conflict. */
 
 import { DAY_MS } from '../../apiserver/tenants/limits.ts';
-import { touch } from '../../protocol/json-record.ts';
-import type { Keyspace, Operation } from '../../protocol/keyspace.ts';
+import { touch } from '../../protocol/storage/json-record.ts';
+import type { Keyspace, Operation } from '../../protocol/storage/keyspace.ts';
 
 /** Followed by `OWNER/TIME/UID`. */
 export const CREATIONS_PREFIX = '/gunwale/quotas/created/';

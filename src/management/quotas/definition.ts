@@ -12,7 +12,7 @@ import {
 } from '../../apiserver/tenants/owner-quota.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { causes, invalid, type StatusCause } from '../../machinery/status/status.ts';
-import { touch } from '../../protocol/json-record.ts';
+import { touch } from '../../protocol/storage/json-record.ts';
 import { array, definitionOf, limitProperties, object, string } from '../lifecycle/definition.ts';
 import { protectionOf } from '../lifecycle/definition-protection.ts';
 import { ownerId } from '../lifecycle/owners.ts';

@@ -15,8 +15,8 @@ import {
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { type OwnerQuota, QUOTAS_PREFIX } from '../../apiserver/tenants/owner-quota.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
-import { atRevision } from '../../protocol/at-revision.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { sleep } from '../../util/delay.ts';
 import { isRecreation } from '../backup/recreated.ts';
 import { annotatedOwner, OPERATOR } from '../lifecycle/objects.ts';

@@ -12,9 +12,9 @@ import { DAY_MS, limitCause, limitsOf } from '../../apiserver/tenants/limits.ts'
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import { forbidden, tooManyRequests } from '../../machinery/status/status.ts';
-import { atRevision } from '../../protocol/at-revision.ts';
 import { traitsOfName } from '../../protocol/cluster-traits.ts';
-import { parseJson, putJson } from '../../protocol/json-record.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
+import { parseJson, putJson } from '../../protocol/storage/json-record.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { ownerId } from '../lifecycle/owners.ts';
 import { mayEscalate } from '../lifecycle/privileges.ts';

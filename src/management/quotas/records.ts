@@ -2,7 +2,7 @@
 
 import { OWNER_LABEL } from '../../apiserver/tenants/cluster-resource.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 
 /** Written with every quota. Absent if there has never been one. */

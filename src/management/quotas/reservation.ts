@@ -6,9 +6,15 @@
  * which makes it safe for anyone to delete one.
  */
 
-import { atRevision } from '../../protocol/at-revision.ts';
-import { putJson, touch } from '../../protocol/json-record.ts';
-import { type Batch, type Keyspace, PLAIN_META, type Revision, type StoredRecord } from '../../protocol/keyspace.ts';
+import { atRevision } from '../../protocol/storage/at-revision.ts';
+import { putJson, touch } from '../../protocol/storage/json-record.ts';
+import {
+  type Batch,
+  type Keyspace,
+  PLAIN_META,
+  type Revision,
+  type StoredRecord,
+} from '../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 import { deletesOf } from '../snapshots/writer.ts';

@@ -7,8 +7,8 @@ import { ifAbsent, storedFormat } from '../../apiserver/tenants/settings.ts';
 import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { badRequest } from '../../machinery/status/status.ts';
-import { folderShards } from '../../protocol/folder-shards.ts';
-import { SETTINGS_KEY } from '../../protocol/keyspace.ts';
+import { folderShards } from '../../protocol/groups/folder-shards.ts';
+import { SETTINGS_KEY } from '../../protocol/storage/keyspace.ts';
 import { clusterKey, eachRecord, publishedTenant, readCluster } from '../lifecycle/objects.ts';
 import { refusedIngresses } from './ingresses.ts';
 import {

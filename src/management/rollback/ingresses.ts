@@ -4,7 +4,7 @@ import { type Services, summarizeService } from '../../apiserver/ingress/service
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { ingressClassOf, isEdgeClass } from '../../machinery/meta/ingress.ts';
-import type { Keyspace } from '../../protocol/keyspace.ts';
+import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { eachRecord } from '../lifecycle/objects.ts';
 
 async function* objectsBelow(keyspace: Keyspace, prefix: string): AsyncGenerator<KubeObject> {

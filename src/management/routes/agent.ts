@@ -12,7 +12,7 @@ import { isWebSocket } from '../../apiserver/request/client-request.ts';
 import type { AppDeps, PathHandler } from '../../apiserver/routes/deps.ts';
 import { badRequest, forbiddenPath, noSuchResource, StatusError, unauthorized } from '../../machinery/status/status.ts';
 import { logPlatformError, repeatIfRetryable } from '../../protocol/platform-errors.ts';
-import { APPLICATIONS_PARAMETER, TUNNEL_PROTOCOL } from '../../protocol/tunnel.ts';
+import { APPLICATIONS_PARAMETER, TUNNEL_PROTOCOL } from '../../protocol/services/tunnel.ts';
 import { within } from '../../protocol/within.ts';
 import { join, listNodes, renew, replaceTunnel } from '../nodes/store.ts';
 import { nodeName } from '../nodes/subresource.ts';

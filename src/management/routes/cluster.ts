@@ -31,7 +31,7 @@ import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { isShardedBy } from '../../keyspace/shared/shards.ts';
 import { releaseOf } from '../../machinery/api/releases.ts';
 import { badRequest, conflict, notFound } from '../../machinery/status/status.ts';
-import { resyncOperation } from '../../protocol/controller-work.ts';
+import { resyncOperation } from '../../protocol/services/controller-work.ts';
 import { allSteps } from '../../util/steps.ts';
 import { betweenOperations, repeatIfSuperseded, startOperation } from '../run.ts';
 import type { Resharding } from '../shards/copy.ts';

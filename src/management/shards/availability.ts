@@ -4,8 +4,8 @@ import { type ClusterObject, lostReplicas } from '../../apiserver/tenants/cluste
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import { canGiveUp, isAbandoned } from '../../keyspace/routing/tombstone.ts';
 import type { ShardSpec } from '../../keyspace/shared/shards.ts';
-import { StorageLostError, UnavailableError } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { StorageLostError, UnavailableError } from '../../protocol/storage/keyspace.ts';
 
 export interface ShardOwner {
   tenant: Tenant;

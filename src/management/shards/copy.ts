@@ -8,15 +8,15 @@ import { SHARDABLE, type ShardSpec } from '../../keyspace/shared/shards.ts';
 import { visitPage } from '../../keyspace/shared/single-page.ts';
 import { at, objects } from '../../machinery/api/fields.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { putJson, readJson } from '../../protocol/json-record.ts';
+import { REVISIONS_PER_MS } from '../../protocol/groups/recovery.ts';
+import { putJson, readJson } from '../../protocol/storage/json-record.ts';
 import {
   compactEveryShard,
   type Operation,
   REGISTRY_PREFIX,
   type Revision,
   type StoredRecord,
-} from '../../protocol/keyspace.ts';
-import { REVISIONS_PER_MS } from '../../protocol/recovery.ts';
+} from '../../protocol/storage/keyspace.ts';
 import type { Steps } from '../../util/steps.ts';
 import type { Entry } from '../snapshots/entries.ts';
 import { revisionAt } from '../snapshots/reader.ts';

@@ -9,8 +9,8 @@ import type { SideRef, Sighting } from '../../keyspace/admin/side-groups.ts';
 import { PurgeError } from '../../keyspace/routing/purge.ts';
 import { isAbandoned } from '../../keyspace/routing/tombstone.ts';
 import { SHARDABLE, type ShardSpec } from '../../keyspace/shared/shards.ts';
-import { UnavailableError } from '../../protocol/keyspace.ts';
-import { firstMembers } from '../../protocol/placement.ts';
+import { firstMembers } from '../../protocol/groups/placement.ts';
+import { UnavailableError } from '../../protocol/storage/keyspace.ts';
 import { lostForDeletion, withRemedy } from '../placement/lost-replicas.ts';
 import { lostIn } from './availability.ts';
 

@@ -2,9 +2,9 @@
 
 import { shardsOf } from '../../apiserver/tenants/settings-source.ts';
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
-import { resyncOperation } from '../../protocol/controller-work.ts';
-import { beginEpoch } from '../../protocol/epoch.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
+import { resyncOperation } from '../../protocol/services/controller-work.ts';
+import { beginEpoch } from '../../protocol/storage/epoch.ts';
 
 export async function storeMembers(tenant: Tenant, shard: string, voters: readonly number[]): Promise<void> {
   const replicas = voters.toSorted((a, b) => a - b);

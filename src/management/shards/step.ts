@@ -3,7 +3,7 @@
 import { conditionOf, isSettled } from '../../apiserver/tenants/conditions.ts';
 import { canGiveUp } from '../../keyspace/routing/tombstone.ts';
 import { isShardedBy } from '../../keyspace/shared/shards.ts';
-import { SupersededError } from '../../protocol/operation-record.ts';
+import { SupersededError } from '../../protocol/storage/operation-record.ts';
 import type { Condition } from '../lifecycle/status.ts';
 import { storeSuspension, suspend } from '../lifecycle/suspension.ts';
 import type { ClusterRun, ReconcileStep, StepResult } from '../operations.ts';

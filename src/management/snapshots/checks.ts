@@ -4,10 +4,10 @@ import { type Config, parseConfig } from '../../apiserver/config/index.ts';
 import { compile } from '../../apiserver/policy/bundle.ts';
 import { MAX_TYPED_DEPTH } from '../../machinery/codec/decoder.ts';
 import { TOO_MANY_VALUES } from '../../machinery/codec/limits.ts';
-import { isPolicyKey, type Operation } from '../../protocol/keyspace.ts';
-import { encodeBody } from '../../protocol/records.ts';
-import { fitsRow, MAX_PROPOSAL_BYTES } from '../../protocol/sizes.ts';
-import { isValueTooLarge } from '../../protocol/value-limit.ts';
+import { isPolicyKey, type Operation } from '../../protocol/storage/keyspace.ts';
+import { encodeBody } from '../../protocol/storage/records.ts';
+import { fitsRow, MAX_PROPOSAL_BYTES } from '../../protocol/storage/sizes.ts';
+import { isValueTooLarge } from '../../protocol/storage/value-limit.ts';
 import {
   checkTypes,
   type Entry,

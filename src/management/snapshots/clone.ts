@@ -15,8 +15,13 @@ import { visitPage } from '../../keyspace/shared/single-page.ts';
 import { mapOf } from '../../machinery/api/fields.ts';
 import { releaseOf } from '../../machinery/api/releases.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { controllerWork, enqueue, resyncOperation } from '../../protocol/controller-work.ts';
-import { compactEveryShard, EVENTS_PREFIX, type Operation, type StoredRecord } from '../../protocol/keyspace.ts';
+import { controllerWork, enqueue, resyncOperation } from '../../protocol/services/controller-work.ts';
+import {
+  compactEveryShard,
+  EVENTS_PREFIX,
+  type Operation,
+  type StoredRecord,
+} from '../../protocol/storage/keyspace.ts';
 import { type ClusterRun, type ManagedCluster, PermanentError, type StepResult } from '../operations.ts';
 import { withInherited } from '../settings/inherit.ts';
 import { withProtections } from '../settings/resolve.ts';

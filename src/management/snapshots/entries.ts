@@ -12,7 +12,7 @@ import { DELETION_VALUES, MAX_VALUES } from '../../machinery/codec/limits.ts';
 import { keepsRawJson, message, messageName } from '../../machinery/codec/plan.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';
 import { checkStoredTypes } from '../../machinery/codec/stored-types.ts';
-import { REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
+import { REGISTRY_PREFIX, type StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { SnapshotError } from './format.ts';
 
 export type PlainRecord = Pick<StoredRecord, 'key' | 'value' | 'meta'>;

@@ -7,7 +7,7 @@ import {
   OWNER_LABEL,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
-import { touch } from '../../protocol/json-record.ts';
+import { touch } from '../../protocol/storage/json-record.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { SnapshotBucket } from './bucket.ts';
 

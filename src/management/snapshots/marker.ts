@@ -1,6 +1,6 @@
 import type { Deployment, Tenant, TenantRef } from '../../apiserver/tenants/tenant.ts';
 import { ShardDeletedError } from '../../keyspace/routing/tombstone.ts';
-import { PLAIN_META, type WorkItem } from '../../protocol/keyspace.ts';
+import { PLAIN_META, type WorkItem } from '../../protocol/storage/keyspace.ts';
 
 /** Exists in `system` while a cluster has a restore, so that the controller need not wake every cluster to ask. */
 export const restoreMarker = ({ uid }: TenantRef): string => `/gunwale/restores/${uid}`;

@@ -18,7 +18,7 @@ import {
   REGISTRY_PREFIX,
   type Revision,
   type StoredRecord,
-} from '../../protocol/keyspace.ts';
+} from '../../protocol/storage/keyspace.ts';
 import { readCluster } from '../lifecycle/objects.ts';
 import { ifGivenUp } from '../shards/availability.ts';
 import { isApiObject, lineOf, type PlainRecord } from './entries.ts';

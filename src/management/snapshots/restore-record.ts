@@ -3,8 +3,8 @@
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import { applyConflict } from '../../machinery/status/status.ts';
-import { readJson } from '../../protocol/json-record.ts';
-import { STAGING_PREFIX } from '../../protocol/keyspace.ts';
+import { readJson } from '../../protocol/storage/json-record.ts';
+import { STAGING_PREFIX } from '../../protocol/storage/keyspace.ts';
 import { GuardedRecord } from '../guarded-record.ts';
 import { RESTORE_KEY } from '../operation-state.ts';
 import type { Findings } from '../versions/check.ts';

@@ -5,17 +5,17 @@ import { isSettled } from '../../apiserver/tenants/conditions.ts';
 import { type StoredSettings, withState } from '../../apiserver/tenants/settings.ts';
 import { visitPage } from '../../keyspace/shared/single-page.ts';
 import { releaseOf } from '../../machinery/api/releases.ts';
-import { beginEpoch } from '../../protocol/epoch.ts';
-import { putJson } from '../../protocol/json-record.ts';
+import { REVISIONS_PER_MS } from '../../protocol/groups/recovery.ts';
+import { beginEpoch } from '../../protocol/storage/epoch.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
 import {
   compactEveryShard,
   type Operation,
   STAGING_PREFIX,
   type StoredRecord,
   UnavailableError,
-} from '../../protocol/keyspace.ts';
-import { SupersededError } from '../../protocol/operation-record.ts';
-import { REVISIONS_PER_MS } from '../../protocol/recovery.ts';
+} from '../../protocol/storage/keyspace.ts';
+import { SupersededError } from '../../protocol/storage/operation-record.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 import { restoreRejection } from '../lifecycle/restore-protection.ts';
 import { operationInProgress, RESTORE_KEY } from '../operation-state.ts';

@@ -8,7 +8,7 @@ import { DAY_MS, demandOf, formatBytes, limitsOf } from '../../apiserver/tenants
 import { shardsOf } from '../../apiserver/tenants/settings-source.ts';
 import { prefixesOf } from '../../keyspace/shared/shards.ts';
 import { traitsOfName } from '../../protocol/cluster-traits.ts';
-import { REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
+import { REGISTRY_PREFIX } from '../../protocol/storage/keyspace.ts';
 import { isFromFuture } from '../../util/elapsed.ts';
 import { scheduleRefusal } from '../jurisdiction.ts';
 import { requireLatestSpec } from '../lifecycle/supersession.ts';

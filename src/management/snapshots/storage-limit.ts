@@ -4,9 +4,9 @@
  * left out if they do not fit.
  */
 import { Placement, type ShardSpec } from '../../keyspace/shared/shards.ts';
-import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../protocol/commands.ts';
-import { EVENTS_PREFIX, LEASES_PREFIX, type Operation } from '../../protocol/keyspace.ts';
-import { EVENT_SHARE } from '../../protocol/replica-settings.ts';
+import { EVENT_SHARE } from '../../protocol/groups/replica-settings.ts';
+import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../protocol/storage/commands.ts';
+import { EVENTS_PREFIX, LEASES_PREFIX, type Operation } from '../../protocol/storage/keyspace.ts';
 
 /** What an event's rows and index entries take beyond its own bytes, as measured in a replica's database. */
 const EVENT_OVERHEAD_BYTES = 1024;

@@ -11,7 +11,7 @@ import { CLUSTER_RESOURCE, type ClusterObject } from '../../apiserver/tenants/cl
 import { releaseOf } from '../../machinery/api/releases.ts';
 import { withCause } from '../../machinery/status/server-causes.ts';
 import { badRequest, conflict, forbidden, StatusError } from '../../machinery/status/status.ts';
-import { NoSpaceError, PLAIN_META } from '../../protocol/keyspace.ts';
+import { NoSpaceError, PLAIN_META } from '../../protocol/storage/keyspace.ts';
 import { restoreRejection } from '../lifecycle/restore-protection.ts';
 import { requireNoOperation } from '../lifecycle/unfinished.ts';
 import { operationInProgress, waitMessage } from '../operation-state.ts';

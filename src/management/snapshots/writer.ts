@@ -16,10 +16,15 @@ import { visitPage } from '../../keyspace/shared/single-page.ts';
 import type { ShardView } from '../../keyspace/shared/view.ts';
 import { mapOf, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
-import { ENCRYPTION_OVERHEAD } from '../../protocol/encrypted-value.ts';
-import { putJson } from '../../protocol/json-record.ts';
-import { compactEveryShard, type Operation, REGISTRY_PREFIX, type StoredRecord } from '../../protocol/keyspace.ts';
-import { MAX_VALUE } from '../../protocol/value-limit.ts';
+import { ENCRYPTION_OVERHEAD } from '../../protocol/storage/encrypted-value.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
+import {
+  compactEveryShard,
+  type Operation,
+  REGISTRY_PREFIX,
+  type StoredRecord,
+} from '../../protocol/storage/keyspace.ts';
+import { MAX_VALUE } from '../../protocol/storage/value-limit.ts';
 import type { Steps } from '../../util/steps.ts';
 import { builtinAt, type Entry, encodeEntry } from './entries.ts';
 import { isBootstrapToken } from './reader.ts';

@@ -4,7 +4,7 @@ import { type ClusterObject, isBuiltIn, OWNER_ANNOTATION } from '../../apiserver
 import { isSettled } from '../../apiserver/tenants/conditions.ts';
 import type { Deployment, TenantRef } from '../../apiserver/tenants/tenant.ts';
 import { readFootprint } from '../../keyspace/admin/footprint.ts';
-import { type Footprint, ledgerClient, type Reading } from '../../protocol/usage.ts';
+import { type Footprint, ledgerClient, type Reading } from '../../protocol/services/usage.ts';
 import type { ManagedCluster, ReconcileStep } from '../operations.ts';
 import { SnapshotBucket } from '../snapshots/bucket.ts';
 import { keepUnsent, RETRY_MS, sendUnsent, tryRecord } from './unsent.ts';

@@ -8,7 +8,14 @@ import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { ALL_CLUSTERS, type ClusterUsage, type UsageList } from '../../apiserver/tenants/usage.ts';
 import { badRequest, forbidden, methodNotSupported, serviceUnavailable } from '../../machinery/status/status.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { type LedgerEntry, ledgerClient, MONTH, monthOf, monthStart, RETAINED_MONTHS } from '../../protocol/usage.ts';
+import {
+  type LedgerEntry,
+  ledgerClient,
+  MONTH,
+  monthOf,
+  monthStart,
+  RETAINED_MONTHS,
+} from '../../protocol/services/usage.ts';
 
 const MAX_PARAMETER_LENGTH = 2_048;
 

@@ -7,9 +7,9 @@ import type { Deployment, Tenant } from '../../apiserver/tenants/tenant.ts';
 import { shardSize } from '../../keyspace/admin/size.ts';
 import { prefixesOf, type ShardSpec } from '../../keyspace/shared/shards.ts';
 import { wrap } from '../../keyspace/shared/view.ts';
-import { type Keyspace, type ListPage, REGISTRY_PREFIX } from '../../protocol/keyspace.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { ledgerClient, type Transfer } from '../../protocol/usage.ts';
+import { ledgerClient, type Transfer } from '../../protocol/services/usage.ts';
+import { type Keyspace, type ListPage, REGISTRY_PREFIX } from '../../protocol/storage/keyspace.ts';
 
 /** A cancelled request runs no `finally`, so a count is also sent when it has grown by this much, and by an eighth. */
 const REPORT_BYTES = 512 << 10;

@@ -2,9 +2,9 @@
 
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { CircuitBreaker } from '../../protocol/circuit-breaker.ts';
-import { putJson } from '../../protocol/json-record.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
-import { LEDGER_NAME, type LedgerClient, type Reading } from '../../protocol/usage.ts';
+import { LEDGER_NAME, type LedgerClient, type Reading } from '../../protocol/services/usage.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
 import { within } from '../../protocol/within.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import type { StepResult } from '../operations.ts';

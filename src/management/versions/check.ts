@@ -3,7 +3,7 @@
 import { CLUSTER_KIND } from '../../apiserver/tenants/cluster-resource.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { causes, invalid } from '../../machinery/status/status.ts';
-import type { Keyspace, Revision } from '../../protocol/keyspace.ts';
+import type { Keyspace, Revision } from '../../protocol/storage/keyspace.ts';
 import type { Steps } from '../../util/steps.ts';
 import { isRollback, servingRow, type VersionChange } from './change.ts';
 import { lacksFields } from './lost-fields.ts';

@@ -3,8 +3,8 @@
 import type { ApiSettings } from '../../apiserver/config/served-apis.ts';
 import { workOfDelete, workOfPut } from '../../apiserver/resources/meta.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
-import { putJson } from '../../protocol/json-record.ts';
-import type { Condition, Keyspace, Operation, StoredRecord } from '../../protocol/keyspace.ts';
+import { putJson } from '../../protocol/storage/json-record.ts';
+import type { Condition, Keyspace, Operation, StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../util/json-bytes.ts';
 import { allSteps, type Steps } from '../../util/steps.ts';
 import { isRollback, type VersionChange } from './change.ts';

@@ -9,7 +9,7 @@ import {
   REGISTRY_PREFIX,
   type Revision,
   type StoredRecord,
-} from '../../protocol/keyspace.ts';
+} from '../../protocol/storage/keyspace.ts';
 import type { Steps } from '../../util/steps.ts';
 import { builtinAt, isApiObject } from '../snapshots/entries.ts';
 

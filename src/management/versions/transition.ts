@@ -3,7 +3,7 @@
 import type { StoredSettings, VersionFence } from '../../apiserver/tenants/settings.ts';
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import { deepEqual, type JsonValue } from '../../machinery/api/object.ts';
-import type { Revision } from '../../protocol/keyspace.ts';
+import type { Revision } from '../../protocol/storage/keyspace.ts';
 import type { Steps } from '../../util/steps.ts';
 import { isRollback, type VersionChange } from './change.ts';
 import { checkObjects, requireNoBlockers } from './check.ts';

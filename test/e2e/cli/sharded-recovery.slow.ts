@@ -8,7 +8,7 @@ import { Client } from '../../../src/cli/client.ts';
 import { readRecord } from '../../../src/local/data-folder.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../../src/local/object-files.ts';
 import { connectionOf } from '../../../src/local/webhook-kubeconfig.ts';
-import { replicaName } from '../../../src/protocol/address.ts';
+import { replicaName } from '../../../src/protocol/groups/address.ts';
 import { freePort } from '../../support/ports.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { gunwale, outputOf, type Running } from './run.ts';

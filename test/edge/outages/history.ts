@@ -1,7 +1,7 @@
 /** Clients in every region that use ConfigMaps as registers, and record what they saw. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Location } from '../../../src/protocol/placement.ts';
+import type { Location } from '../../../src/protocol/groups/placement.ts';
 import { within } from '../../../src/protocol/within.ts';
 import { CORE } from '../api-support.ts';
 import { DEFAULT_REGIONS, type FetchOptions } from '../platform/index.ts';

@@ -1,5 +1,5 @@
 /** Which outages a seed has, and how each is caused. */
-import type { Location } from '../../../src/protocol/placement.ts';
+import type { Location } from '../../../src/protocol/groups/placement.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
 import type { Fault } from '../model.ts';
 import { DEFAULT_REGIONS } from '../platform/index.ts';

@@ -1,6 +1,6 @@
 /** Applies latency, faults, the size limit and counting to both directions of a WebSocket, at the end that dialled. */
 import { waitUntil } from 'cloudflare:workers';
-import { Reader } from '../../../src/protocol/bytes.ts';
+import { Reader } from '../../../src/protocol/wire/bytes.ts';
 import { LIMITS, type Party } from '../model.ts';
 import { type Caller, record, sizeOf } from './isolate.ts';
 import { DelayQueue, injectedError, oneWayMs } from './network.ts';
@@ -117,7 +117,7 @@ function copyOf(data: Message): string | Uint8Array {
   return new Uint8Array(data.slice(0));
 }
 
-/** The calls in a frame of `src/protocol/channel.ts`; none for any other message. */
+/** The calls in a frame of `src/protocol/wire/channel.ts`; none for any other message. */
 function callsIn(message: string | Uint8Array): { operation: string; bytes: number }[] {
   if (typeof message === 'string') return [];
   const calls = [];

@@ -1,8 +1,8 @@
 /** The management operations of a mixed run, each with the command that a user would run. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Members } from '../../../src/protocol/members.ts';
-import { REVISIONS_PER_MS } from '../../../src/protocol/recovery.ts';
+import type { Members } from '../../../src/protocol/groups/members.ts';
+import { REVISIONS_PER_MS } from '../../../src/protocol/groups/recovery.ts';
 import type { ApiObject } from '../client.ts';
 import { PREFIX, writtenIn } from '../history.ts';
 import type { Random } from '../random.ts';

@@ -1,8 +1,8 @@
 /** What must hold whenever the clients have ended and the controller is at rest. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterObject } from '../../../src/apiserver/tenants/cluster-resource.ts';
-import { dataKeyIdOf } from '../../../src/protocol/encrypted-value.ts';
-import { type Placement, replicaLocations } from '../../../src/protocol/placement.ts';
+import { type Placement, replicaLocations } from '../../../src/protocol/groups/placement.ts';
+import { dataKeyIdOf } from '../../../src/protocol/storage/encrypted-value.ts';
 import { conditionOf, holds, type World } from './client.ts';
 import { now } from './clock.ts';
 import { countRoles } from './fixtures.ts';

@@ -6,7 +6,7 @@ import type { Router } from '../../../src/deployment/router.ts';
 import type { RunTarget } from '../../../src/management/lifecycle/run-target.ts';
 import type { RunResult } from '../../../src/management/operations.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
-import type { Outbox } from '../../../src/protocol/keyspace.ts';
+import type { Outbox } from '../../../src/protocol/storage/keyspace.ts';
 import type { Answer } from '../../support/app.ts';
 import { cancel, currentTask, HARNESS, now, sleep, Task } from './clock.ts';
 import { type Code, type Modules, ROLES, type Role } from './code.ts';

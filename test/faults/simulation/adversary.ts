@@ -1,4 +1,4 @@
-import { MAX_QUOTA_BYTES } from '../../../src/protocol/replica-settings.ts';
+import { MAX_QUOTA_BYTES } from '../../../src/protocol/groups/replica-settings.ts';
 import type { Controllers } from './controllers.ts';
 import type { Isolate } from './isolate.ts';
 import type { Network } from './network.ts';

@@ -17,7 +17,7 @@ import {
   type StoredRecord,
   UnavailableError,
   type Operation as Write,
-} from '../../../src/protocol/keyspace.ts';
+} from '../../../src/protocol/storage/keyspace.ts';
 import type { Listing, Outcome, Precondition, Request, Shown } from '../../support/history/index.ts';
 import { storeOf } from '../../support/view.ts';
 import type { History } from './history.ts';

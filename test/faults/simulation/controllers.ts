@@ -1,13 +1,13 @@
-import { proposeFenced } from '../../../src/protocol/fence.ts';
+import { GENERATION_KEY, ReplacedError } from '../../../src/protocol/services/loops-generation.ts';
+import { generationOfName } from '../../../src/protocol/services/loops-object.ts';
+import { proposeFenced } from '../../../src/protocol/storage/fence.ts';
 import {
   NoSpaceError,
   OutcomeUnknownError,
   OverloadedError,
   PLAIN_META,
   UnavailableError,
-} from '../../../src/protocol/keyspace.ts';
-import { GENERATION_KEY, ReplacedError } from '../../../src/protocol/loops-generation.ts';
-import { generationOfName } from '../../../src/protocol/loops-object.ts';
+} from '../../../src/protocol/storage/keyspace.ts';
 import type { Truth } from '../../support/history/index.ts';
 import type { Isolate } from './isolate.ts';
 import { isRefusal } from './refusals.ts';

@@ -3,8 +3,8 @@ import type { Change as Applied } from '../../../durable-objects/keyspace/state.
 import type { Entry, Membership } from '../../../durable-objects/raft/types.ts';
 import type { Driver } from '../../../durable-objects/replica/driver/driver.ts';
 import type { RaftLog } from '../../../durable-objects/replica/sql/raft-log.ts';
-import { COMMAND_LEVEL } from '../../../src/protocol/commands.ts';
-import { decodeRecord } from '../../../src/protocol/records.ts';
+import { COMMAND_LEVEL } from '../../../src/protocol/storage/commands.ts';
+import { decodeRecord } from '../../../src/protocol/storage/records.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import type { Change } from '../../support/history/index.ts';
 import type { Jump } from './history.ts';

@@ -1,4 +1,4 @@
-import { ShardAbsentError, StorageLostError } from '../../../src/protocol/keyspace.ts';
+import { ShardAbsentError, StorageLostError } from '../../../src/protocol/storage/keyspace.ts';
 import { Violation } from './world.ts';
 
 /**

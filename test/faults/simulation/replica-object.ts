@@ -1,7 +1,7 @@
 import { decodeStateRequest } from '../../../durable-objects/replica/driver/chunks.ts';
 import { Replica } from '../../../durable-objects/replica.ts';
-import type { Format } from '../../../src/protocol/commands.ts';
-import { PING, PONG } from '../../../src/protocol/watch.ts';
+import type { Format } from '../../../src/protocol/storage/commands.ts';
+import { PING, PONG } from '../../../src/protocol/wire/watch.ts';
 import { Death, Disk, DiskError, type DiskMood } from './disk.ts';
 import type { Chain, Network, Place, Reply, Server } from './network.ts';
 import type { Observer } from './observer.ts';

@@ -2,7 +2,7 @@ import { type Route, routeTo } from '../../../src/keyspace/routing/route.ts';
 import { TenantMemory } from '../../../src/keyspace/routing/tenant-memory.ts';
 import type { ShardedTenant } from '../../../src/keyspace/routing/tenant-routes.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
-import type { Keep } from '../../../src/protocol/channel.ts';
+import type { Keep } from '../../../src/protocol/wire/channel.ts';
 import type { Network, Place } from './network.ts';
 import type { Shard } from './shard.ts';
 import { type Stub, stubOf } from './stub.ts';

@@ -1,4 +1,4 @@
-import type { Members } from '../../../src/protocol/members.ts';
+import type { Members } from '../../../src/protocol/groups/members.ts';
 import type { ReplicaObject } from './replica-object.ts';
 import { NEXT, PRESENT } from './versions.ts';
 

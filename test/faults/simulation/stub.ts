@@ -1,5 +1,5 @@
-import type { ReplicaCalls } from '../../../src/protocol/address.ts';
-import { CALL_HEADER } from '../../../src/protocol/version.ts';
+import type { ReplicaCalls } from '../../../src/protocol/groups/address.ts';
+import { CALL_HEADER } from '../../../src/protocol/wire/version.ts';
 import { type Chain, chainFrom, type Network, type Place, type Server } from './network.ts';
 import { breakSocket, type SocketEnd } from './sockets.ts';
 import type { World } from './world.ts';

@@ -1,4 +1,4 @@
-import { decodeCommand, FORMAT, type Format } from '../../../src/protocol/commands.ts';
+import { decodeCommand, FORMAT, type Format } from '../../../src/protocol/storage/commands.ts';
 
 /** The code as it is. */
 export const PRESENT = FORMAT;

@@ -5,7 +5,7 @@ import {
   type WatchEvent,
   type WatchRequest,
   type WatchStream,
-} from '../../../src/protocol/keyspace.ts';
+} from '../../../src/protocol/storage/keyspace.ts';
 import type { Sight, Watch } from '../../support/history/index.ts';
 import { asked, type SimulatedClient } from './client.ts';
 import { isRefusal } from './refusals.ts';

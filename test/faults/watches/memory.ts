@@ -6,7 +6,7 @@ import { SharedWatches } from '../../../src/keyspace/layers/shared-watches.ts';
 import { realTime } from '../../../src/keyspace/layers/write-queue.ts';
 import { RUNTIME } from '../../../src/keyspace/shared/dependencies.ts';
 import { partsOf, wrap } from '../../../src/keyspace/shared/view.ts';
-import type { WatchEvent, WatchStream } from '../../../src/protocol/keyspace.ts';
+import type { WatchEvent, WatchStream } from '../../../src/protocol/storage/keyspace.ts';
 import { type TestApp, testApp } from '../../support/app.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 import { storeOf, viewOf } from '../../support/view.ts';

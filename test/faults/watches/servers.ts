@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
-import { replicaName } from '../../../src/protocol/address.ts';
+import { replicaName } from '../../../src/protocol/groups/address.ts';
 import { buildBundle } from '../../edge/bundle.ts';
 import { fetchThrough } from '../../edge/platform/client.ts';
 import { startRig } from '../../edge/rig.ts';

@@ -21,7 +21,7 @@ export const STATE: Readonly<Record<string, readonly string[]>> = {
   'src/keyspace/shared/bounded-get.ts': ['slotsTakenUntil'],
   'src/local/files.ts': ['drained', 'warned'],
   'src/local/kubeconfig-reader.ts': ['warned'],
-  'src/protocol/multiplexer.ts': ['growth'],
+  'src/protocol/wire/multiplexer.ts': ['growth'],
   'src/protocol/platform-errors.ts': ['sources', 'bursts'],
   'src/protocol/spending-limit.ts': ['seenAt'],
   'src/util/compiled-cache.ts': ['entries', 'account'],

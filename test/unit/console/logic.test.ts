@@ -5,7 +5,7 @@ import { rolloutOf } from '../../../src/console/contents/rollout.ts';
 import { bytes, goDuration, span } from '../../../src/console/format.ts';
 import { quantile, windowOf } from '../../../src/console/replicas/series.ts';
 import { selectorString } from '../../../src/machinery/printers/format.ts';
-import { emptyInterval } from '../../../src/protocol/activity.ts';
+import { emptyInterval } from '../../../src/protocol/services/activity.ts';
 
 const done = { observedGeneration: 2, replicas: 3, updatedReplicas: 3, availableReplicas: 3 };
 const stuck = { type: 'Progressing', status: 'False', reason: 'ProgressDeadlineExceeded', message: 'timed out' };

@@ -3,7 +3,7 @@ import { type Consumer, consumerOf, placementOf } from '../../../durable-objects
 import { FairBucket } from '../../../durable-objects/control-loops/budget/fair-bucket.ts';
 import { WriteBudget } from '../../../durable-objects/control-loops/budget/write-budget.ts';
 import { StoredState } from '../../../durable-objects/control-loops/stored-state.ts';
-import type { Queue } from '../../../src/protocol/control-loops.ts';
+import type { Queue } from '../../../src/protocol/services/control-loops.ts';
 
 const HOUR = 3_600_000;
 const of = (loop: Queue, item: string): Consumer => consumerOf({ loop, item });

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { loopConnection } from '../../../src/deployment/objects.ts';
-import { enqueue, WAKE_LOOPS } from '../../../src/protocol/controller-work.ts';
-import { ReplacedError } from '../../../src/protocol/loops-generation.ts';
+import { enqueue, WAKE_LOOPS } from '../../../src/protocol/services/controller-work.ts';
+import { ReplacedError } from '../../../src/protocol/services/loops-generation.ts';
 import { Host, type HostedLoops } from './hosted.ts';
 import { NS, PODS } from './objects.ts';
 import { APPS, template } from './workloads/support.ts';

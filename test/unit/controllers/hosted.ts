@@ -7,8 +7,8 @@ import { isolateError } from '../../../src/apiserver/tenants/isolate-errors.ts';
 import { ApiClient, type LoopConnection, unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import { loopConnection } from '../../../src/deployment/objects.ts';
 import type { TenantUid } from '../../../src/machinery/api/identity.ts';
-import { putGeneration } from '../../../src/protocol/loops-generation.ts';
-import { generationOfName, loopsName, tenantOfName } from '../../../src/protocol/loops-object.ts';
+import { putGeneration } from '../../../src/protocol/services/loops-generation.ts';
+import { generationOfName, loopsName, tenantOfName } from '../../../src/protocol/services/loops-object.ts';
 import { CLUSTERS, Management, manifest } from '../management/lifecycle/support.ts';
 
 const never = (): Promise<never> => new Promise(() => undefined);

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { controllers } from '../../../src/controllers/dispatch.ts';
-import { controllerWork, enqueue } from '../../../src/protocol/controller-work.ts';
+import { controllerWork, enqueue } from '../../../src/protocol/services/controller-work.ts';
 import type { Cluster } from './support.ts';
 import { LiveCluster } from './workloads/live-cluster.ts';
 import { workloadCluster } from './workloads/support.ts';

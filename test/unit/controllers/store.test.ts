@@ -15,7 +15,7 @@ import { readView } from '../../../src/controllers/runtime/views.ts';
 import { wrap } from '../../../src/keyspace/shared/view.ts';
 import type { Resource } from '../../../src/machinery/api/resource.ts';
 import { encodeStored } from '../../../src/machinery/codec/stored.ts';
-import type { ListRequest, Operation } from '../../../src/protocol/keyspace.ts';
+import type { ListRequest, Operation } from '../../../src/protocol/storage/keyspace.ts';
 import { BudgetedCache } from '../../../src/util/budgeted-cache.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { byLabels } from '../../support/counted-store.ts';

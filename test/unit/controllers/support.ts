@@ -18,8 +18,8 @@ import { STALL_MS } from '../../../src/controllers/runtime/step-pool.ts';
 import type { TenantUid, UserInfo } from '../../../src/machinery/api/identity.ts';
 import { stringifyJson } from '../../../src/machinery/codec/json.ts';
 import { management } from '../../../src/management/hooks.ts';
-import { resyncOperation } from '../../../src/protocol/controller-work.ts';
-import type { Operation } from '../../../src/protocol/keyspace.ts';
+import { resyncOperation } from '../../../src/protocol/services/controller-work.ts';
+import type { Operation } from '../../../src/protocol/storage/keyspace.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../support/memory-keyspace.ts';
 import { viewOf } from '../../support/view.ts';
 

@@ -2,7 +2,7 @@ import 'reflect-metadata';
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { isSynced, markerOperation, parseMarker, syncedFor } from '../../../src/apiserver/bootstrap/marker.ts';
-import type { StoredRecord } from '../../../src/protocol/keyspace.ts';
+import type { StoredRecord } from '../../../src/protocol/storage/keyspace.ts';
 import { authority } from '../../support/authority.ts';
 import { Cluster } from './support.ts';
 

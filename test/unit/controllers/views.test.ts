@@ -10,7 +10,7 @@ import { ViewStore } from '../../../src/controllers/runtime/view-store.ts';
 import { readKeys, readView, type View } from '../../../src/controllers/runtime/views.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
 import { encodeStored } from '../../../src/machinery/codec/stored.ts';
-import type { ListRequest, Operation } from '../../../src/protocol/keyspace.ts';
+import type { ListRequest, Operation } from '../../../src/protocol/storage/keyspace.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 

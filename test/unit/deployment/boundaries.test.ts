@@ -36,7 +36,7 @@ describe('only a few files know', () => {
     [
       'the kinds of uid; ask `traitsOf` instead',
       /CREATED_UID_PREFIX|['`]c--|\bis(Default|Managed)Tenant\b/,
-      ['src/protocol/cluster-traits.ts', 'src/protocol/placement.ts'],
+      ['src/protocol/cluster-traits.ts', 'src/protocol/groups/placement.ts'],
     ],
   ])('%s', (_, pattern, allowed) => {
     const found = sources.filter(({ text }) => pattern.test(text)).map(({ path }) => path);

@@ -4,7 +4,7 @@ import { generateRootKey } from '../../../src/apiserver/tenants/root-key.ts';
 import { decryptSettings, encryptSettings, type StoredSettings } from '../../../src/apiserver/tenants/settings.ts';
 import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import { loopConnection } from '../../../src/deployment/objects.ts';
-import { PLAIN_META, SETTINGS_KEY, UnavailableError } from '../../../src/protocol/keyspace.ts';
+import { PLAIN_META, SETTINGS_KEY, UnavailableError } from '../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment, memoryDeployment } from '../../support/memory-deployment.ts';
 
 const NAMESPACES = '/api/v1/namespaces';

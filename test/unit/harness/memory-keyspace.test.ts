@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Keyspace, RecordMeta, WatchEvent } from '../../../src/protocol/keyspace.ts';
+import type { Keyspace, RecordMeta, WatchEvent } from '../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
 const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 2 };

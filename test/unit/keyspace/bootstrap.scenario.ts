@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { IdentityStore } from '../../../durable-objects/replica/sql/identity.ts';
 import { firstRow, type Sql } from '../../../durable-objects/replica/sql/sql.ts';
 import { type BootstrapStep, bootstrapGroup } from '../../../src/keyspace/routing/bootstrap.ts';
-import type { JoinResponse } from '../../../src/protocol/join.ts';
+import type { JoinResponse } from '../../../src/protocol/groups/join.ts';
 import { emptySql, migrateAll } from '../../support/sqlite.ts';
 
 const MEMBERS = [1, 2, 3];

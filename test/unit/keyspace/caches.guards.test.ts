@@ -4,7 +4,7 @@ import { AdmissionInputs } from '../../../src/keyspace/layers/admission-inputs.t
 import { cachesOf } from '../../../src/keyspace/layers/caches.ts';
 import { ListMemory, SharedLists } from '../../../src/keyspace/layers/shared-lists.ts';
 import { TenantMemory } from '../../../src/keyspace/routing/tenant-memory.ts';
-import { type Keyspace, type ListRequest, PLAIN_META } from '../../../src/protocol/keyspace.ts';
+import { type Keyspace, type ListRequest, PLAIN_META } from '../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
 const ACCOUNTS = '/registry/serviceaccounts/';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Client } from '../../../src/keyspace/client/client.ts';
 import { nearbyFollower, noteLatency } from '../../../src/keyspace/routing/nearby.ts';
 import { newMemory, type Route } from '../../../src/keyspace/routing/route.ts';
-import { PROPOSAL_ID_LENGTH, stampOf } from '../../../src/protocol/commands.ts';
+import { PROPOSAL_ID_LENGTH, stampOf } from '../../../src/protocol/storage/commands.ts';
 import {
   CompactedError,
   FutureRevisionError,
@@ -11,9 +11,9 @@ import {
   StorageLostError,
   TooLargeError,
   UnavailableError,
-} from '../../../src/protocol/keyspace.ts';
-import { encodeFailure, encodeGetResponse, encodeProposeResponse } from '../../../src/protocol/messages.ts';
-import { DeadlineExceededError, NO_DEADLINE } from '../../../src/protocol/write-deadline.ts';
+} from '../../../src/protocol/storage/keyspace.ts';
+import { DeadlineExceededError, NO_DEADLINE } from '../../../src/protocol/storage/write-deadline.ts';
+import { encodeFailure, encodeGetResponse, encodeProposeResponse } from '../../../src/protocol/wire/messages.ts';
 
 type Reply = (operation: string, body: Uint8Array) => Uint8Array | Promise<Uint8Array>;
 

@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
 import { openWatch } from '../../../src/keyspace/client/watch.ts';
 import { newMemory, type Route } from '../../../src/keyspace/routing/route.ts';
-import { encodeFrame } from '../../../src/protocol/watch.ts';
+import { encodeFrame } from '../../../src/protocol/wire/watch.ts';
 
 type Listener = (event: { data: ArrayBuffer }) => void;
 

@@ -1,7 +1,7 @@
 import { setImmediate as settle } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Feed, type Follower } from '../../../src/keyspace/layers/feed.ts';
-import { PLAIN_META, type WatchEvent } from '../../../src/protocol/keyspace.ts';
+import { PLAIN_META, type WatchEvent } from '../../../src/protocol/storage/keyspace.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 
 /** A feed whose followers wait again at once. Its clock moves only by its pauses and by `send`. */

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { idlePolicyRevision } from '../../../src/keyspace/routing/passive.ts';
 import type { Route } from '../../../src/keyspace/routing/route.ts';
-import { encodeFailure, responseWriter } from '../../../src/protocol/messages.ts';
-import type { Standing } from '../../../src/protocol/recovery.ts';
+import type { Standing } from '../../../src/protocol/groups/recovery.ts';
+import { encodeFailure, responseWriter } from '../../../src/protocol/wire/messages.ts';
 
 const IDLE = { applied: 9, lastIndex: 9, voters: [1, 2, 3], votersOutgoing: [], policyRevision: 7 };
 const BEHIND = { applied: 8, lastIndex: 8, policyRevision: 5 };

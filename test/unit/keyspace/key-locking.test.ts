@@ -2,7 +2,12 @@ import fc, { type Scheduler } from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { KeyLocking, type Platform, type WriteQueues } from '../../../src/keyspace/layers/key-locking.ts';
 import { realTime } from '../../../src/keyspace/layers/write-queue.ts';
-import { type Batch, type Keyspace, OutcomeUnknownError, type ProposeResult } from '../../../src/protocol/keyspace.ts';
+import {
+  type Batch,
+  type Keyspace,
+  OutcomeUnknownError,
+  type ProposeResult,
+} from '../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
 const KEY = '/registry/configmaps/n/words';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { KnownPages } from '../../../src/keyspace/layers/known-pages.ts';
-import type { ListPage, StoredRecord } from '../../../src/protocol/keyspace.ts';
+import type { ListPage, StoredRecord } from '../../../src/protocol/storage/keyspace.ts';
 
 const page = (bytes: number): ListPage => ({
   records: [{ value: new Uint8Array(bytes) } as StoredRecord],

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { PAGE_BYTES, type PageOptions, pagesOf } from '../../../src/keyspace/shared/pages.ts';
-import { type ListRequest, PLAIN_META } from '../../../src/protocol/keyspace.ts';
+import { type ListRequest, PLAIN_META } from '../../../src/protocol/storage/keyspace.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 

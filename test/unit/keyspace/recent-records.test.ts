@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { CachingKeyspace, RecentRecords } from '../../../src/keyspace/layers/recent-records.ts';
-import type { Batch, Keyspace } from '../../../src/protocol/keyspace.ts';
+import type { Batch, Keyspace } from '../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
 const KEYS = ['/registry/configmaps/n/a', '/registry/configmaps/n/b'];

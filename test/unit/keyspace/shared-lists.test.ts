@@ -6,7 +6,7 @@ import {
   type ListRequest,
   type StoredRecord,
   UnavailableError,
-} from '../../../src/protocol/keyspace.ts';
+} from '../../../src/protocol/storage/keyspace.ts';
 
 const LIST: ListRequest = { prefix: '/registry/pods/', limit: 0, consistency: { type: 'linearizable' } };
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { SharedRound } from '../../../src/keyspace/layers/shared-round.ts';
-import { FutureRevisionError, type Keyspace, PLAIN_META } from '../../../src/protocol/keyspace.ts';
+import { FutureRevisionError, type Keyspace, PLAIN_META } from '../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 
 const LINEARIZABLE = { type: 'linearizable' } as const;

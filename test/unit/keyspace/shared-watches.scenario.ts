@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Feeds } from '../../../src/keyspace/layers/feeds.ts';
 import { SharedWatches } from '../../../src/keyspace/layers/shared-watches.ts';
-import type { Selector, WatchEvent, WatchRequest, WatchStream } from '../../../src/protocol/keyspace.ts';
+import type { Selector, WatchEvent, WatchRequest, WatchStream } from '../../../src/protocol/storage/keyspace.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../support/memory-keyspace.ts';
 
 const PODS = '/registry/pods/default/';

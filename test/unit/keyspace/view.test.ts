@@ -1,7 +1,7 @@
 import { expect, expectTypeOf, test, vi } from 'vitest';
 import type { DriverOperation, Handlers } from '../../../durable-objects/replica/operations/dispatch.ts';
 import { intercept, type KeyspaceView, partsOf, type Replicas, wrap } from '../../../src/keyspace/shared/view.ts';
-import type { Store } from '../../../src/protocol/keyspace.ts';
+import type { Store } from '../../../src/protocol/storage/keyspace.ts';
 
 // The type checker runs these: it fails as soon as a member becomes optional.
 type OptionalKeys<T> = { [Key in keyof T]-?: undefined extends T[Key] ? Key : never }[keyof T];

@@ -2,8 +2,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { openWatch } from '../../../src/keyspace/client/watch.ts';
 import type { Route } from '../../../src/keyspace/routing/route.ts';
-import type { WatchRequest, WatchStream } from '../../../src/protocol/keyspace.ts';
-import { decodeControl, decodeSpec, encodeFrame, PONG } from '../../../src/protocol/watch.ts';
+import type { WatchRequest, WatchStream } from '../../../src/protocol/storage/keyspace.ts';
+import { decodeControl, decodeSpec, encodeFrame, PONG } from '../../../src/protocol/wire/watch.ts';
 import { MemoryBudget } from '../../../src/util/memory-budget.ts';
 import { describeEvents, PODS, WatchedShard } from '../durable-objects/keyspace/watch-support.ts';
 

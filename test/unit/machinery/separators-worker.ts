@@ -6,7 +6,7 @@ import { trustBundleName } from '../../../src/machinery/meta/names.ts';
 import { indexCount, overlap } from '../../../src/machinery/validation/batch/indexes.ts';
 import { signerFaults } from '../../../src/machinery/validation/certificates/signer-names.ts';
 import { podSecurityFaults } from '../../../src/machinery/validation/pods/security.ts';
-import { PLAIN_META } from '../../../src/protocol/keyspace.ts';
+import { PLAIN_META } from '../../../src/protocol/storage/keyspace.ts';
 
 export interface Measurement {
   result: unknown;

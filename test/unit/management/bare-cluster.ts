@@ -7,9 +7,9 @@ import { clusterKey } from '../../../src/management/lifecycle/objects.ts';
 import { ENCRYPTION_KEY } from '../../../src/management/operation-state.ts';
 import { type Entry, encodeEntry } from '../../../src/management/snapshots/entries.ts';
 import { commitTo } from '../../../src/management/snapshots/writer.ts';
-import { putJson } from '../../../src/protocol/json-record.ts';
-import { PLAIN_META } from '../../../src/protocol/keyspace.ts';
-import { tenantUidOf } from '../../../src/protocol/placement.ts';
+import { tenantUidOf } from '../../../src/protocol/groups/placement.ts';
+import { putJson } from '../../../src/protocol/storage/json-record.ts';
+import { PLAIN_META } from '../../../src/protocol/storage/keyspace.ts';
 import type { MemoryDeployment } from '../../support/memory-deployment.ts';
 import { TestCluster } from '../../support/snapshots.ts';
 

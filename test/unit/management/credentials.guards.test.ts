@@ -16,14 +16,14 @@ import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import { MAX_CREDENTIALS } from '../../../src/management/credentials/allowance.ts';
 import { mayIssueCredentials } from '../../../src/management/credentials/permission.ts';
 import { updatePolicy } from '../../../src/management/credentials/store.ts';
-import { putJson, touch } from '../../../src/protocol/json-record.ts';
+import { putJson, touch } from '../../../src/protocol/storage/json-record.ts';
 import {
   type Keyspace,
   type Operation,
   SETTINGS_KEY,
   UnavailableError,
   type WatchEvent,
-} from '../../../src/protocol/keyspace.ts';
+} from '../../../src/protocol/storage/keyspace.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
 import { Caller } from './credential-support.ts';
 

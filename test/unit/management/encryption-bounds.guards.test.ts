@@ -8,8 +8,8 @@ import { reconcileEncryption } from '../../../src/management/encryption/step.ts'
 import { initialRef } from '../../../src/management/lifecycle/objects.ts';
 import { startRun } from '../../../src/management/lifecycle/supersession.ts';
 import type { StepResult } from '../../../src/management/operations.ts';
-import type { Keyspace } from '../../../src/protocol/keyspace.ts';
-import { DeadlineExceededError } from '../../../src/protocol/write-deadline.ts';
+import type { Keyspace } from '../../../src/protocol/storage/keyspace.ts';
+import { DeadlineExceededError } from '../../../src/protocol/storage/write-deadline.ts';
 import { type MemoryDeployment, memoryDeployment } from '../../support/memory-deployment.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 import { TestCluster } from '../../support/snapshots.ts';

@@ -7,8 +7,8 @@ import { reconcileEncryption } from '../../../src/management/encryption/step.ts'
 import { initialRef } from '../../../src/management/lifecycle/objects.ts';
 import { startRun } from '../../../src/management/lifecycle/supersession.ts';
 import type { StepResult } from '../../../src/management/operations.ts';
-import { ENCRYPTED_PREFIXES } from '../../../src/protocol/encrypted-value.ts';
-import { CompactedError } from '../../../src/protocol/keyspace.ts';
+import { ENCRYPTED_PREFIXES } from '../../../src/protocol/storage/encrypted-value.ts';
+import { CompactedError } from '../../../src/protocol/storage/keyspace.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
 import { memoryKeyspace } from '../../support/memory-keyspace.ts';
 import type { TestCluster } from '../../support/snapshots.ts';

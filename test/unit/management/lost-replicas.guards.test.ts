@@ -6,7 +6,7 @@ import { eraserOf } from '../../../src/management/encryption/erase.ts';
 import { clusterKey, readCluster } from '../../../src/management/lifecycle/objects.ts';
 import { startRun } from '../../../src/management/lifecycle/supersession.ts';
 import { lostForDeletion } from '../../../src/management/placement/lost-replicas.ts';
-import { putJson } from '../../../src/protocol/json-record.ts';
+import { putJson } from '../../../src/protocol/storage/json-record.ts';
 import { run } from '../durable-objects/replica/support/objects.ts';
 import { RepairedShard, useFakeWorld } from '../durable-objects/replica/support/repaired-shard.ts';
 import { Management } from './lifecycle/support.ts';

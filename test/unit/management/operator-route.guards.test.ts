@@ -3,8 +3,8 @@ import { beforeAll, expect, onTestFinished, test } from 'vitest';
 import { CLUSTER_PATH, VERSION_PATH } from '../../../src/apiserver/tenants/management.ts';
 import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import { RESTORE_KEY } from '../../../src/management/operation-state.ts';
-import { putJson } from '../../../src/protocol/json-record.ts';
-import type { Operation } from '../../../src/protocol/keyspace.ts';
+import { putJson } from '../../../src/protocol/storage/json-record.ts';
+import type { Operation } from '../../../src/protocol/storage/keyspace.ts';
 import { rejected } from './lifecycle/guards/support.ts';
 import { Management } from './lifecycle/support.ts';
 

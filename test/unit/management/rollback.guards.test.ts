@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { checkRollback } from '../../../src/management/rollback/check.ts';
 import { EARLIER_RELEASES, type StoredCluster } from '../../../src/management/rollback/releases.ts';
-import { UnavailableError } from '../../../src/protocol/keyspace.ts';
+import { UnavailableError } from '../../../src/protocol/storage/keyspace.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
 import { TestCluster } from '../../support/snapshots.ts';
 import { bareCluster, entry, store, storeObject } from './bare-cluster.ts';

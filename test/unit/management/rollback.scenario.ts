@@ -4,7 +4,7 @@ import { ROLLBACK_PATH, type RollbackIssue } from '../../../src/apiserver/tenant
 import { generateSettings } from '../../../src/apiserver/tenants/settings.ts';
 import { EARLIER_RELEASES } from '../../../src/management/rollback/releases.ts';
 import { callTenant } from '../../../src/management/tenant-api.ts';
-import { UnavailableError } from '../../../src/protocol/keyspace.ts';
+import { UnavailableError } from '../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment } from '../../support/memory-deployment.ts';
 import { CLUSTERS, Management, manifest } from './lifecycle/support.ts';
 

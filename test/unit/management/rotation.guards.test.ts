@@ -6,7 +6,7 @@ import { makeLeaf, makeServiceAccountKey } from '../../../src/apiserver/tenants/
 import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import { cfBlob } from '../../../src/local/tls-proxy/request-head.ts';
 import { RESTORE_KEY } from '../../../src/management/operation-state.ts';
-import { putJson } from '../../../src/protocol/json-record.ts';
+import { putJson } from '../../../src/protocol/storage/json-record.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
 import { Caller } from './credential-support.ts';
 

@@ -3,9 +3,9 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { loopConnection } from '../../../src/deployment/objects.ts';
 import type { TenantUid } from '../../../src/machinery/api/identity.ts';
 import { amountsOf } from '../../../src/management/quotas/amounts.ts';
-import { POLICY_FLOOR_KEY, SETTINGS_KEY, UnavailableError } from '../../../src/protocol/keyspace.ts';
-import { STORAGE_LIMITS_KEY } from '../../../src/protocol/replica-settings.ts';
-import { SUSPENDED_KEY } from '../../../src/protocol/suspension.ts';
+import { STORAGE_LIMITS_KEY } from '../../../src/protocol/groups/replica-settings.ts';
+import { POLICY_FLOOR_KEY, SETTINGS_KEY, UnavailableError } from '../../../src/protocol/storage/keyspace.ts';
+import { SUSPENDED_KEY } from '../../../src/protocol/storage/suspension.ts';
 import { MemoryDeployment } from '../../support/memory-deployment.ts';
 import { adminToken, CLUSTERS, Management, manifest } from './lifecycle/support.ts';
 

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { CallDepth } from '../../../durable-objects/replica/object/call-depth.ts';
 import { Peers } from '../../../durable-objects/replica/object/peers.ts';
 import { SharedLink } from '../../../src/keyspace/routing/shared-link.ts';
-import { serveChannel } from '../../../src/protocol/channel.ts';
+import { serveChannel } from '../../../src/protocol/wire/channel.ts';
 
 const BODY = new Uint8Array(8);
 const HANDSHAKE_MS = 100;

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { Channel, serveChannel } from '../../../src/protocol/channel.ts';
+import { Channel, serveChannel } from '../../../src/protocol/wire/channel.ts';
 
 /** One end of a socket whose messages arrive in promise jobs. */
 class End extends EventTarget {

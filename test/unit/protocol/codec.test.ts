@@ -1,14 +1,21 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { Reader, Writer } from '../../../src/protocol/bytes.ts';
 import {
   decodeCommand,
   encodeEntry,
   encodeProposal,
   KIND,
   PROPOSAL_ID_LENGTH,
-} from '../../../src/protocol/commands.ts';
-import type { Condition, Operation, RecordMeta, Requirement, WorkItem } from '../../../src/protocol/keyspace.ts';
+} from '../../../src/protocol/storage/commands.ts';
+import type {
+  Condition,
+  Operation,
+  RecordMeta,
+  Requirement,
+  WorkItem,
+} from '../../../src/protocol/storage/keyspace.ts';
+import { bareRecord, decodeRecord, encodeBody, stampRecord } from '../../../src/protocol/storage/records.ts';
+import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
 import {
   decodeGetResponse,
   decodeList,
@@ -20,9 +27,8 @@ import {
   encodeList,
   encodeListResponse,
   encodeProposeResponse,
-} from '../../../src/protocol/messages.ts';
-import { bareRecord, decodeRecord, encodeBody, stampRecord } from '../../../src/protocol/records.ts';
-import { decodeFrame, decodeSpec, encodeEvents, encodeSpec } from '../../../src/protocol/watch.ts';
+} from '../../../src/protocol/wire/messages.ts';
+import { decodeFrame, decodeSpec, encodeEvents, encodeSpec } from '../../../src/protocol/wire/watch.ts';
 
 const revision = fc.nat({ max: Number.MAX_SAFE_INTEGER });
 const text = fc.oneof(fc.string(), fc.string({ unit: 'binary', maxLength: 200 }), fc.constant('__proto__'));

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { CONTROL_LOOPS, CONTROLLERS, LOOPS, QUEUES } from '../../../src/protocol/control-loops.ts';
-import { controllerWork, parseControllerWork } from '../../../src/protocol/controller-work.ts';
+import { CONTROL_LOOPS, CONTROLLERS, LOOPS, QUEUES } from '../../../src/protocol/services/control-loops.ts';
+import { controllerWork, parseControllerWork } from '../../../src/protocol/services/controller-work.ts';
 
 test('no two loops have the same name', () => {
   const names = CONTROL_LOOPS.map(({ name }) => name);

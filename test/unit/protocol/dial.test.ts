@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { DIAL_MS, dialCalls, type ReplicaLink } from '../../../src/protocol/address.ts';
+import { DIAL_MS, dialCalls, type ReplicaLink } from '../../../src/protocol/groups/address.ts';
 
 afterEach(() => vi.useRealTimers());
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate as tick } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { INITIAL_WINDOW, Multiplexer, ProtocolError, type Stream } from '../../../src/protocol/multiplexer.ts';
+import { INITIAL_WINDOW, Multiplexer, ProtocolError, type Stream } from '../../../src/protocol/wire/multiplexer.ts';
 
 function connect(serve: (stream: Stream, head: unknown) => void) {
   const counts = { toServer: 0, toAgent: 0 };

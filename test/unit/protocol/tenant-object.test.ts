@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { tenantObject, tenantUidOf } from '../../../src/protocol/placement.ts';
+import { tenantObject, tenantUidOf } from '../../../src/protocol/groups/placement.ts';
 
 const env = { GUNWALE_PLACEMENT: JSON.stringify({ replicas: 3, locations: ['enam'], jurisdiction: 'us' }) };
 

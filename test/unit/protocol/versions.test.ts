@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
-import { dialCalls, linkTo } from '../../../src/protocol/address.ts';
-import { Writer } from '../../../src/protocol/bytes.ts';
-import { encodeFailure } from '../../../src/protocol/messages.ts';
-import { decodeRecord, encodeBody, metaOf, stampRecord } from '../../../src/protocol/records.ts';
-import { CALL_HEADER, decodeCallHeader } from '../../../src/protocol/version.ts';
+import { dialCalls, linkTo } from '../../../src/protocol/groups/address.ts';
+import { decodeRecord, encodeBody, metaOf, stampRecord } from '../../../src/protocol/storage/records.ts';
+import { Writer } from '../../../src/protocol/wire/bytes.ts';
+import { encodeFailure } from '../../../src/protocol/wire/messages.ts';
+import { CALL_HEADER, decodeCallHeader } from '../../../src/protocol/wire/version.ts';
 
 const tag = { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 };
 const meta = { tag, terms: ['t'], labels: { a: 'b' }, fields: { c: 'd' } };

@@ -1,14 +1,14 @@
 // Frames between Workers and replicas. None of these formats is recursive. Raft frames: test/unit/durable-objects/raft/codec.test.ts.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Reader } from '../../../src/protocol/bytes.ts';
-import * as commands from '../../../src/protocol/commands.ts';
-import { LOOPS } from '../../../src/protocol/control-loops.ts';
-import type { Batch, RecordMeta, Selector } from '../../../src/protocol/keyspace.ts';
-import * as messages from '../../../src/protocol/messages.ts';
-import { encodeBody, metaOf, stampRecord } from '../../../src/protocol/records.ts';
-import * as seats from '../../../src/protocol/seats.ts';
-import * as watch from '../../../src/protocol/watch.ts';
+import { LOOPS } from '../../../src/protocol/services/control-loops.ts';
+import * as seats from '../../../src/protocol/services/seats.ts';
+import * as commands from '../../../src/protocol/storage/commands.ts';
+import type { Batch, RecordMeta, Selector } from '../../../src/protocol/storage/keyspace.ts';
+import { encodeBody, metaOf, stampRecord } from '../../../src/protocol/storage/records.ts';
+import { Reader } from '../../../src/protocol/wire/bytes.ts';
+import * as messages from '../../../src/protocol/wire/messages.ts';
+import * as watch from '../../../src/protocol/wire/watch.ts';
 import { damagedBytes, valueOrCleanError } from '../../support/property.ts';
 
 const key = '/a/é';

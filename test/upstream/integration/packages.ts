@@ -1,5 +1,5 @@
 /** The packages that are built, and how their tests are run. */
-import type { LoopName } from '../../../src/protocol/control-loops.ts';
+import type { LoopName } from '../../../src/protocol/services/control-loops.ts';
 import { RELEASE } from '../../reference/release.ts';
 
 export interface Settings {

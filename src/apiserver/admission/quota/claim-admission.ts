@@ -11,7 +11,7 @@ import {
 import { deepEqual, type KubeObject } from '../../../machinery/api/object.ts';
 import { growth, type ResourceList } from '../../../machinery/api/resource-lists.ts';
 import { decodeStored } from '../../../machinery/codec/stored.ts';
-import type { ListRequest } from '../../../protocol/keyspace.ts';
+import type { ListRequest } from '../../../protocol/storage/keyspace.ts';
 import type { Attributes } from '../../context/context.ts';
 import { isDeleting } from '../../resources/controlled.ts';
 import { collectionPrefix, keyOf } from '../../resources/keys.ts';

@@ -2,7 +2,7 @@
 import { at, condition, int, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated, SIMULATE_LOAD, SIMULATE_USAGE } from '../../../machinery/meta/simulation.ts';
-import type { Selector } from '../../../protocol/keyspace.ts';
+import type { Selector } from '../../../protocol/storage/keyspace.ts';
 import { increase } from '../../../util/counts.ts';
 import { builtinRow, lookUpEach, namedAs } from '../../admission/lookup.ts';
 import type { RequestContext } from '../../context/context.ts';

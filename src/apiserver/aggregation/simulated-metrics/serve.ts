@@ -3,7 +3,7 @@ import type { JsonObject } from '../../../machinery/api/object.ts';
 import { formatQuantity } from '../../../machinery/api/quantity.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
 import { badRequest, methodNotSupported, noSuchResource, notFound } from '../../../machinery/status/status.ts';
-import type { Requirement, Selector } from '../../../protocol/keyspace.ts';
+import type { Requirement, Selector } from '../../../protocol/storage/keyspace.ts';
 import { isKeyName } from '../../admission/lookup.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { bufferedResponse } from '../../request/buffered-response.ts';

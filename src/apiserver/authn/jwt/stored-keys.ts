@@ -5,10 +5,10 @@
 
 import type { JWK } from 'jose';
 import type { KeyspaceView } from '../../../keyspace/shared/view.ts';
-import { atRevision } from '../../../protocol/at-revision.ts';
-import { putJson } from '../../../protocol/json-record.ts';
-import type { Revision } from '../../../protocol/keyspace.ts';
 import { logPlatformError } from '../../../protocol/platform-errors.ts';
+import { atRevision } from '../../../protocol/storage/at-revision.ts';
+import { putJson } from '../../../protocol/storage/json-record.ts';
+import type { Revision } from '../../../protocol/storage/keyspace.ts';
 import { parseJsonBytes } from '../../../util/json-bytes.ts';
 import { digest } from '../static-token.ts';
 

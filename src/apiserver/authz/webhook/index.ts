@@ -1,7 +1,7 @@
 import { text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue } from '../../../machinery/api/object.ts';
-import type { Requirement } from '../../../protocol/keyspace.ts';
 import { logLimited } from '../../../protocol/platform-errors.ts';
+import type { Requirement } from '../../../protocol/storage/keyspace.ts';
 import { ExpiringCache } from '../../../util/cache.ts';
 import { durationMilliseconds, type WebhookConfiguration } from '../../config/authz/configuration.ts';
 import { compileMatchCondition, type MatchCondition, matchesReview } from '../../config/authz/webhook-match.ts';

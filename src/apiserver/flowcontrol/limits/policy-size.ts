@@ -1,5 +1,5 @@
 import type { RequestInfo } from '../../../machinery/api/identity.ts';
-import { isPolicyKey, type Operation } from '../../../protocol/keyspace.ts';
+import { isPolicyKey, type Operation } from '../../../protocol/storage/keyspace.ts';
 import { type Account, FairShares } from '../../../util/fair-shares.ts';
 import type { Limits } from '../../config/restrictions.ts';
 import { compile, type PolicyBundle } from '../../policy/bundle.ts';

@@ -1,7 +1,7 @@
 import { LRUCache } from 'lru-cache';
 import { ANONYMOUS, type UserInfo } from '../../../machinery/api/identity.ts';
 import type { StatusError } from '../../../machinery/status/status.ts';
-import { NoSpaceError } from '../../../protocol/keyspace.ts';
+import { NoSpaceError } from '../../../protocol/storage/keyspace.ts';
 import { sleep as realSleep } from '../../../util/delay.ts';
 import type { Account } from '../../../util/fair-shares.ts';
 import type { MemoryShare } from '../../../util/memory-share.ts';

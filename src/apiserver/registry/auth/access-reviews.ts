@@ -4,7 +4,7 @@ import { type UserInfo, userFromJson } from '../../../machinery/api/identity.ts'
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { distinctCauses } from '../../../machinery/meta/distinct-causes.ts';
 import { badRequest, causes, invalid, type StatusCause } from '../../../machinery/status/status.ts';
-import type { Requirement } from '../../../protocol/keyspace.ts';
+import type { Requirement } from '../../../protocol/storage/keyspace.ts';
 import { authorize } from '../../authz/index.ts';
 import { kubeletClientVerdict } from '../../authz/kubelet-client.ts';
 import { selectorFaults } from '../../authz/review-selectors.ts';

@@ -11,7 +11,7 @@ import type {
   StoredRecord,
   WatchEvent,
   WatchStream,
-} from '../../../protocol/keyspace.ts';
+} from '../../../protocol/storage/keyspace.ts';
 import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
 import type { RequestContext } from '../../context/context.ts';
 import { endsOnce } from '../../request/ends-once.ts';

@@ -1,7 +1,7 @@
 import { text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { causes, internalError, invalid } from '../../../machinery/status/status.ts';
-import type { Operation } from '../../../protocol/keyspace.ts';
+import type { Operation } from '../../../protocol/storage/keyspace.ts';
 import { parsePortRange } from '../../config/fields/network.ts';
 import { portKey } from '../../resources/keys.ts';
 import type { Allocate, Scope } from '../../resources/scope.ts';

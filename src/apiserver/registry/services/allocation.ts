@@ -5,7 +5,7 @@ import { formatTime } from '../../../machinery/api/time.ts';
 import { encodeStored } from '../../../machinery/codec/stored.ts';
 import { invalid, type StatusError } from '../../../machinery/status/status.ts';
 import { validateCreate } from '../../../machinery/validation/index.ts';
-import type { Condition, Operation } from '../../../protocol/keyspace.ts';
+import type { Condition, Operation } from '../../../protocol/storage/keyspace.ts';
 import { jsonBytes } from '../../../util/json-bytes.ts';
 import { normalizeAddress } from '../../config/fields/network.ts';
 import { ALLOCATOR_LABEL } from '../../resources/controlled.ts';

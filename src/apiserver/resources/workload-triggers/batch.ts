@@ -1,7 +1,7 @@
 /** The work of the batch controllers, besides what `owners.ts` gives them. */
 import { at, int, objects, present, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork as work } from '../../../protocol/controller-work.ts';
+import { controllerWork as work } from '../../../protocol/services/controller-work.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { edited, inNamespace, isNew, type Triggered } from '../change.ts';
 import { controllerOf, hasFinalizer, isDeleting } from '../controlled.ts';

@@ -2,8 +2,8 @@
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, condition, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork as work } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork as work } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { became, edited, inNamespace, type Triggered } from '../change.ts';
 import { budgetTerm, controllerOf, isDeleting, isTerminal } from '../controlled.ts';

@@ -2,7 +2,7 @@
 import { claimNameOf } from '../../../machinery/api/extended-resource-claims.ts';
 import { at, objects, size } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
 import { became, edited, type Triggered } from '../change.ts';
 import { isReserved, nodeNameOf } from '../controlled.ts';

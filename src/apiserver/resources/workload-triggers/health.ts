@@ -1,8 +1,8 @@
 /** Wakes the count of failing workloads, which the cluster's Cluster object shows. */
 import { at, int, mapOf, objects, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { groupKindOf, type Triggered } from '../change.ts';
 import { controllerOf, isDeleting, isReady, isTerminal, phaseOf } from '../controlled.ts';
 import { conditionWith, podCauses, shortfallOf } from '../readiness.ts';

@@ -1,6 +1,6 @@
 /** Which workload controllers a write wakes. */
 
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { runsWorkloads } from '../../config/fields/workloads.ts';
 import type { Config } from '../../config/index.ts';
 import { compact, groupKindOf } from '../change.ts';

@@ -1,8 +1,8 @@
 /** Wakes the controller that publishes the names and problems of Ingresses. It does not depend on `--workload-controllers`. */
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { ingressUrls } from '../../../machinery/meta/ingress.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import type { Config } from '../../config/index.ts';
 import { type Change, edited, groupKindOf, inNamespace, isNew } from '../change.ts';
 

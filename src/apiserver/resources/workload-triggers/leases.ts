@@ -1,7 +1,7 @@
 /** The leases by which a real kube-controller-manager or kube-scheduler takes over. */
 import { at, int, text } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import { type Change, edited, nameOf } from '../change.ts';
 import type { Triggers } from './types.ts';
 

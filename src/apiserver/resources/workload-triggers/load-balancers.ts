@@ -2,8 +2,8 @@
 import { at, size } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { isSimulated } from '../../../machinery/meta/simulation.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { became, edited, inNamespace, isNew, type Triggered } from '../change.ts';
 import { isDeleting } from '../controlled.ts';
 import type { Triggers, WorkloadChange } from './types.ts';

@@ -1,8 +1,8 @@
 /** Wakes the controllers of Endpoints and EndpointSlices. */
 import { at, list, size, text } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork as work } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork as work } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { edited, inNamespace, isNew, nameOf, type Triggered } from '../change.ts';
 import { isDeleting, isReady, isTerminal, nodeNameOf } from '../controlled.ts';

@@ -1,7 +1,7 @@
 /** Wakes the controllers of nodes. Heartbeats wake none: the monitor checks them on a timer. */
 import { at, text } from '../../../machinery/api/fields.ts';
 import { isSimulated } from '../../../machinery/meta/simulation.ts';
-import { controllerWork as work } from '../../../protocol/controller-work.ts';
+import { controllerWork as work } from '../../../protocol/services/controller-work.ts';
 import { became, differs, edited, isNew, nameOf, type Triggered } from '../change.ts';
 import { isDeleting, nodeNameOf, noExecuteTaints, noExecuteTerm, readinessOf } from '../controlled.ts';
 import { betaLabelsDue, withConditionTaints } from '../node-conditions.ts';

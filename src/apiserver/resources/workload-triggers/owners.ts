@@ -2,9 +2,9 @@
 
 import { at, condition } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
-import type { WorkloadQueue } from '../../../protocol/control-loops.ts';
-import { urgentWork, controllerWork as work } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import type { WorkloadQueue } from '../../../protocol/services/control-loops.ts';
+import { urgentWork, controllerWork as work } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { controllerUser } from '../../authn/loopback.ts';
 import { became, differs, edited, groupKindOf, inNamespace, isNew, type Triggered } from '../change.ts';
 import { controllerOf, isDeleting, isTerminal } from '../controlled.ts';

@@ -3,8 +3,8 @@
 import { at, condition, objects, size, textOr } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonValue, type KubeObject } from '../../../machinery/api/object.ts';
 import { SELECTED_NODE } from '../../../machinery/meta/volumes.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { SCHEDULER_USER } from '../../authn/loopback.ts';
 import { became, type Change, edited, type Triggered } from '../change.ts';
 import { isAllocated, isDeleting, isTerminal, nodeNameOf, owningPod, phaseOf } from '../controlled.ts';

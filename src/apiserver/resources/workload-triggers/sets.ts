@@ -1,6 +1,6 @@
 /** What wakes StatefulSets and DaemonSets, besides their own pods and revisions. */
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import { edited, inNamespace, nameOf } from '../change.ts';
 import type { Triggers } from './types.ts';
 

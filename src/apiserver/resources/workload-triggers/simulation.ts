@@ -4,8 +4,8 @@ import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
 import { SERVER_USER } from '../../../machinery/api/identity.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { generatedIndex, isSimulated, simulatedIndex, subnetOf } from '../../../machinery/meta/simulation.ts';
-import { controllerWork as work } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork as work } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { firstByKey } from '../../../util/lists.ts';
 import {
   became,

@@ -1,7 +1,13 @@
 /** AES-256-GCM of stored values. The header and the record's key are the additional data. */
 import { base64url } from 'jose';
 import { internalError } from '../../../machinery/status/status.ts';
-import { dataKeyIdOf, HEADER_BYTES, isTerminating, NONCE_AT, newHeader } from '../../../protocol/encrypted-value.ts';
+import {
+  dataKeyIdOf,
+  HEADER_BYTES,
+  isTerminating,
+  NONCE_AT,
+  newHeader,
+} from '../../../protocol/storage/encrypted-value.ts';
 import { concatBytes } from '../../../util/bytes.ts';
 import type { DataKey } from './settings.ts';
 

@@ -1,5 +1,5 @@
-import { atRevision } from '../../../protocol/at-revision.ts';
-import { type Condition, type Keyspace, SETTINGS_KEY, type StoredRecord } from '../../../protocol/keyspace.ts';
+import { atRevision } from '../../../protocol/storage/at-revision.ts';
+import { type Condition, type Keyspace, SETTINGS_KEY, type StoredRecord } from '../../../protocol/storage/keyspace.ts';
 import { Cipher } from './cipher.ts';
 import type { EncryptionSettings } from './settings.ts';
 

@@ -2,7 +2,12 @@
  * Encrypts Secrets on their way to the replicas. It sits below the isolate's caches and shared watches, so a value is
  * decrypted once for all readers, and everything above sees plain values and their sizes.
  */
-import { dataKeyIdOf, ENCRYPTED_PREFIXES, isEncrypted, isSensitiveKey } from '../../../protocol/encrypted-value.ts';
+import {
+  dataKeyIdOf,
+  ENCRYPTED_PREFIXES,
+  isEncrypted,
+  isSensitiveKey,
+} from '../../../protocol/storage/encrypted-value.ts';
 import {
   type Batch,
   type Keyspace,
@@ -13,8 +18,8 @@ import {
   type StoredRecord,
   type WatchEvent,
   type WatchStream,
-} from '../../../protocol/keyspace.ts';
-import { decodeRecord, encodeBody, stampRecord } from '../../../protocol/records.ts';
+} from '../../../protocol/storage/keyspace.ts';
+import { decodeRecord, encodeBody, stampRecord } from '../../../protocol/storage/records.ts';
 import type { Cipher } from './cipher.ts';
 import type { DataKeys } from './data-keys.ts';
 

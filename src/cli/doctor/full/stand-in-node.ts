@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type EgressTarget, TARGET_HEADER } from '../../../apiserver/outbound/egress-protocol.ts';
 import type { JoinToken, NodeCredential } from '../../../apiserver/tenants/nodes.ts';
 import { makeAuthority, makeLeaf } from '../../../apiserver/tenants/pki.ts';
-import { AGENT_PATH, type CallHead } from '../../../protocol/tunnel.ts';
+import { AGENT_PATH, type CallHead } from '../../../protocol/services/tunnel.ts';
 import { Calls } from '../../agent/calls.ts';
 import { NodeIdentity } from '../../agent/identity.ts';
 import type { AgentState } from '../../agent/state.ts';

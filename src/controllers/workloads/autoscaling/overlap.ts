@@ -6,8 +6,8 @@ import { autoscalerWork } from '../../../apiserver/resources/workload-triggers/a
 import { at, condition, text } from '../../../machinery/api/fields.ts';
 import type { JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import type { Requirement } from '../../../protocol/keyspace.ts';
-import { holds } from '../../../protocol/selector-match.ts';
+import type { Requirement } from '../../../protocol/storage/keyspace.ts';
+import { holds } from '../../../protocol/storage/selector-match.ts';
 import { ownValue } from '../../../util/own.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
 import { findSliced, stepsOfBytes } from '../../runtime/step-meter.ts';

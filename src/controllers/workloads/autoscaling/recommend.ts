@@ -7,7 +7,7 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
 import { StatusError } from '../../../machinery/status/status.ts';
-import type { Requirement } from '../../../protocol/keyspace.ts';
+import type { Requirement } from '../../../protocol/storage/keyspace.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
 import { readList } from '../../runtime/views.ts';
 import { limitedBy } from './behavior.ts';

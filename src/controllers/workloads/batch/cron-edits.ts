@@ -5,7 +5,7 @@
  */
 
 import { inNamespace } from '../../../apiserver/resources/change.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { reviewRuns } from './cron-history.ts';

@@ -6,7 +6,7 @@ import { controllerOf, isTerminal } from '../../../apiserver/resources/controlle
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, mapOf } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import { backoff } from '../../../util/delay.ts';
 import { failedAs, isRejection } from '../../runtime/api-error.ts';
 import { type ControllerClient, pathTo } from '../../runtime/client.ts';

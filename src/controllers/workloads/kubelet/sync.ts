@@ -30,7 +30,7 @@ import {
   simulatedPodAddress,
   subnetOf,
 } from '../../../machinery/meta/simulation.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { readView } from '../../runtime/views.ts';

@@ -13,8 +13,8 @@ import {
 import { parseLabelSubject } from '../../../apiserver/resources/workload-triggers/types.ts';
 import { matchesLabelSelector } from '../../../machinery/api/label-selector.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { type ControllerClient, core, type Handler, pathTo } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';
 import { type EventText, inform, warn } from '../../runtime/events.ts';

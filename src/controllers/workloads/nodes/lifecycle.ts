@@ -4,7 +4,7 @@ import { nameOf } from '../../../apiserver/resources/change.ts';
 import { readinessOf } from '../../../apiserver/resources/controlled.ts';
 import { betaLabelsDue, withConditionTaints } from '../../../apiserver/resources/node-conditions.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';

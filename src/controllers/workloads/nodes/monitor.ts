@@ -1,6 +1,6 @@
 /** Finds silent nodes and plans NoExecute taints. It leaves the writes to each node's own item, so none can delay a check. */
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { isHeld } from '../standby.ts';

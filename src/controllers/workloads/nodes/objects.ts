@@ -2,7 +2,7 @@
 import { at, condition, objects, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
 
 export const nodes = core('nodes');

@@ -4,7 +4,7 @@ import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting, nodeNameOf } from '../../../apiserver/resources/controlled.ts';
 import { condition } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';

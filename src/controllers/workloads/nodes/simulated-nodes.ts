@@ -16,7 +16,7 @@ import {
   simulatedIndex,
   subnetOf,
 } from '../../../machinery/meta/simulation.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import { collectPods } from '../../pod-collector.ts';
 import { type ControllerClient, core } from '../../runtime/client.ts';
 import { pathOf } from '../../runtime/connection.ts';

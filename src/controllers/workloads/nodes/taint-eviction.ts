@@ -3,8 +3,8 @@
 import { nameOf } from '../../../apiserver/resources/change.ts';
 import { isDeleting, readinessOf } from '../../../apiserver/resources/controlled.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { againIn, type Outcome } from '../../runtime/outcome.ts';
 import { readList } from '../../runtime/views.ts';

@@ -1,7 +1,7 @@
 /** The scheduler's side of the record that keeps an outdated plan from allocating a device. */
-import { ALLOCATION_FENCE_KEY } from '../../../protocol/allocation-fence.ts';
-import { touch } from '../../../protocol/json-record.ts';
-import type { Revision } from '../../../protocol/keyspace.ts';
+import { ALLOCATION_FENCE_KEY } from '../../../protocol/storage/allocation-fence.ts';
+import { touch } from '../../../protocol/storage/json-record.ts';
+import type { Revision } from '../../../protocol/storage/keyspace.ts';
 import { conflictError } from '../../runtime/api-error.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { isHeldNow } from '../standby.ts';

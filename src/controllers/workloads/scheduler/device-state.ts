@@ -3,7 +3,7 @@ import type { Features } from '../../../machinery/api/features.ts';
 import { size } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { parseTree } from '../../../machinery/codec/json.ts';
-import type { Revision } from '../../../protocol/keyspace.ts';
+import type { Revision } from '../../../protocol/storage/keyspace.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { Catalog } from '../devices/candidates.ts';

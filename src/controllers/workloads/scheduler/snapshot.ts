@@ -1,7 +1,7 @@
 /** The stored cluster, with the changes that the current run has planned. `reset` takes those back. */
 import type { Features } from '../../../machinery/api/features.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { compareKeys } from '../../../protocol/key-order.ts';
+import { compareKeys } from '../../../protocol/storage/key-order.ts';
 import { increase } from '../../../util/counts.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';

@@ -4,7 +4,7 @@ import { nameOf } from '../../../apiserver/resources/change.ts';
 import { attachWork, claimWorkOf, diskOf } from '../../../apiserver/resources/workload-triggers/attachments.ts';
 import { claimKeyOf, volumeNameOf } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import type { WorkItem } from '../../../protocol/keyspace.ts';
+import type { WorkItem } from '../../../protocol/storage/keyspace.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { pods } from '../pods.ts';
 import { allVolumes } from './candidates.ts';

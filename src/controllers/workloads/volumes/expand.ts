@@ -9,7 +9,7 @@ import {
 } from '../../../apiserver/resources/workload-triggers/volumes.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import { compareQuantities } from '../../../machinery/api/quantity.ts';
-import { controllerWork } from '../../../protocol/controller-work.ts';
+import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { type EventText, inform } from '../../runtime/events.ts';
 import type { Outcome } from '../../runtime/outcome.ts';

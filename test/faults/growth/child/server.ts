@@ -8,7 +8,7 @@ import { formatType } from '../../../../src/machinery/cel/types.ts';
 import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
 import { clusterDefinition } from '../../../../src/management/lifecycle/definition.ts';
 import * as entries from '../../../../src/management/snapshots/entries.ts';
-import type { Operation, StoredRecord } from '../../../../src/protocol/keyspace.ts';
+import type { Operation, StoredRecord } from '../../../../src/protocol/storage/keyspace.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import type { MemoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { fileOf, TestCluster } from '../../../support/snapshots.ts';

@@ -73,7 +73,7 @@ export const guards: Guard[] = [
   })),
   {
     guard: 'the Telemetry object is named after its cluster',
-    file: 'src/protocol/telemetry.ts',
+    file: 'src/protocol/services/telemetry.ts',
     find: `\${tenant}/telemetry`,
     replace: 'default/telemetry',
     test: `${TENANTS} > each cluster has its own Telemetry object`,

@@ -14,9 +14,9 @@ import { ObjectReader, type ObjectSource, snapshotChunks } from '../../../../src
 import { finishRestore } from '../../../../src/management/snapshots/restore.ts';
 import type { RestoreStatus } from '../../../../src/management/snapshots/restore-record.ts';
 import { restore as subresource } from '../../../../src/management/snapshots/upload.ts';
-import { REGISTRY_PREFIX } from '../../../../src/protocol/keyspace.ts';
-import { SupersededError } from '../../../../src/protocol/operation-record.ts';
-import { firstMembers, tenantUidOf } from '../../../../src/protocol/placement.ts';
+import { firstMembers, tenantUidOf } from '../../../../src/protocol/groups/placement.ts';
+import { REGISTRY_PREFIX } from '../../../../src/protocol/storage/keyspace.ts';
+import { SupersededError } from '../../../../src/protocol/storage/operation-record.ts';
 import { cloneStep } from '../../../support/snapshots.ts';
 import type { ReplicaObject } from '../replica-object.ts';
 import { Violation } from '../world.ts';

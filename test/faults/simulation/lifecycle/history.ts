@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { REGISTRY_PREFIX, type StoredRecord } from '../../../../src/protocol/keyspace.ts';
+import { REGISTRY_PREFIX, type StoredRecord } from '../../../../src/protocol/storage/keyspace.ts';
 import { Violation } from '../world.ts';
 
 export interface Change {

@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import type { Keyspace, StoredRecord, WatchEvent } from '../../../../src/protocol/keyspace.ts';
+import type { Keyspace, StoredRecord, WatchEvent } from '../../../../src/protocol/storage/keyspace.ts';
 import { Violation } from '../world.ts';
 import { difference, type History, type Objects, objectsOf, type Timeline } from './history.ts';
 import type { Site } from './site.ts';

@@ -3,7 +3,7 @@ import type { StoredSettings } from '../../../../src/apiserver/tenants/settings.
 import { MAIN, Placement } from '../../../../src/keyspace/shared/shards.ts';
 import { RESTORE_KEY } from '../../../../src/management/operation-state.ts';
 import type { RestoreStatus } from '../../../../src/management/snapshots/restore-record.ts';
-import { REGISTRY_PREFIX, SETTINGS_KEY, type StoredRecord } from '../../../../src/protocol/keyspace.ts';
+import { REGISTRY_PREFIX, SETTINGS_KEY, type StoredRecord } from '../../../../src/protocol/storage/keyspace.ts';
 import { Violation } from '../world.ts';
 import { type Change, difference, type History, type Objects, type Step, type Timeline } from './history.ts';
 import type { Site } from './site.ts';

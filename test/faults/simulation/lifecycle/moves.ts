@@ -1,7 +1,7 @@
 import { ShardMove } from '../../../../src/keyspace/admin/move.ts';
 import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
 import { MAIN } from '../../../../src/keyspace/shared/shards.ts';
-import type { Placement } from '../../../../src/protocol/placement.ts';
+import type { Placement } from '../../../../src/protocol/groups/placement.ts';
 import type { World } from '../world.ts';
 import type { Task } from './process.ts';
 import type { Operation, Stage } from './stage.ts';

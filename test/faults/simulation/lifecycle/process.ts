@@ -7,7 +7,7 @@ import {
   OutcomeUnknownError,
   OverloadedError,
   UnavailableError,
-} from '../../../../src/protocol/keyspace.ts';
+} from '../../../../src/protocol/storage/keyspace.ts';
 import { type Installation, Worker } from './worker.ts';
 
 const TRANSIENT = [

@@ -1,5 +1,5 @@
-import { NoSpaceError } from '../../../../src/protocol/keyspace.ts';
-import { MIN_QUOTA_BYTES } from '../../../../src/protocol/replica-settings.ts';
+import { MIN_QUOTA_BYTES } from '../../../../src/protocol/groups/replica-settings.ts';
+import { NoSpaceError } from '../../../../src/protocol/storage/keyspace.ts';
 import { Violation } from '../world.ts';
 import type { Ledger } from './ledger.ts';
 import { keyFor } from './objects.ts';

@@ -1,7 +1,7 @@
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
-import { REGISTRY_PREFIX } from '../../../../src/protocol/keyspace.ts';
-import { firstMembers, tenantUidOf } from '../../../../src/protocol/placement.ts';
-import { MIN_QUOTA_BYTES } from '../../../../src/protocol/replica-settings.ts';
+import { firstMembers, tenantUidOf } from '../../../../src/protocol/groups/placement.ts';
+import { MIN_QUOTA_BYTES } from '../../../../src/protocol/groups/replica-settings.ts';
+import { REGISTRY_PREFIX } from '../../../../src/protocol/storage/keyspace.ts';
 import { Death } from '../disk.ts';
 import { enter } from '../globals.ts';
 import { resetIsolateState } from '../isolate-state.ts';

@@ -7,14 +7,14 @@ import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import { startRun } from '../../../../src/management/lifecycle/supersession.ts';
 import { purgeAllShards } from '../../../../src/management/shards/groups.ts';
 import { reshard } from '../../../../src/management/shards/reshard.ts';
+import { firstMembers, tenantUidOf } from '../../../../src/protocol/groups/placement.ts';
 import {
   type Condition,
   REGISTRY_PREFIX,
   type StoredRecord,
   type Operation as Write,
-} from '../../../../src/protocol/keyspace.ts';
-import { SupersededError } from '../../../../src/protocol/operation-record.ts';
-import { firstMembers, tenantUidOf } from '../../../../src/protocol/placement.ts';
+} from '../../../../src/protocol/storage/keyspace.ts';
+import { SupersededError } from '../../../../src/protocol/storage/operation-record.ts';
 import { Violation } from '../world.ts';
 import { anyPlacement } from './moves.ts';
 import { contentOf, entryFor, NAMESPACED } from './objects.ts';

@@ -6,7 +6,7 @@ import {
   OverloadedError,
   SETTINGS_KEY,
   type StoredRecord,
-} from '../../../../src/protocol/keyspace.ts';
+} from '../../../../src/protocol/storage/keyspace.ts';
 import { Violation, type World } from '../world.ts';
 import type { Ledger } from './ledger.ts';
 import { contentOf, entryFor, type Kind, keyFor, NAMESPACED, NAMESPACES, prefixFor } from './objects.ts';

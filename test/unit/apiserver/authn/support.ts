@@ -9,7 +9,7 @@ import { RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
 import { createNamespace } from '../../../../src/apiserver/registry/create-namespace.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../../../../src/machinery/api/identity.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
-import type { RecordMeta } from '../../../../src/protocol/keyspace.ts';
+import type { RecordMeta } from '../../../../src/protocol/storage/keyspace.ts';
 import { usualChain } from '../../../support/authorizers.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { viewOf } from '../../../support/view.ts';

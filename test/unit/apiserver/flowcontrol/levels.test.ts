@@ -7,7 +7,7 @@ import { RetryAfter } from '../../../../src/apiserver/flowcontrol/retry-after.ts
 import { FlowMetrics } from '../../../../src/apiserver/metrics/flow-metrics.ts';
 import { FlowIndex, flowEntry } from '../../../../src/apiserver/policy/flow-schemas.ts';
 import type { RequestInfo, TenantUid, UserInfo } from '../../../../src/machinery/api/identity.ts';
-import type { SeatClaim } from '../../../../src/protocol/seats.ts';
+import type { SeatClaim } from '../../../../src/protocol/services/seats.ts';
 import { renderFamilies } from '../../../support/metrics.ts';
 
 const schema = (name: string, precedence: number, level: string, user: string) =>

@@ -14,7 +14,7 @@ import { MAX_TARGET_LENGTH, parseTarget } from '../../../../src/apiserver/ingres
 import type { ClientRequest } from '../../../../src/apiserver/request/client-request.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
 import { labelBelow } from '../../../../src/machinery/meta/ingress.ts';
-import { tenantUidOf } from '../../../../src/protocol/placement.ts';
+import { tenantUidOf } from '../../../../src/protocol/groups/placement.ts';
 import { metered } from '../../../../src/util/work-meter.ts';
 import { nginxAnnotations } from '../../../support/ingress.ts';
 import { MemoryEdge, rule, useHeldClock } from '../../../support/memory-edge.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { clusterIdIn, labelOf, tenantOfLabel } from '../../../../src/apiserver/config/ingress-names.ts';
 import { isGeneratedHost, labelBelow } from '../../../../src/machinery/meta/ingress.ts';
-import { JURISDICTIONS, tenantUidOf } from '../../../../src/protocol/placement.ts';
+import { JURISDICTIONS, tenantUidOf } from '../../../../src/protocol/groups/placement.ts';
 
 const UUID = '0f8fad5b-d9cb-469f-a165-70867728950e';
 const label = (uid: string, name = 'web', host = '', namespace = 'default') =>

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { currentPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { viewOf } from '../../../support/view.ts';
 

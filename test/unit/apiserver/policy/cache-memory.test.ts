@@ -3,7 +3,7 @@ import { currentPolicy, forgetPolicy } from '../../../../src/apiserver/policy/bu
 import { TenantCache } from '../../../../src/apiserver/policy/tenant-cache.ts';
 import { RecentRecords } from '../../../../src/keyspace/layers/recent-records.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
-import { PLAIN_META, type StoredRecord } from '../../../../src/protocol/keyspace.ts';
+import { PLAIN_META, type StoredRecord } from '../../../../src/protocol/storage/keyspace.ts';
 import { ExpiringCache } from '../../../../src/util/cache.ts';
 import { heapSize } from '../../../../src/util/heap-size.ts';
 import { isolateMemory, MemoryBudget } from '../../../../src/util/memory-budget.ts';

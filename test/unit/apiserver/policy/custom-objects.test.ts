@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { compile } from '../../../../src/apiserver/policy/bundle.ts';
-import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
+import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
 
 it.each([
   [0, true],

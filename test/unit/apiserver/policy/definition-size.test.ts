@@ -5,7 +5,7 @@ import { compile } from '../../../../src/apiserver/policy/bundle.ts';
 import { SchemaPool } from '../../../../src/apiserver/policy/schema-pool.ts';
 import { restrict } from '../../../../src/apiserver/tenants/limits.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
-import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
+import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
 import { testApp } from '../../../support/app.ts';
 
 const times = <T>(length: number, make: (i: number) => T): T[] => Array.from({ length }, (_, i) => make(i));

@@ -5,7 +5,7 @@ import type { CredentialFields } from '../../../../src/apiserver/policy/issued-c
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import { addCredential, listCredentials, validity } from '../../../../src/management/credentials/store.ts';
 import { storeSuspension } from '../../../../src/management/lifecycle/suspension.ts';
-import { OutcomeUnknownError, POLICY_FLOOR_KEY, UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { OutcomeUnknownError, POLICY_FLOOR_KEY, UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment } from '../../../support/memory-deployment.ts';
 import { CLUSTERS, Management } from '../../management/lifecycle/support.ts';
 

@@ -4,7 +4,7 @@ import { requireAllowed } from '../../../../src/apiserver/authz/index.ts';
 import { policyFor } from '../../../../src/apiserver/policy/bundle.ts';
 import { RequestPolicy } from '../../../../src/apiserver/policy/guard.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
-import type { Batch, Store } from '../../../../src/protocol/keyspace.ts';
+import type { Batch, Store } from '../../../../src/protocol/storage/keyspace.ts';
 import { usualChain } from '../../../support/authorizers.ts';
 import { type MemoryKeyspace, memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { viewOf } from '../../../support/view.ts';

@@ -1,6 +1,6 @@
 /** A change of policy commits in `main`, and its request fails before the shard of leases has heard of it. */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { OutcomeUnknownError, POLICY_FLOOR_KEY, UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { OutcomeUnknownError, POLICY_FLOOR_KEY, UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment } from '../../../support/memory-deployment.ts';
 import { Management } from '../../management/lifecycle/support.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { Outbound } from '../../../../src/apiserver/outbound/index.ts';
-import { decodeRecord, encodeBody, stampRecord } from '../../../../src/protocol/records.ts';
+import { decodeRecord, encodeBody, stampRecord } from '../../../../src/protocol/storage/records.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';
 import { useTinyPages } from '../../../support/tiny-pages.ts';
 

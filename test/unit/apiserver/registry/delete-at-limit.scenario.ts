@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { MAX_VALUES, treeSize } from '../../../../src/machinery/codec/limits.ts';
-import { MAX_VALUE } from '../../../../src/protocol/value-limit.ts';
+import { MAX_VALUE } from '../../../../src/protocol/storage/value-limit.ts';
 import { testApp } from '../../../support/app.ts';
 
 const ACCOUNTS = '/api/v1/namespaces/default/serviceaccounts';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { Store } from '../../../../src/protocol/keyspace.ts';
+import type { Store } from '../../../../src/protocol/storage/keyspace.ts';
 import { testApp } from '../../../support/app.ts';
 
 const path = '/api/v1/namespaces/default/configmaps';

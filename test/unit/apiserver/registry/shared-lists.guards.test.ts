@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { Outbound } from '../../../../src/apiserver/outbound/index.ts';
 import { ListMemory, SharedLists } from '../../../../src/keyspace/layers/shared-lists.ts';
 import { wrap } from '../../../../src/keyspace/shared/view.ts';
-import type { ListPage, ListRequest } from '../../../../src/protocol/keyspace.ts';
+import type { ListPage, ListRequest } from '../../../../src/protocol/storage/keyspace.ts';
 import { type Answer, type TestApp, testApp } from '../../../support/app.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { viewOf } from '../../../support/view.ts';

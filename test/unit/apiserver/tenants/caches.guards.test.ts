@@ -5,7 +5,7 @@ import type { Config } from '../../../../src/apiserver/config/index.ts';
 import type { Outbound } from '../../../../src/apiserver/outbound/index.ts';
 import { kubeletIdentityOf } from '../../../../src/apiserver/tenants/kubelet-identity.ts';
 import { EgressAgents } from '../../../../src/egress/agents.ts';
-import { telemetryClient } from '../../../../src/protocol/telemetry.ts';
+import { telemetryClient } from '../../../../src/protocol/services/telemetry.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';
 import { foreignAuthority } from '../../../support/pki.ts';
 

@@ -2,7 +2,7 @@
 import { beforeAll, expect, it } from 'vitest';
 import { decryptSettings } from '../../../../src/apiserver/tenants/settings.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
-import { SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
+import { SETTINGS_KEY } from '../../../../src/protocol/storage/keyspace.ts';
 import { type MemoryDeployment, memoryDeployment } from '../../../support/memory-deployment.ts';
 
 const ROLES = '/apis/rbac.authorization.k8s.io/v1/clusterroles';

@@ -5,8 +5,8 @@ import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { encodeTarget, TARGET_HEADER } from '../../../../src/apiserver/outbound/egress-protocol.ts';
 import { Applications } from '../../../../src/cli/agent/applications.ts';
-import { Multiplexer } from '../../../../src/protocol/multiplexer.ts';
-import { type CallHead, type CallOptions, MAX_CALLS } from '../../../../src/protocol/tunnel.ts';
+import { type CallHead, type CallOptions, MAX_CALLS } from '../../../../src/protocol/services/tunnel.ts';
+import { Multiplexer } from '../../../../src/protocol/wire/multiplexer.ts';
 import { authority } from '../../../support/authority.ts';
 
 /** The server's end of a tunnel to a pod. */

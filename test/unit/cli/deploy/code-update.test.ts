@@ -4,7 +4,7 @@ import { ApiError, Client, RequestError } from '../../../../src/cli/client.ts';
 import { awaitVersion, defersUpdates, withImmediateUpdate } from '../../../../src/cli/deploy/code-update.ts';
 import type { ReplicaReport } from '../../../../src/keyspace/admin/replica-stats.ts';
 import type { CodeVersionReport } from '../../../../src/protocol/code-version.ts';
-import type { ReplicaStats } from '../../../../src/protocol/stats.ts';
+import type { ReplicaStats } from '../../../../src/protocol/services/stats.ts';
 
 vi.spyOn(process.stderr, 'write').mockReturnValue(true);
 

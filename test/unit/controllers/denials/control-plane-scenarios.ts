@@ -2,7 +2,7 @@
 import 'reflect-metadata';
 import { PemConverter, Pkcs10CertificateRequestGenerator, X509CertificateGenerator } from '@peculiar/x509';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
-import type { ControlLoop, WorkloadQueue } from '../../../../src/protocol/control-loops.ts';
+import type { ControlLoop, WorkloadQueue } from '../../../../src/protocol/services/control-loops.ts';
 import { authority } from '../../../support/authority.ts';
 import { NODES, NS } from '../objects.ts';
 import {

@@ -6,7 +6,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { controllers } from '../../../../src/controllers/dispatch.ts';
-import { CONTROL_LOOPS } from '../../../../src/protocol/control-loops.ts';
+import { CONTROL_LOOPS } from '../../../../src/protocol/services/control-loops.ts';
 import type { Cluster } from '../support.ts';
 import { revisionOf } from '../workloads/support.ts';
 import { controlPlaneScenarios } from './control-plane-scenarios.ts';

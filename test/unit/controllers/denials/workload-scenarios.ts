@@ -1,6 +1,6 @@
 /** For each controller of `--workload-controllers`, steps that cause its writes. */
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
-import type { WorkloadQueue } from '../../../../src/protocol/control-loops.ts';
+import type { WorkloadQueue } from '../../../../src/protocol/services/control-loops.ts';
 import { NODES, NOW, NS, PODS } from '../objects.ts';
 import { APPS, template } from '../workloads/support.ts';
 import {

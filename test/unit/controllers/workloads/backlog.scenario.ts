@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { controllerWork, enqueue } from '../../../../src/protocol/controller-work.ts';
+import { controllerWork, enqueue } from '../../../../src/protocol/services/controller-work.ts';
 import { LiveCluster } from './live-cluster.ts';
 import { workloadCluster } from './support.ts';
 

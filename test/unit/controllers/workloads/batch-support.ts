@@ -2,7 +2,7 @@ import { afterEach, beforeEach, expect, vi } from 'vitest';
 import { CONTROLLER_HEADER } from '../../../../src/apiserver/authn/loopback.ts';
 import type { ServerRequest } from '../../../../src/apiserver/request/direct.ts';
 import { formatTime } from '../../../../src/machinery/api/time.ts';
-import { resyncOperation } from '../../../../src/protocol/controller-work.ts';
+import { resyncOperation } from '../../../../src/protocol/services/controller-work.ts';
 import { PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
 import { items, template } from './support.ts';

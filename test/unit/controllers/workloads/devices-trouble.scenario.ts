@@ -1,7 +1,7 @@
 /** No device is allocated twice when writes are slow, lost or overtaken, and no search runs without a bound. */
 import { beforeEach, expect, test, vi } from 'vitest';
 import { StepMeter } from '../../../../src/controllers/runtime/step-meter.ts';
-import { ALLOCATION_FENCE_KEY } from '../../../../src/protocol/allocation-fence.ts';
+import { ALLOCATION_FENCE_KEY } from '../../../../src/protocol/storage/allocation-fence.ts';
 import { DRA } from '../../../upstream/devices/site.ts';
 import { createPod, NOW, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';

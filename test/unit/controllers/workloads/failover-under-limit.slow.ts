@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, test, vi } from 'vitest';
-import { controllerWork, enqueue } from '../../../../src/protocol/controller-work.ts';
+import { controllerWork, enqueue } from '../../../../src/protocol/services/controller-work.ts';
 import { PODS } from '../objects.ts';
 import { LiveCluster } from './live-cluster.ts';
 import { items, workloadCluster } from './support.ts';

@@ -4,7 +4,7 @@ import { keyOf } from '../../../../src/apiserver/resources/keys.ts';
 import { recordMeta } from '../../../../src/apiserver/resources/meta.ts';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
 import { encodeStored } from '../../../../src/machinery/codec/stored.ts';
-import type { StoredRecord } from '../../../../src/protocol/keyspace.ts';
+import type { StoredRecord } from '../../../../src/protocol/storage/keyspace.ts';
 import { createPod, createService, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
 import { APPS, items, template, workloadCluster } from './support.ts';

@@ -4,7 +4,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { QueueMeter } from '../../../../durable-objects/control-loops/queue-meter.ts';
 import { Slice } from '../../../../src/controllers/runtime/step-meter.ts';
 import { Summaries } from '../../../../src/controllers/runtime/view-snapshot.ts';
-import type { Keyspace } from '../../../../src/protocol/keyspace.ts';
+import type { Keyspace } from '../../../../src/protocol/storage/keyspace.ts';
 import { createService } from '../objects.ts';
 import type { Cluster } from '../support.ts';
 import { APPS, template, workloadCluster } from './support.ts';

@@ -1,5 +1,5 @@
 import { beforeEach, expect, test, vi } from 'vitest';
-import type { Keyspace } from '../../../../src/protocol/keyspace.ts';
+import type { Keyspace } from '../../../../src/protocol/storage/keyspace.ts';
 import { createPod, PODS } from '../objects.ts';
 import type { Cluster } from '../support.ts';
 import { APPS, template, workloadCluster } from './support.ts';

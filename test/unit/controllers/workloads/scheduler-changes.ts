@@ -3,7 +3,7 @@ import type { Decision } from '../../../../src/controllers/workloads/scheduler/p
 import type { Hold } from '../../../../src/controllers/workloads/scheduler/progress.ts';
 import { PREFERRED, REQUIRED } from '../../../../src/controllers/workloads/scheduler/summaries.ts';
 import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { seededRandom } from '../../../support/seeded-random.ts';
 import { put, remove } from './scheduler-rig.ts';
 import { container, HOST, ZONE } from './scheduler-support.ts';

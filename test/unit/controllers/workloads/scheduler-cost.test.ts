@@ -4,7 +4,7 @@ import { observe, release } from '../../../../src/controllers/workloads/schedule
 import { plan } from '../../../../src/controllers/workloads/scheduler/plan.ts';
 import { PREFERRED } from '../../../../src/controllers/workloads/scheduler/summaries.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { finished } from '../../../support/sliced.ts';
 import { put, Rig, remove } from './scheduler-rig.ts';
 import { container, HOST, ZONE } from './scheduler-support.ts';

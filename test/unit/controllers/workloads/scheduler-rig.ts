@@ -10,7 +10,7 @@ import { ViewCache } from '../../../../src/controllers/runtime/view-cache.ts';
 import { at, text } from '../../../../src/machinery/api/fields.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
 import { encodeStored } from '../../../../src/machinery/codec/stored.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 

@@ -23,7 +23,7 @@ import type { JsonObject, KubeObject } from '../../../../src/machinery/api/objec
 import type { Resource } from '../../../../src/machinery/api/resource.ts';
 import { stringifyJson } from '../../../../src/machinery/codec/json.ts';
 import { encodeStored } from '../../../../src/machinery/codec/stored.ts';
-import type { Keyspace, Operation } from '../../../../src/protocol/keyspace.ts';
+import type { Keyspace, Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { finished } from '../../../support/sliced.ts';
 import { createNode, createPod, createService, NODES, NOW, NS, PODS } from '../objects.ts';

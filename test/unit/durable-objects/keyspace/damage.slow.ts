@@ -10,7 +10,7 @@ import { type AskPeers, encodeRow, repair } from '../../../../durable-objects/re
 import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
 import { encodeVersion } from '../../../../durable-objects/replica/sql/version-codec.ts';
-import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
+import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
 import { copyOf, memorySql } from '../../../support/sqlite.ts';
 
 const ALL = { from: '', end: '\u{10ffff}' };

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
-import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
+import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { memorySql, transactionSync } from '../../../support/sqlite.ts';
 import { liveKeys } from '../../../support/whole-page.ts';
 

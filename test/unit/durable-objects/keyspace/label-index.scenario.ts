@@ -4,9 +4,9 @@ import { rangeOf } from '../../../../durable-objects/keyspace/storage.ts';
 import { DamagedError, noteDamage } from '../../../../durable-objects/replica/sql/damage.ts';
 import { postingOf } from '../../../../durable-objects/replica/sql/postings.ts';
 import { repair } from '../../../../durable-objects/replica/sql/repair.ts';
-import { compareKeys } from '../../../../src/protocol/key-order.ts';
-import type { Operation, Requirement, Selector } from '../../../../src/protocol/keyspace.ts';
-import { matches } from '../../../../src/protocol/selector-match.ts';
+import { compareKeys } from '../../../../src/protocol/storage/key-order.ts';
+import type { Operation, Requirement, Selector } from '../../../../src/protocol/storage/keyspace.ts';
+import { matches } from '../../../../src/protocol/storage/selector-match.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { byLabels, CountedStore, PODS, put, times } from '../../../support/counted-store.ts';
 

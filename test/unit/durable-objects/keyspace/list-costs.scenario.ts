@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { STEP_ROWS } from '../../../../durable-objects/keyspace/snapshots.ts';
 import { rangeOf } from '../../../../durable-objects/keyspace/storage.ts';
-import { type Operation, PLAIN_META } from '../../../../src/protocol/keyspace.ts';
-import { decodeRecord } from '../../../../src/protocol/records.ts';
+import { type Operation, PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
+import { decodeRecord } from '../../../../src/protocol/storage/records.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { byLabels, byNode, CountedStore, PODS, put, times } from '../../../support/counted-store.ts';
 import { wholePage } from '../../../support/whole-page.ts';

@@ -11,8 +11,8 @@ import {
   PROPOSAL_AHEAD_MS,
   PROPOSAL_WINDOW_MS,
   proposalId,
-} from '../../../../src/protocol/commands.ts';
-import type { Batch } from '../../../../src/protocol/keyspace.ts';
+} from '../../../../src/protocol/storage/commands.ts';
+import type { Batch } from '../../../../src/protocol/storage/keyspace.ts';
 import { MapStorage } from '../../../support/map-storage.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 

@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest';
 import { policyPage } from '../../../../durable-objects/keyspace/list.ts';
 import { PolicyLog } from '../../../../durable-objects/keyspace/policy-log.ts';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
-import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
-import { decodeRecord } from '../../../../src/protocol/records.ts';
+import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
+import { decodeRecord } from '../../../../src/protocol/storage/records.ts';
 import { MapStorage } from '../../../support/map-storage.ts';
 
 const ROLES = '/registry/roles/a/';

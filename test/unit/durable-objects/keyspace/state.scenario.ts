@@ -3,9 +3,15 @@ import { describe, expect, it } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../../../durable-objects/keyspace/storage.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
-import { encodeCompact, encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
-import type { Batch, Condition } from '../../../../src/protocol/keyspace.ts';
-import { decodeRecord } from '../../../../src/protocol/records.ts';
+import {
+  encodeCompact,
+  encodeEntry,
+  encodeProposal,
+  KIND,
+  proposalId,
+} from '../../../../src/protocol/storage/commands.ts';
+import type { Batch, Condition } from '../../../../src/protocol/storage/keyspace.ts';
+import { decodeRecord } from '../../../../src/protocol/storage/records.ts';
 import { MapStorage } from '../../../support/map-storage.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 import { wholePage } from '../../../support/whole-page.ts';

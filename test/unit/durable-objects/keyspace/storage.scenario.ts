@@ -5,7 +5,6 @@ import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { rangeOf, type Storage } from '../../../../durable-objects/keyspace/storage.ts';
 import { RaftLog } from '../../../../durable-objects/replica/sql/raft-log.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
-import { latin1 } from '../../../../src/protocol/bytes.ts';
 import {
   encodeCompact,
   encodeEntry,
@@ -13,9 +12,10 @@ import {
   encodeProposal,
   KIND,
   proposalId,
-} from '../../../../src/protocol/commands.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
-import { decodeRecord } from '../../../../src/protocol/records.ts';
+} from '../../../../src/protocol/storage/commands.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
+import { decodeRecord } from '../../../../src/protocol/storage/records.ts';
+import { latin1 } from '../../../../src/protocol/wire/bytes.ts';
 import { MapStorage } from '../../../support/map-storage.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 import { wholePage } from '../../../support/whole-page.ts';

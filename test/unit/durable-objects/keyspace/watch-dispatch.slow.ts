@@ -2,9 +2,9 @@ import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
 import type { Scope } from '../../../../durable-objects/keyspace/watch-frames.ts';
-import type { RecordMeta, Requirement } from '../../../../src/protocol/keyspace.ts';
-import { holds } from '../../../../src/protocol/selector-match.ts';
-import { decodeFrame, FRAME_BYTES, WATCH_WINDOW } from '../../../../src/protocol/watch.ts';
+import type { RecordMeta, Requirement } from '../../../../src/protocol/storage/keyspace.ts';
+import { holds } from '../../../../src/protocol/storage/selector-match.ts';
+import { decodeFrame, FRAME_BYTES, WATCH_WINDOW } from '../../../../src/protocol/wire/watch.ts';
 import { describeEvents, PODS, WatchedShard } from './watch-support.ts';
 
 type Selectable = Pick<RecordMeta, 'labels' | 'fields'>;

@@ -1,7 +1,12 @@
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { type Cursor, Hub, type HubSink } from '../../../../durable-objects/keyspace/watch.ts';
-import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
-import { type Operation, PLAIN_META, type RecordMeta, type WatchEvent } from '../../../../src/protocol/keyspace.ts';
+import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import {
+  type Operation,
+  PLAIN_META,
+  type RecordMeta,
+  type WatchEvent,
+} from '../../../../src/protocol/storage/keyspace.ts';
 import { MapStorage } from '../../../support/map-storage.ts';
 
 export const PODS = '/registry/pods/';

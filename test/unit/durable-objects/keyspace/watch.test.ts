@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
-import { encodeEntry, encodeProposal, KIND, PROPOSAL_ID_LENGTH } from '../../../../src/protocol/commands.ts';
-import { decodeFrame } from '../../../../src/protocol/watch.ts';
+import { encodeEntry, encodeProposal, KIND, PROPOSAL_ID_LENGTH } from '../../../../src/protocol/storage/commands.ts';
+import { decodeFrame } from '../../../../src/protocol/wire/watch.ts';
 import { MapStorage } from '../../../support/map-storage.ts';
 
 const PREFIX = '/registry/pods/';

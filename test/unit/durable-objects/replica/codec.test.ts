@@ -10,7 +10,7 @@ import {
   type StateRow,
 } from '../../../../durable-objects/replica/driver/chunks.ts';
 import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/reports.ts';
-import { ROW_REQUEST } from '../../../../src/protocol/operation-codecs.ts';
+import { ROW_REQUEST } from '../../../../src/protocol/wire/operation-codecs.ts';
 
 const uint = fc.oneof(fc.nat({ max: 300 }), fc.maxSafeNat());
 const ids = fc.array(uint, { maxLength: 4 });

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { listPage } from '../../../../durable-objects/keyspace/list.ts';
 import { StorageQuota } from '../../../../durable-objects/replica/object/quota.ts';
-import { BASE_LEVEL, COMMAND_LEVEL, decodeCommand } from '../../../../src/protocol/commands.ts';
-import { type Batch, REGISTRY_PREFIX, STAGING_PREFIX } from '../../../../src/protocol/keyspace.ts';
-import { decodeList, encodeList } from '../../../../src/protocol/messages.ts';
+import { BASE_LEVEL, COMMAND_LEVEL, decodeCommand } from '../../../../src/protocol/storage/commands.ts';
+import { type Batch, REGISTRY_PREFIX, STAGING_PREFIX } from '../../../../src/protocol/storage/keyspace.ts';
+import { decodeList, encodeList } from '../../../../src/protocol/wire/messages.ts';
 import { Group, putBatch } from './group.ts';
 
 const IDS = [1, 2, 3];

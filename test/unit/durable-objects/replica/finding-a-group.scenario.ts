@@ -3,9 +3,14 @@ import { Client } from '../../../../src/keyspace/client/client.ts';
 import { joinStep } from '../../../../src/keyspace/routing/join.ts';
 import { routeTo } from '../../../../src/keyspace/routing/route.ts';
 import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
-import { withTag } from '../../../../src/protocol/group.ts';
-import { PLAIN_META, SETTINGS_KEY, StorageLostError, UnavailableError } from '../../../../src/protocol/keyspace.ts';
-import { decodeResponse } from '../../../../src/protocol/messages.ts';
+import { withTag } from '../../../../src/protocol/groups/group.ts';
+import {
+  PLAIN_META,
+  SETTINGS_KEY,
+  StorageLostError,
+  UnavailableError,
+} from '../../../../src/protocol/storage/keyspace.ts';
+import { decodeResponse } from '../../../../src/protocol/wire/messages.ts';
 import { run } from './support/objects.ts';
 import { RepairedShard, useFakeWorld } from './support/repaired-shard.ts';
 

@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/reports.ts';
 import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
 import { DamagedError } from '../../../../durable-objects/replica/sql/damage.ts';
-import { decodeCommand, encodeEntry, FORMAT, type Format, KIND } from '../../../../src/protocol/commands.ts';
-import { decodeResponse } from '../../../../src/protocol/messages.ts';
+import { decodeCommand, encodeEntry, FORMAT, type Format, KIND } from '../../../../src/protocol/storage/commands.ts';
+import { decodeResponse } from '../../../../src/protocol/wire/messages.ts';
 import { Group, putBatch } from './group.ts';
 
 const OLD: Format = { level: FORMAT.level, decode: decodeCommand };

@@ -4,8 +4,8 @@ import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operation
 import { RaftLog } from '../../../../durable-objects/replica/sql/raft-log.ts';
 import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
-import { encodeProposal, type Format, proposalId } from '../../../../src/protocol/commands.ts';
-import type { Batch, Operation } from '../../../../src/protocol/keyspace.ts';
+import { encodeProposal, type Format, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import type { Batch, Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { testHost } from '../../../support/replica-host.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 

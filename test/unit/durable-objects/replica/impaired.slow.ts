@@ -6,7 +6,7 @@ import { ShardMembers } from '../../../../src/keyspace/admin/members.ts';
 import { Freshness } from '../../../../src/keyspace/client/freshness.ts';
 import { routeTo } from '../../../../src/keyspace/routing/route.ts';
 import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
-import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
+import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
 import { run, sleep } from './support/objects.ts';
 import { Regions } from './support/regions.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';

@@ -4,7 +4,7 @@ import { membersClient } from '../../../../src/keyspace/connect.ts';
 import { purgeRemoved, purgeShard } from '../../../../src/keyspace/routing/purge.ts';
 import { TenantMemory } from '../../../../src/keyspace/routing/tenant-memory.ts';
 import { ShardDeletedError } from '../../../../src/keyspace/routing/tombstone.ts';
-import type { Members } from '../../../../src/protocol/members.ts';
+import type { Members } from '../../../../src/protocol/groups/members.ts';
 import { run, sleep } from './support/objects.ts';
 import { useFakeWorld } from './support/repaired-shard.ts';
 import { TenantShard } from './support/tenant-shard.ts';

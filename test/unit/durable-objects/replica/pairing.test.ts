@@ -2,9 +2,9 @@
 import { expect, it } from 'vitest';
 import { PAIRS } from '../../../../durable-objects/replica/driver/reports.ts';
 import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
-import { encodeProposal, proposalId } from '../../../../src/protocol/commands.ts';
-import { decodeProposeResponse, decodeResponse } from '../../../../src/protocol/messages.ts';
-import { encodeConditional, encodeProposalHead } from '../../../../src/protocol/nearby.ts';
+import { encodeProposal, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import { encodeConditional, encodeProposalHead } from '../../../../src/protocol/storage/nearby.ts';
+import { decodeProposeResponse, decodeResponse } from '../../../../src/protocol/wire/messages.ts';
 import { Group, putBatch } from './group.ts';
 
 const [KEY, ROLE] = ['/registry/a/key', '/registry/roles/a/role'];

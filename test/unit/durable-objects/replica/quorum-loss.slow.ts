@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { Client } from '../../../../src/keyspace/client/client.ts';
 import { purgeRemoved } from '../../../../src/keyspace/routing/purge.ts';
 import { RUNTIME } from '../../../../src/keyspace/shared/dependencies.ts';
-import { EPOCH_KEY } from '../../../../src/protocol/epoch.ts';
-import { CompactedError, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
+import { EPOCH_KEY } from '../../../../src/protocol/storage/epoch.ts';
+import { CompactedError, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/storage/keyspace.ts';
 import { run, sleep } from './support/objects.ts';
 import { RepairedShard, useFakeWorld } from './support/repaired-shard.ts';
 

@@ -3,9 +3,9 @@ import type { Version } from '../../../../durable-objects/keyspace/storage.ts';
 import { HEADROOM_BYTES, StorageQuota } from '../../../../durable-objects/replica/object/quota.ts';
 import { Cipher } from '../../../../src/apiserver/tenants/encryption/cipher.ts';
 import { newEncryption } from '../../../../src/apiserver/tenants/encryption/settings.ts';
-import { encodeProposal } from '../../../../src/protocol/commands.ts';
-import { type Operation, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
-import { encodeBody, stampRecord } from '../../../../src/protocol/records.ts';
+import { encodeProposal } from '../../../../src/protocol/storage/commands.ts';
+import { type Operation, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/storage/keyspace.ts';
+import { encodeBody, stampRecord } from '../../../../src/protocol/storage/records.ts';
 
 const SECRET = '/registry/secrets/default/a';
 const QUOTA = 2 ** 30;

@@ -2,8 +2,8 @@ import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
 import { ReadServer } from '../../../../durable-objects/replica/driver/read-server.ts';
 import { resumedPage } from '../../../../src/keyspace/shared/resumed-page.ts';
-import type { ListRequest } from '../../../../src/protocol/keyspace.ts';
-import { decodeList, decodeListResponse, decodeResponse, encodeList } from '../../../../src/protocol/messages.ts';
+import type { ListRequest } from '../../../../src/protocol/storage/keyspace.ts';
+import { decodeList, decodeListResponse, decodeResponse, encodeList } from '../../../../src/protocol/wire/messages.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import { byLabels, CountedStore, PODS, put, times } from '../../../support/counted-store.ts';
 

@@ -6,8 +6,8 @@ import { IdentityStore } from '../../../../durable-objects/replica/sql/identity.
 import { migrate } from '../../../../durable-objects/replica/sql/sql.ts';
 import { MembershipError, ShardMembers } from '../../../../src/keyspace/admin/members.ts';
 import { type Route, routeTo } from '../../../../src/keyspace/routing/route.ts';
-import type { JoinRequest } from '../../../../src/protocol/join.ts';
-import { encodeFailure, responseWriter } from '../../../../src/protocol/messages.ts';
+import type { JoinRequest } from '../../../../src/protocol/groups/join.ts';
+import { encodeFailure, responseWriter } from '../../../../src/protocol/wire/messages.ts';
 import { Group, type Member } from '../../../support/replica-group.ts';
 import { migrations } from '../../../support/sqlite.ts';
 

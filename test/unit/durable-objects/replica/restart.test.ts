@@ -2,8 +2,8 @@ import { afterEach, expect, it, vi } from 'vitest';
 import { IdentityStore } from '../../../../durable-objects/replica/sql/identity.ts';
 import { migrate } from '../../../../durable-objects/replica/sql/sql.ts';
 import { Replica } from '../../../../durable-objects/replica.ts';
-import { decodeResponse } from '../../../../src/protocol/messages.ts';
-import { CALL_HEADER } from '../../../../src/protocol/version.ts';
+import { decodeResponse } from '../../../../src/protocol/wire/messages.ts';
+import { CALL_HEADER } from '../../../../src/protocol/wire/version.ts';
 import { emptySql, migrations } from '../../../support/sqlite.ts';
 
 afterEach(() => {

@@ -2,8 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type Outcome, StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
-import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
-import { type Condition, type Operation, PLAIN_META, type WorkItem } from '../../../../src/protocol/keyspace.ts';
+import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import {
+  type Condition,
+  type Operation,
+  PLAIN_META,
+  type WorkItem,
+} from '../../../../src/protocol/storage/keyspace.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 import { Group } from './group.ts';
 

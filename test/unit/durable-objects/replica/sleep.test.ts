@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
 import { RaftLog } from '../../../../durable-objects/replica/sql/raft-log.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
-import { encodeProposal, proposalId } from '../../../../src/protocol/commands.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
+import { encodeProposal, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { testHost } from '../../../support/replica-host.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 

@@ -3,8 +3,8 @@ import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
 import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
 import type { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
 import { WatchSockets } from '../../../../durable-objects/replica/object/sockets.ts';
-import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
-import { decodeFrame, encodeControl, encodeSpec, WATCH_WINDOW } from '../../../../src/protocol/watch.ts';
+import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import { decodeFrame, encodeControl, encodeSpec, WATCH_WINDOW } from '../../../../src/protocol/wire/watch.ts';
 import { MapStorage } from '../../../support/map-storage.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 

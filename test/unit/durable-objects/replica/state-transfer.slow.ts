@@ -13,8 +13,14 @@ import { StateSource } from '../../../../durable-objects/replica/driver/state-so
 import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
 import { SqlStaging, STATE_TABLES } from '../../../../durable-objects/replica/sql/staging.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';
-import { encodeCompact, encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/commands.ts';
-import type { Operation } from '../../../../src/protocol/keyspace.ts';
+import {
+  encodeCompact,
+  encodeEntry,
+  encodeProposal,
+  KIND,
+  proposalId,
+} from '../../../../src/protocol/storage/commands.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { memorySql } from '../../../support/sqlite.ts';
 
 const MEMBERSHIP = { voters: [1, 2, 3], learners: [4], votersOutgoing: [], learnersNext: [], autoLeave: false };

@@ -3,10 +3,10 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/chunks.ts';
 import { Replica } from '../../../../durable-objects/replica.ts';
-import { encodeProposal, proposalId } from '../../../../src/protocol/commands.ts';
-import { type ListRequest, PLAIN_META } from '../../../../src/protocol/keyspace.ts';
-import type { GetRequest } from '../../../../src/protocol/messages.ts';
-import { OPERATIONS, type ReplicaOperation } from '../../../../src/protocol/operations.ts';
+import { encodeProposal, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import { type ListRequest, PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
+import type { GetRequest } from '../../../../src/protocol/wire/messages.ts';
+import { OPERATIONS, type ReplicaOperation } from '../../../../src/protocol/wire/operations.ts';
 import { jsonBytes } from '../../../../src/util/json-bytes.ts';
 import { run, sleep } from './support/objects.ts';
 import { at, TenantShard } from './support/tenant-shard.ts';

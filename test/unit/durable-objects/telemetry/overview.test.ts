@@ -4,8 +4,8 @@ import { estimateCost } from '../../../../src/apiserver/metrics/cost.ts';
 import { groupOf } from '../../../../src/apiserver/routes/overview.ts';
 import type { Overview } from '../../../../src/apiserver/tenants/overview.ts';
 import type { ReplicaReport } from '../../../../src/keyspace/admin/replica-stats.ts';
-import { emptyInterval, mergeIntervals } from '../../../../src/protocol/activity.ts';
-import type { ReplicaStats } from '../../../../src/protocol/stats.ts';
+import { emptyInterval, mergeIntervals } from '../../../../src/protocol/services/activity.ts';
+import type { ReplicaStats } from '../../../../src/protocol/services/stats.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import { Caller } from '../../management/credential-support.ts';
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { AgentConnection } from '../../../../durable-objects/tunnel/connection.ts';
-import { Multiplexer, type Stream } from '../../../../src/protocol/multiplexer.ts';
+import { Multiplexer, type Stream } from '../../../../src/protocol/wire/multiplexer.ts';
 
 const HEAD = { method: 'GET', headers: [], hasBody: false };
 

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { parseFieldSelector, parseLabelSelector } from '../../../../src/apiserver/request/selectors.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
-import { Reader, Writer } from '../../../../src/protocol/bytes.ts';
-import { readSelector, writeSelector } from '../../../../src/protocol/selectors.ts';
+import { readSelector, writeSelector } from '../../../../src/protocol/storage/selectors.ts';
+import { Reader, Writer } from '../../../../src/protocol/wire/bytes.ts';
 import { damagedText, forAll, nested, valueOrCleanError } from '../../../support/property.ts';
 
 const pods = builtins.get('v1')!.get('pods')!;

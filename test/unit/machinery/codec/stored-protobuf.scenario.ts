@@ -10,7 +10,7 @@ import { encodeProtobuf, encodeWatchFrame, messageOf } from '../../../../src/mac
 import { encodeListFrame } from '../../../../src/machinery/codec/protobuf-list.ts';
 import { decodeStored, encodeStored } from '../../../../src/machinery/codec/stored.ts';
 import { recordEncoder, SIZES_FORMAT } from '../../../../src/machinery/codec/stored-protobuf.ts';
-import { PLAIN_META, type StoredRecord } from '../../../../src/protocol/keyspace.ts';
+import { PLAIN_META, type StoredRecord } from '../../../../src/protocol/storage/keyspace.ts';
 import { forAll, nested } from '../../../support/property.ts';
 import recorded from './testdata/protobuf.json';
 import { treeOf } from './trees.ts';

@@ -9,7 +9,7 @@ import {
   watchEventJson,
 } from '../../../../src/machinery/codec/stored.ts';
 import { decodeTyped } from '../../../../src/machinery/codec/typed.ts';
-import type { StoredRecord } from '../../../../src/protocol/keyspace.ts';
+import type { StoredRecord } from '../../../../src/protocol/storage/keyspace.ts';
 
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
 function record(object: KubeObject, modRevision: number, schema = 0): StoredRecord {

@@ -7,7 +7,7 @@ import { rootKeysByFingerprint } from '../../../../src/cli/backup/keys.ts';
 import { type Outcome, restoreCluster, restoreSection } from '../../../../src/cli/backup/restore.ts';
 import { verifySection } from '../../../../src/cli/backup/verify.ts';
 import { serviceUnavailable } from '../../../../src/machinery/status/status.ts';
-import { UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { CLUSTERS } from '../lifecycle/support.ts';
 import { CORE, Site } from './support.ts';
 

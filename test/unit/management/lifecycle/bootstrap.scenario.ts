@@ -3,7 +3,7 @@ import { bootstrap } from '../../../../src/apiserver/bootstrap/index.ts';
 import { generateRootKey } from '../../../../src/apiserver/tenants/root-key.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import { decodeStored } from '../../../../src/machinery/codec/stored.ts';
-import type { Keyspace } from '../../../../src/protocol/keyspace.ts';
+import type { Keyspace } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryStorage, memoryDeployment } from '../../../support/memory-deployment.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { Cluster } from '../../controllers/support.ts';

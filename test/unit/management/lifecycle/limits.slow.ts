@@ -8,7 +8,7 @@ import {
 import { shardSize } from '../../../../src/keyspace/admin/size.ts';
 import { clusterDefinition, DEFINITION_NAME } from '../../../../src/management/lifecycle/definition.ts';
 import { callSystem } from '../../../../src/management/lifecycle/objects.ts';
-import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
+import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment } from '../../../support/memory-deployment.ts';
 import { CLUSTERS, Management, manifest } from './support.ts';
 

@@ -4,7 +4,7 @@ import { LOST_REPLICAS_ANNOTATION } from '../../../../src/apiserver/tenants/clus
 import { phaseOf } from '../../../../src/apiserver/tenants/conditions.ts';
 import { Directory } from '../../../../src/apiserver/tenants/directory.ts';
 import { CLUSTER_PATH } from '../../../../src/apiserver/tenants/management.ts';
-import { StorageLostError } from '../../../../src/protocol/keyspace.ts';
+import { StorageLostError } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment, MemoryStorage, memoryDeployment } from '../../../support/memory-deployment.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { viewOf } from '../../../support/view.ts';

@@ -3,7 +3,7 @@ import { OWNER_ANNOTATION, TENANCY_VERSION } from '../../../../src/apiserver/ten
 import { type OwnerQuotaSpec, QUOTAS_PATH } from '../../../../src/apiserver/tenants/owner-quota.ts';
 import { ownerId } from '../../../../src/management/lifecycle/owners.ts';
 import { recordCreation } from '../../../../src/management/quotas/creations.ts';
-import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
+import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
 import type { Answer } from '../../../support/app.ts';
 import { MemoryDeployment } from '../../../support/memory-deployment.ts';
 import { CLUSTERS, Management, manifest } from './support.ts';

@@ -4,7 +4,7 @@ import { encodeStored } from '../../../../src/machinery/codec/stored.ts';
 import { clusterKey } from '../../../../src/management/lifecycle/objects.ts';
 import { ClusterScheduler } from '../../../../src/management/lifecycle/scheduler.ts';
 import { replaceTimers } from '../../../../src/management/lifecycle/timers.ts';
-import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
+import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { viewOf } from '../../../support/view.ts';
 

@@ -3,8 +3,8 @@ import * as definitions from '../../../../src/apiserver/policy/custom-resources.
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import { revisionAt } from '../../../../src/management/snapshots/reader.ts';
 import { steps } from '../../../../src/management/steps.ts';
-import { parseControllerWork } from '../../../../src/protocol/controller-work.ts';
-import { PLAIN_META } from '../../../../src/protocol/keyspace.ts';
+import { parseControllerWork } from '../../../../src/protocol/services/controller-work.ts';
+import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment } from '../../../support/memory-deployment.ts';
 import { viewOf } from '../../../support/view.ts';
 import { adminToken, CLUSTERS, Management, manifest } from './support.ts';

@@ -7,9 +7,9 @@ import { credentialKey } from '../../../../src/apiserver/policy/issued-credentia
 import { agentKey } from '../../../../src/apiserver/policy/node-agents.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import { replaceTunnel } from '../../../../src/management/nodes/store.ts';
-import { putJson } from '../../../../src/protocol/json-record.ts';
-import { type Operation, UnavailableError } from '../../../../src/protocol/keyspace.ts';
-import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../../../src/protocol/tunnel.ts';
+import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../../../src/protocol/services/tunnel.ts';
+import { putJson } from '../../../../src/protocol/storage/json-record.ts';
+import { type Operation, UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { rejected } from '../lifecycle/guards/support.ts';
 import { adminToken, CLUSTERS, Management } from '../lifecycle/support.ts';

@@ -3,7 +3,7 @@ import { beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { OWNER_ANNOTATION } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import { awaitChange } from '../../../../src/management/nodes/host-sync.ts';
 import { LOCAL_GRANT } from '../../../../src/management/nodes/placement.ts';
-import { HOST_WAIT_MS } from '../../../../src/protocol/node-host.ts';
+import { HOST_WAIT_MS } from '../../../../src/protocol/services/node-host.ts';
 import { RBAC, rejected, storeUnchecked } from '../lifecycle/guards/support.ts';
 import { adminToken, CLUSTERS, type Management, reconcileCluster } from '../lifecycle/support.ts';
 import { beforeWrite, HOST, MockHost, statusesOf, withNodes } from './support.ts';

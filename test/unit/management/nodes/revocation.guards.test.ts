@@ -2,7 +2,7 @@
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { CREDENTIALS_PREFIX, credentialKey } from '../../../../src/apiserver/policy/issued-credentials.ts';
 import { OWNER_ANNOTATION } from '../../../../src/apiserver/tenants/cluster-resource.ts';
-import { UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { rejected } from '../lifecycle/guards/support.ts';
 import { adminToken, CLUSTERS, type Management } from '../lifecycle/support.ts';
 import {

@@ -1,7 +1,7 @@
 import { credentialKey, parseCredential } from '../../../../src/apiserver/policy/issued-credentials.ts';
 import { reconcileNodes } from '../../../../src/management/nodes/step.ts';
-import { putJson } from '../../../../src/protocol/json-record.ts';
-import { AGENT_PATH } from '../../../../src/protocol/tunnel.ts';
+import { AGENT_PATH } from '../../../../src/protocol/services/tunnel.ts';
+import { putJson } from '../../../../src/protocol/storage/json-record.ts';
 import type { Answer } from '../../../support/app.ts';
 import { withOwners } from '../lifecycle/guards/support.ts';
 import { CLUSTERS, type Management } from '../lifecycle/support.ts';

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import type { ShardSpec } from '../../../../src/keyspace/shared/shards.ts';
 import { addObject, type CopySize, eventsFit } from '../../../../src/management/snapshots/storage-limit.ts';
-import type { Batch } from '../../../../src/protocol/keyspace.ts';
+import type { Batch } from '../../../../src/protocol/storage/keyspace.ts';
 import { type Kind, PATHS, Subject } from './support.ts';
 
 afterEach(() => {

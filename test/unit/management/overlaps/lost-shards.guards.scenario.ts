@@ -1,8 +1,8 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { LOST_REPLICAS_ANNOTATION } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import { openSection } from '../../../../src/management/backup/save.ts';
-import { UnavailableError } from '../../../../src/protocol/keyspace.ts';
-import { SUSPENDED_KEY } from '../../../../src/protocol/suspension.ts';
+import { UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
+import { SUSPENDED_KEY } from '../../../../src/protocol/storage/suspension.ts';
 import { useTinyPages } from '../../../support/tiny-pages.ts';
 import { storeUnchecked } from '../lifecycle/guards/support.ts';
 import { CLUSTERS } from '../lifecycle/support.ts';

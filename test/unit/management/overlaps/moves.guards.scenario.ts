@@ -10,9 +10,9 @@ import { operationInProgress } from '../../../../src/management/operation-state.
 import type { StepResult } from '../../../../src/management/operations.ts';
 import { reconcilePlacement } from '../../../../src/management/placement/step.ts';
 import { reshard } from '../../../../src/management/shards/reshard.ts';
-import { putJson } from '../../../../src/protocol/json-record.ts';
-import { SupersededError } from '../../../../src/protocol/operation-record.ts';
-import type { Placement } from '../../../../src/protocol/placement.ts';
+import type { Placement } from '../../../../src/protocol/groups/placement.ts';
+import { putJson } from '../../../../src/protocol/storage/json-record.ts';
+import { SupersededError } from '../../../../src/protocol/storage/operation-record.ts';
 import { allSteps } from '../../../../src/util/steps.ts';
 import { run } from '../../durable-objects/replica/support/objects.ts';
 import { useFakeWorld } from '../../durable-objects/replica/support/repaired-shard.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { putJson } from '../../../../src/protocol/json-record.ts';
+import { putJson } from '../../../../src/protocol/storage/json-record.ts';
 import { useTinyPages } from '../../../support/tiny-pages.ts';
 import { CLUSTERS } from '../lifecycle/support.ts';
 import { Subject } from './support.ts';

@@ -1,7 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { readCluster } from '../../../../src/management/lifecycle/objects.ts';
 import { reconcileHere } from '../../../../src/management/lifecycle/reconcile.ts';
-import { UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { adminToken, CLUSTERS, manifest } from '../lifecycle/support.ts';
 import { Subject } from './support.ts';

@@ -4,7 +4,7 @@ import { reconcileEncryption } from '../../../../src/management/encryption/step.
 import { reconcileKubeconfigSecret } from '../../../../src/management/kubeconfig-secret/step.ts';
 import { chunksOf, linesOf } from '../../../../src/management/snapshots/format.ts';
 import { finishRestore } from '../../../../src/management/snapshots/restore.ts';
-import { UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { adminToken, CLUSTERS, Management, reconcileCluster } from '../lifecycle/support.ts';
 
 export const PATHS = {

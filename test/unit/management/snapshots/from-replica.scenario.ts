@@ -6,7 +6,7 @@ import { ReplicaReader } from '../../../../src/keyspace/admin/replica-reader.ts'
 import { builtins } from '../../../../src/machinery/api/resource.ts';
 import { encodeEntry } from '../../../../src/management/snapshots/entries.ts';
 import { initialReadState, ORIGINS_HEADER, verifiedLines } from '../../../../src/management/snapshots/format.ts';
-import type { ShardOrigin } from '../../../../src/protocol/replica-view.ts';
+import type { ShardOrigin } from '../../../../src/protocol/storage/replica-view.ts';
 import { run, sleep } from '../../durable-objects/replica/support/objects.ts';
 import { RepairedShard, useFakeWorld } from '../../durable-objects/replica/support/repaired-shard.ts';
 import { ReplicatedDeployment } from './replicated-deployment.ts';

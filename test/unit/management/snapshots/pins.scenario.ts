@@ -5,8 +5,8 @@ import { storedTenantSource } from '../../../../src/apiserver/tenants/stored-sou
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import { askMembers } from '../../../../src/keyspace/routing/route.ts';
 import { ObjectReader } from '../../../../src/management/snapshots/reader.ts';
-import { type ListRequest, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
-import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../../../../src/protocol/replica-settings.ts';
+import { encodeStorageLimits, STORAGE_LIMITS_KEY } from '../../../../src/protocol/groups/replica-settings.ts';
+import { type ListRequest, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/storage/keyspace.ts';
 import { run, sleep } from '../../durable-objects/replica/support/objects.ts';
 import { RepairedShard, useFakeWorld } from '../../durable-objects/replica/support/repaired-shard.ts';
 

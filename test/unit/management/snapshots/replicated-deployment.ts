@@ -7,7 +7,7 @@ import { errorResponse, Router } from '../../../../src/deployment/router.ts';
 import { keyspaceClient } from '../../../../src/keyspace/connect.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
 import type { Bindings } from '../../../../src/protocol/bindings.ts';
-import { tenantUidOf } from '../../../../src/protocol/placement.ts';
+import { tenantUidOf } from '../../../../src/protocol/groups/placement.ts';
 import { Objects, run } from '../../durable-objects/replica/support/objects.ts';
 
 const keep = (work: Promise<unknown>): void => void work.catch(() => undefined);

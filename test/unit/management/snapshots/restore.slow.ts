@@ -4,8 +4,13 @@ import { signLegacyToken } from '../../../../src/apiserver/authn/legacy-token.ts
 import { storeSuspension } from '../../../../src/management/lifecycle/suspension.ts';
 import { partKey } from '../../../../src/management/snapshots/restore-record.ts';
 import { UPLOAD_IDLE_MS } from '../../../../src/management/snapshots/upload.ts';
-import { isEncrypted } from '../../../../src/protocol/encrypted-value.ts';
-import { type Batch, NoSpaceError, STAGING_PREFIX, UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { isEncrypted } from '../../../../src/protocol/storage/encrypted-value.ts';
+import {
+  type Batch,
+  NoSpaceError,
+  STAGING_PREFIX,
+  UnavailableError,
+} from '../../../../src/protocol/storage/keyspace.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import type { MemoryKeyspace } from '../../../support/memory-keyspace.ts';
 import { CORE, cloneStep, fileOf, hold, runStep, TestCluster } from '../../../support/snapshots.ts';

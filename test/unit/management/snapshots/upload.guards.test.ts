@@ -14,7 +14,7 @@ import { ObjectReader } from '../../../../src/management/snapshots/reader.ts';
 import { finishRestore } from '../../../../src/management/snapshots/restore.ts';
 import { UPLOAD_IDLE_MS } from '../../../../src/management/snapshots/upload.ts';
 import { commitTo, PART_MEMORY } from '../../../../src/management/snapshots/writer.ts';
-import { type Batch, STAGING_PREFIX, UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { type Batch, STAGING_PREFIX, UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import { fileOf, hold, TestCluster } from '../../../support/snapshots.ts';

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { OWNER_ANNOTATION } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import { type ClusterUsage, USAGE_PATH } from '../../../../src/apiserver/tenants/usage.ts';
 import { recordUsage } from '../../../../src/management/usage/accounts.ts';
-import { LEDGER_NAME } from '../../../../src/protocol/usage.ts';
+import { LEDGER_NAME } from '../../../../src/protocol/services/usage.ts';
 import type { Answer } from '../../../support/app.ts';
 import { CLUSTERS, Management } from '../lifecycle/support.ts';
 import { MemoryTelemetry } from './support.ts';

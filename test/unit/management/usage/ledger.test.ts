@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Ledger } from '../../../../durable-objects/telemetry/ledger.ts';
-import type { Reading } from '../../../../src/protocol/usage.ts';
+import type { Reading } from '../../../../src/protocol/services/usage.ts';
 import { MemoryKv } from './support.ts';
 
 const DAY = 86_400;

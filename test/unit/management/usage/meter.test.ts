@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { WriteCount } from '../../../../durable-objects/replica/sql/write-count.ts';
-import type { UsageTotals } from '../../../../src/protocol/activity.ts';
-import { telemetryClient } from '../../../../src/protocol/telemetry.ts';
-import { LEDGER_NAME, ledgerClient } from '../../../../src/protocol/usage.ts';
+import type { UsageTotals } from '../../../../src/protocol/services/activity.ts';
+import { telemetryClient } from '../../../../src/protocol/services/telemetry.ts';
+import { LEDGER_NAME, ledgerClient } from '../../../../src/protocol/services/usage.ts';
 import { MemoryKv, MemoryTelemetry } from './support.ts';
 
 const MINUTE = 60_000;

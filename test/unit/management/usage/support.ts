@@ -1,8 +1,8 @@
 /** Telemetry objects in memory, with alarms on vitest's clock. */
 import { vi } from 'vitest';
 import { TelemetryObject } from '../../../../durable-objects/telemetry/index.ts';
-import type { Footprint } from '../../../../src/protocol/usage.ts';
-import { ledgerClient } from '../../../../src/protocol/usage.ts';
+import type { Footprint } from '../../../../src/protocol/services/usage.ts';
+import { ledgerClient } from '../../../../src/protocol/services/usage.ts';
 
 export class MemoryKv {
   readonly rows = new Map<string, unknown>();

@@ -4,7 +4,7 @@ import { reconcileObjects } from '../../../../src/apiserver/bootstrap/reconcile.
 import { encryptSettings } from '../../../../src/apiserver/tenants/settings.ts';
 import type { Release } from '../../../../src/machinery/api/releases.ts';
 import { finishRollback } from '../../../../src/management/versions/leftovers.ts';
-import { type ListRequest, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/keyspace.ts';
+import { type ListRequest, PLAIN_META, SETTINGS_KEY } from '../../../../src/protocol/storage/keyspace.ts';
 import { memoryDeployment } from '../../../support/memory-deployment.ts';
 import { CORE, hold, TestCluster } from '../../../support/snapshots.ts';
 import { autoscaler, blockersOf, change, HPAS, minorOf, node, patch } from './support.ts';

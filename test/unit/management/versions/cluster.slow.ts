@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { CLUSTER_PATH, VERSION_PATH } from '../../../../src/apiserver/tenants/management.ts';
 import { generateRootKey, operatorToken } from '../../../../src/apiserver/tenants/root-key.ts';
-import { type ListRequest, UnavailableError } from '../../../../src/protocol/keyspace.ts';
+import { type ListRequest, UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment, MemoryStorage } from '../../../support/memory-deployment.ts';
 import { adminToken, CLUSTERS, Management, manifest, reconcileCluster } from '../lifecycle/support.ts';
 import { autoscaler, HPAS } from './support.ts';

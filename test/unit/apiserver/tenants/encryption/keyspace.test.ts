@@ -5,9 +5,9 @@ import { Cipher } from '../../../../../src/apiserver/tenants/encryption/cipher.t
 import { DataKeys } from '../../../../../src/apiserver/tenants/encryption/data-keys.ts';
 import { encryptingKeyspace } from '../../../../../src/apiserver/tenants/encryption/keyspace.ts';
 import { newEncryption, withNewKey } from '../../../../../src/apiserver/tenants/encryption/settings.ts';
-import { decodeCommand, encodeEntry, encodeProposal, KIND } from '../../../../../src/protocol/commands.ts';
-import { ENCRYPTION_OVERHEAD } from '../../../../../src/protocol/encrypted-value.ts';
-import { type Condition, type Keyspace, SETTINGS_KEY } from '../../../../../src/protocol/keyspace.ts';
+import { decodeCommand, encodeEntry, encodeProposal, KIND } from '../../../../../src/protocol/storage/commands.ts';
+import { ENCRYPTION_OVERHEAD } from '../../../../../src/protocol/storage/encrypted-value.ts';
+import { type Condition, type Keyspace, SETTINGS_KEY } from '../../../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../../../support/memory-keyspace.ts';
 import { keyIdsIn, LATEST, put, SECRETS, secretsIn, textOf } from './support.ts';
 

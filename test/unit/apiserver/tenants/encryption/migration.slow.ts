@@ -4,7 +4,7 @@ import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import type { Eraser } from '../../../../../src/management/encryption/erase.ts';
 import { advanceMigration } from '../../../../../src/management/encryption/migration.ts';
 import { reconcileEncryption } from '../../../../../src/management/encryption/step.ts';
-import { CompactedError } from '../../../../../src/protocol/keyspace.ts';
+import { CompactedError } from '../../../../../src/protocol/storage/keyspace.ts';
 import { memoryDeployment } from '../../../../support/memory-deployment.ts';
 import { adminToken, CLUSTERS, Management } from '../../../management/lifecycle/support.ts';
 import { keyIdsIn, LATEST, put, SECRETS, secretsIn, textOf } from './support.ts';

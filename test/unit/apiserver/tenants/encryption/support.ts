@@ -1,5 +1,10 @@
-import { dataKeyIdOf, isEncrypted } from '../../../../../src/protocol/encrypted-value.ts';
-import { type Batch, type Keyspace, PLAIN_META, type StoredRecord } from '../../../../../src/protocol/keyspace.ts';
+import { dataKeyIdOf, isEncrypted } from '../../../../../src/protocol/storage/encrypted-value.ts';
+import {
+  type Batch,
+  type Keyspace,
+  PLAIN_META,
+  type StoredRecord,
+} from '../../../../../src/protocol/storage/keyspace.ts';
 
 export const SECRETS = '/registry/secrets/';
 export const LATEST = { type: 'linearizable' } as const;

@@ -8,7 +8,7 @@ import { keyspaceClient } from '../../../../../src/keyspace/connect.ts';
 import { TenantMemory } from '../../../../../src/keyspace/routing/tenant-memory.ts';
 import type { KeyspaceView } from '../../../../../src/keyspace/shared/view.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
-import { firstMembers } from '../../../../../src/protocol/placement.ts';
+import { firstMembers } from '../../../../../src/protocol/groups/placement.ts';
 import { type TestApp, testApp } from '../../../../support/app.ts';
 import { storeOf } from '../../../../support/view.ts';
 import { Objects, run, sleep } from './objects.ts';

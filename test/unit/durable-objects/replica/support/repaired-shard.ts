@@ -6,7 +6,7 @@ import { Client } from '../../../../../src/keyspace/client/client.ts';
 import { type Route, routeTo } from '../../../../../src/keyspace/routing/route.ts';
 import { RUNTIME } from '../../../../../src/keyspace/shared/dependencies.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
-import type { Members } from '../../../../../src/protocol/members.ts';
+import type { Members } from '../../../../../src/protocol/groups/members.ts';
 import { run } from './objects.ts';
 import { TenantShard } from './tenant-shard.ts';
 

@@ -4,9 +4,14 @@ import { type Route, routeTo } from '../../../../../src/keyspace/routing/route.t
 import type { ShardRef } from '../../../../../src/keyspace/routing/tenant-routes.ts';
 import { RUNTIME } from '../../../../../src/keyspace/shared/dependencies.ts';
 import type { Bindings } from '../../../../../src/protocol/bindings.ts';
-import { PLAIN_META } from '../../../../../src/protocol/keyspace.ts';
-import type { Members } from '../../../../../src/protocol/members.ts';
-import { firstMembers, type Location, type Placement, tenantUidOf } from '../../../../../src/protocol/placement.ts';
+import type { Members } from '../../../../../src/protocol/groups/members.ts';
+import {
+  firstMembers,
+  type Location,
+  type Placement,
+  tenantUidOf,
+} from '../../../../../src/protocol/groups/placement.ts';
+import { PLAIN_META } from '../../../../../src/protocol/storage/keyspace.ts';
 import { Objects } from './objects.ts';
 
 /** One replica in each of the locations. */

@@ -15,7 +15,7 @@ import {
 } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { callSystem, clusterKey } from '../../../../../src/management/lifecycle/objects.ts';
 import { limitToOwned, ownerId } from '../../../../../src/management/lifecycle/owners.ts';
-import { ledgerClient } from '../../../../../src/protocol/usage.ts';
+import { ledgerClient } from '../../../../../src/protocol/services/usage.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
 import { MemoryTelemetry } from '../../usage/support.ts';
 import { adminToken, CLUSTERS } from '../support.ts';

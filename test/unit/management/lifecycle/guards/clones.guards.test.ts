@@ -9,8 +9,8 @@ import { signatureOf } from '../../../../../src/management/lifecycle/signature.t
 import { PermanentError } from '../../../../../src/management/operations.ts';
 import { OPERATOR_LIMITS } from '../../../../../src/management/quotas/operator-limits.ts';
 import { steps } from '../../../../../src/management/steps.ts';
-import { REGISTRY_PREFIX } from '../../../../../src/protocol/keyspace.ts';
-import { SupersededError } from '../../../../../src/protocol/operation-record.ts';
+import { REGISTRY_PREFIX } from '../../../../../src/protocol/storage/keyspace.ts';
+import { SupersededError } from '../../../../../src/protocol/storage/operation-record.ts';
 import { adminToken, CLUSTERS, manifest } from '../support.ts';
 import { ownedBy, SharedDeployment } from './shared-deployment.ts';
 import { HOUR, RBAC, storeUnchecked } from './support.ts';

@@ -15,9 +15,9 @@ import { admitOperation } from '../../../../../src/management/quotas/operations.
 import { settingsStatus } from '../../../../../src/management/settings/status.ts';
 import { steps } from '../../../../../src/management/steps.ts';
 import { callTenant, ignoreCodes } from '../../../../../src/management/tenant-api.ts';
-import { putJson } from '../../../../../src/protocol/json-record.ts';
-import { NoSpaceError } from '../../../../../src/protocol/keyspace.ts';
-import { SUSPENDED_KEY } from '../../../../../src/protocol/suspension.ts';
+import { putJson } from '../../../../../src/protocol/storage/json-record.ts';
+import { NoSpaceError } from '../../../../../src/protocol/storage/keyspace.ts';
+import { SUSPENDED_KEY } from '../../../../../src/protocol/storage/suspension.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
 import { adminToken } from '../support.ts';
 import { SharedDeployment } from './shared-deployment.ts';

@@ -27,9 +27,9 @@ import {
 } from '../../../../../src/management/operation-state.ts';
 import { imposeLimits } from '../../../../../src/management/quotas/operator-limits.ts';
 import { betweenOperations, Run, repeatIfSuperseded, startOperation } from '../../../../../src/management/run.ts';
-import { putJson, readJson } from '../../../../../src/protocol/json-record.ts';
-import { LAYOUT_KEY } from '../../../../../src/protocol/layout.ts';
-import { OPERATION_KEY, SupersededError } from '../../../../../src/protocol/operation-record.ts';
+import { putJson, readJson } from '../../../../../src/protocol/storage/json-record.ts';
+import { LAYOUT_KEY } from '../../../../../src/protocol/storage/layout.ts';
+import { OPERATION_KEY, SupersededError } from '../../../../../src/protocol/storage/operation-record.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
 import { memoryKeyspace } from '../../../../support/memory-keyspace.ts';
 import { adminToken } from '../support.ts';

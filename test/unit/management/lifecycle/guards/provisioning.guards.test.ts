@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { REBUILD_KEY } from '../../../../../src/management/operation-state.ts';
 import { Run } from '../../../../../src/management/run.ts';
-import { putJson } from '../../../../../src/protocol/json-record.ts';
+import { putJson } from '../../../../../src/protocol/storage/json-record.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
 import { TestCluster } from '../../../../support/snapshots.ts';
 import { useTinyPages } from '../../../../support/tiny-pages.ts';

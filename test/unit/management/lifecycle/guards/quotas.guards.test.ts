@@ -10,9 +10,9 @@ import { OPERATOR_LIMITS } from '../../../../../src/management/quotas/operator-l
 import { Reservation } from '../../../../../src/management/quotas/reservation.ts';
 import { restrictRestore } from '../../../../../src/management/quotas/retained.ts';
 import { violations } from '../../../../../src/management/quotas/violations.ts';
-import { putJson } from '../../../../../src/protocol/json-record.ts';
-import type { Batch } from '../../../../../src/protocol/keyspace.ts';
-import { OPERATIONS } from '../../../../../src/protocol/operations.ts';
+import { putJson } from '../../../../../src/protocol/storage/json-record.ts';
+import type { Batch } from '../../../../../src/protocol/storage/keyspace.ts';
+import { OPERATIONS } from '../../../../../src/protocol/wire/operations.ts';
 import { CLUSTERS, manifest } from '../support.ts';
 import { ownedBy, QUOTAS, SharedDeployment, skipPauses } from './shared-deployment.ts';
 import { HOUR, RBAC, rejected } from './support.ts';

@@ -10,7 +10,7 @@ import { QUOTAS_PATH } from '../../../../../src/apiserver/tenants/owner-quota.ts
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { readCluster } from '../../../../../src/management/lifecycle/objects.ts';
 import type { RunResult } from '../../../../../src/management/operations.ts';
-import type { Operation, StoredRecord } from '../../../../../src/protocol/keyspace.ts';
+import type { Operation, StoredRecord } from '../../../../../src/protocol/storage/keyspace.ts';
 import type { Answer } from '../../../../support/app.ts';
 import { adminToken, CLUSTERS, Management, manifest, reconcileCluster } from '../support.ts';
 import { RBAC, rejected } from './support.ts';

@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { OWNER_ANNOTATION } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { clusterKey, readCluster } from '../../../../../src/management/lifecycle/objects.ts';
 import { reconcileHere } from '../../../../../src/management/lifecycle/reconcile.ts';
-import type { Batch } from '../../../../../src/protocol/keyspace.ts';
+import type { Batch } from '../../../../../src/protocol/storage/keyspace.ts';
 import type { Answer } from '../../../../support/app.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
 import { CLUSTERS, type Management, manifest, reconcileCluster } from '../support.ts';

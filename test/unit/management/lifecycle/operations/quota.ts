@@ -1,7 +1,7 @@
 import { StorageQuota } from '../../../../../durable-objects/replica/object/quota.ts';
-import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../../../../src/protocol/commands.ts';
-import { NoSpaceError, type Store } from '../../../../../src/protocol/keyspace.ts';
-import { encodeBody, stampRecord } from '../../../../../src/protocol/records.ts';
+import { encodeProposal, PROPOSAL_ID_LENGTH } from '../../../../../src/protocol/storage/commands.ts';
+import { NoSpaceError, type Store } from '../../../../../src/protocol/storage/keyspace.ts';
+import { encodeBody, stampRecord } from '../../../../../src/protocol/storage/records.ts';
 import type { MemoryStorage } from '../../../../support/memory-deployment.ts';
 
 export const QUOTA: number = 4 << 20;

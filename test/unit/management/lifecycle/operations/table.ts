@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { fingerprintOf, generateRootKey, rootKeysOf } from '../../../../../src/apiserver/tenants/root-key.ts';
 import { decryptSettings } from '../../../../../src/apiserver/tenants/settings.ts';
 import type { RewrapPage } from '../../../../../src/management/encryption/rewrap.ts';
-import { SETTINGS_KEY } from '../../../../../src/protocol/keyspace.ts';
+import { SETTINGS_KEY } from '../../../../../src/protocol/storage/keyspace.ts';
 import { keyIdsIn } from '../../../apiserver/tenants/encryption/support.ts';
 import { CLUSTERS, manifest } from '../support.ts';
 import { SPEC, type World } from './world.ts';

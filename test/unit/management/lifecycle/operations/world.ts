@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { ClusterScheduler } from '../../../../../src/management/lifecycle/scheduler.ts';
 import { steps } from '../../../../../src/management/steps.ts';
-import type { Store } from '../../../../../src/protocol/keyspace.ts';
+import type { Store } from '../../../../../src/protocol/storage/keyspace.ts';
 import type { Answer } from '../../../../support/app.ts';
 import { bucketOver } from '../../snapshots/bucket.ts';
 import { adminToken, CLUSTERS, Management, reconcileCluster } from '../support.ts';
