@@ -2,9 +2,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ClusterObject, withLostReplicas } from '../apiserver/tenants/cluster-resource.ts';
-import { readRecord } from '../local/data-folder.ts';
-import { planProcesses } from '../local/layout.ts';
-import { objectFile, REPLICA_NAMESPACE_KEY } from '../local/object-files.ts';
+import { readRecord } from '../local/data/data-folder.ts';
+import { objectFile, REPLICA_NAMESPACE_KEY } from '../local/data/object-files.ts';
+import { planProcesses } from '../local/process/layout.ts';
 import { UsageError } from '../local/usage.ts';
 import { replicaName } from '../protocol/groups/address.ts';
 import type { Members } from '../protocol/groups/members.ts';

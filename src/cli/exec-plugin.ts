@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import * as v from 'valibot';
 import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
-import { parseFields } from '../local/kubeconfig-reader.ts';
+import { parseFields } from '../local/kubeconfig/reader.ts';
 import { spawnProgram } from '../local/platform/children.ts';
 import { UsageError } from '../local/usage.ts';
 

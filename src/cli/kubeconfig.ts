@@ -5,7 +5,7 @@ import { delimiter, dirname, resolve, sep } from 'node:path';
 import * as v from 'valibot';
 import { decodedPart } from '../apiserver/authn/jwt/decoded.ts';
 import type { Connection } from '../apiserver/outbound/connection.ts';
-import { readGiven } from '../local/files.ts';
+import { readGiven } from '../local/files/files.ts';
 import {
   chooseContext,
   impersonationField,
@@ -13,7 +13,7 @@ import {
   parseFields,
   parseKubeconfig,
   warnIgnored,
-} from '../local/kubeconfig-reader.ts';
+} from '../local/kubeconfig/reader.ts';
 import { UsageError } from '../local/usage.ts';
 import { utf8Bytes } from '../util/utf8-bytes.ts';
 import type { Target } from './client.ts';

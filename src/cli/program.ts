@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import type { Command } from 'commander';
 import { USAGE as EGRESS_USAGE } from '../local/commands/egress.ts';
-import { DEVELOPMENT, lastRelease } from '../local/data-folder.ts';
+import { DEVELOPMENT, lastRelease } from '../local/data/data-folder.ts';
 import { envtestVersion } from '../local/envtest/defaults.ts';
 import { localNotices } from '../local/flags/commands.ts';
 import { usage, versionText } from '../local/flags/describe.ts';

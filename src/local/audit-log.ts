@@ -1,8 +1,8 @@
 import type { RequestListener } from 'node:http';
 import { join } from 'node:path';
+import { rotatingFile } from './files/rotating-file.ts';
 import { auditDestinationFlags, auditFileFlags } from './flags/readers/audit.ts';
 import type { Options } from './options.ts';
-import { rotatingFile } from './rotating-file.ts';
 import { UsageError } from './usage.ts';
 
 const DAY_MS = 86_400_000;

@@ -1,12 +1,12 @@
 /** What a local server makes of its flags, the files that they name, and the keys in its data folder. */
 import { join } from 'node:path';
 import { normalizeAddress } from '../apiserver/config/fields/network.ts';
-import { PKI } from './data-folder.ts';
-import { warn } from './files.ts';
+import { PKI } from './data/data-folder.ts';
+import { warn } from './files/files.ts';
 import { serverAddresses } from './flags/network.ts';
 import { identityOf } from './flags/readers/identity.ts';
 import { protocolOf, servingFlags } from './flags/tls.ts';
-import { localHost, type Trust } from './kubeconfig.ts';
+import { localHost, type Trust } from './kubeconfig/kubeconfig.ts';
 import type { Options } from './options.ts';
 import { type ClusterKeys, clusterKeys, keepServer, readKeyFolder, serverNames } from './pki/certificates.ts';
 import { readCertificateChain } from './pki/pem.ts';

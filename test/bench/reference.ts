@@ -2,8 +2,8 @@
 
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { writePrivately } from '../../src/local/files.ts';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { writePrivately } from '../../src/local/files/files.ts';
+import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import { Api } from '../e2e/api.ts';
 import { BINARIES } from '../reference/release.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { attachCluster, type Cluster, startCluster } from 'gunwale/testing';
-import { withTemporaryFolder } from '../../src/local/throwaway.ts';
+import { withTemporaryFolder } from '../../src/local/data/throwaway.ts';
 import { Api } from '../e2e/api.ts';
 import { count } from './arguments.ts';
 import { buildReference, startReference } from './reference.ts';

@@ -1,8 +1,8 @@
 // Runs compare.ts against the local cluster of KUBECONFIG as the user "admin", whom some recorded responses name.
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { writePrivately } from '../../src/local/files.ts';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { writePrivately } from '../../src/local/files/files.ts';
+import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { makeAdmin } from '../../src/local/pki/certificates.ts';
 import type { RunFile } from '../support/local-cluster.ts';
 

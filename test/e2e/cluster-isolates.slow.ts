@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { Client } from '../../src/cli/client.ts';
-import { connectionOf } from '../../src/local/webhook-kubeconfig.ts';
+import { connectionOf } from '../../src/local/kubeconfig/webhook.ts';
 import { gunwale } from '../support/agents.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509';
 import { expect, onTestFinished, test } from 'vitest';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { newKey } from '../support/pki.ts';
 import { temporaryFolder } from '../support/temporary.ts';

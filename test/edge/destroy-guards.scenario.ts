@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { OWNER_ANNOTATION, OWNER_LABEL } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { fingerprintOf, generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { projectFile } from '../../src/local/project.ts';
 import { shellWord } from '../../src/util/shell.ts';
 import { gunwale, OFFLINE, type Outcome } from '../e2e/cli/run.ts';

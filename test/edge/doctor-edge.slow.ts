@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { Result } from '../../src/cli/doctor/result.ts';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { gunwale } from '../e2e/cli/run.ts';
 import { accessRedirect, browserCheck } from '../support/cloudflare/gates.ts';
 import { CUSTOM_HOST, INGRESS_DOMAIN, openZone, type Rule, type Zone } from '../support/cloudflare/zone.ts';

@@ -7,7 +7,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test 
 import { CLUSTERS_PATH, type ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Result } from '../../src/cli/doctor/result.ts';
 import { FULL_CHECKS, QUICK_CHECKS } from '../../src/cli/doctor/selection.ts';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { gunwale, type Running } from '../e2e/cli/run.ts';
 import { openZone, type Zone } from '../support/cloudflare/zone.ts';
 import { DEFAULT_RULES } from './model.ts';

@@ -9,7 +9,7 @@ import { controlLoops, unbufferedWatch, writeAndRead } from '../../src/cli/docto
 import { replicaLocations } from '../../src/cli/doctor/replicas.ts';
 import type { Result } from '../../src/cli/doctor/result.ts';
 import { type Check, LABEL, Session } from '../../src/cli/doctor/session.ts';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
 import { openZone, type Zone } from '../support/cloudflare/zone.ts';
 import { type Rig, startRig } from './rig.ts';

@@ -1,7 +1,7 @@
 // `npm run edge`: runs the rig in the foreground until a signal arrives.
 import { join } from 'node:path';
-import { writePrivately } from '../../src/local/files.ts';
-import { firstCommands } from '../../src/local/kubeconfig.ts';
+import { writePrivately } from '../../src/local/files/files.ts';
+import { firstCommands } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { parseRigFlags } from './flags.ts';
 import { Monitor } from './monitor.ts';
 import { startRig } from './rig.ts';

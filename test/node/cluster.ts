@@ -1,6 +1,6 @@
 /** A cluster other than `default` for test nodes to join. */
 import { join } from 'node:path';
-import { writePrivately } from '../../src/local/files.ts';
+import { writePrivately } from '../../src/local/files/files.ts';
 import { GUNWALE } from './join.ts';
 import { run } from './run.ts';
 import type { ControlPlane } from './servers.ts';

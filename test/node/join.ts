@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { kubeconfig } from '../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { CHECKOUT, type Command } from '../runner/execute.ts';
 import type { Daemon, Machine } from './machine.ts';
 import { SERVER_URL } from './network.ts';

@@ -2,7 +2,7 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
-import { writePrivately } from '../../src/local/files.ts';
+import { writePrivately } from '../../src/local/files/files.ts';
 import { clusterKeys, serverNames } from '../../src/local/pki/certificates.ts';
 import { Processes } from '../bench/processes.ts';
 import { startReference } from '../bench/reference.ts';

@@ -1,5 +1,5 @@
 import { join, relative } from 'node:path';
-import { markDataFolder } from '../../src/local/files.ts';
+import { markDataFolder } from '../../src/local/files/files.ts';
 import { findDataFolders } from '../support/data-folders.ts';
 import { CHECKOUT } from './execute.ts';
 import { result } from './result.ts';

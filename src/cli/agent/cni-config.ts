@@ -1,7 +1,7 @@
 /** The CNI configuration that the agent writes, and how it tells it from those of others. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { writePrivately } from '../../local/files.ts';
+import { writePrivately } from '../../local/files/files.ts';
 
 export const CNI_CONFIG_DIR = '/etc/cni/net.d';
 /** A runtime uses the first file by name, so this one does not shadow a network plugin that is installed later. */

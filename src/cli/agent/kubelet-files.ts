@@ -1,7 +1,7 @@
 /** The files in the state folder that the kubelet reads. */
 import { join } from 'node:path';
 import { stringify } from 'yaml';
-import { writePrivately } from '../../local/files.ts';
+import { writePrivately } from '../../local/files/files.ts';
 import type { AgentState } from './state.ts';
 
 /** The name under which the agent presents its certificate from the node's own CA. */

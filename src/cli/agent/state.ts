@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { readGiven, writePrivately } from '../../local/files.ts';
+import { readGiven, writePrivately } from '../../local/files/files.ts';
 import { UsageError } from '../../local/usage.ts';
 
 const STATE_FILE = 'agent.json';

@@ -1,7 +1,7 @@
 /** What the `gunwale backup` commands do with their flags, and what they print. */
 import { existsSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { dataFlag } from '../../local/kubeconfig.ts';
+import { dataFlag } from '../../local/kubeconfig/kubeconfig.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { unseal } from '../../management/backup/protocol.ts';

@@ -13,8 +13,8 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { fingerprintOf } from '../../apiserver/tenants/root-key.ts';
 import { MAIN, shardNames } from '../../keyspace/shared/shards.ts';
-import { DEPLOYMENT, PKI, readRecord } from '../../local/data-folder.ts';
-import { markDataFolder } from '../../local/files.ts';
+import { DEPLOYMENT, PKI, readRecord } from '../../local/data/data-folder.ts';
+import { markDataFolder } from '../../local/files/files.ts';
 import { ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { BackupFile, Manifest } from './file.ts';

@@ -2,8 +2,8 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fingerprintOf, rootKeysOf } from '../../apiserver/tenants/root-key.ts';
-import { DEPLOYMENT } from '../../local/data-folder.ts';
-import { readGiven } from '../../local/files.ts';
+import { DEPLOYMENT } from '../../local/data/data-folder.ts';
+import { readGiven } from '../../local/files/files.ts';
 import { checkedRootKey, ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
 import type { ConfirmFlags } from '../confirm.ts';
 import type { TargetFlags } from '../target.ts';

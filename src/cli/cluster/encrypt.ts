@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
-import { FORMAT, updateRecord } from '../../local/data-folder.ts';
+import { FORMAT, updateRecord } from '../../local/data/data-folder.ts';
 import { clusterPath, managementCommand, systemClient } from '../management.ts';
 import { say } from '../output.ts';
 import { findTarget, type TargetFlags } from '../target.ts';

@@ -1,5 +1,5 @@
 import { constants } from 'node:os';
-import { STOP_SIGNALS } from '../../local/signals.ts';
+import { STOP_SIGNALS } from '../../local/process/signals.ts';
 import { say } from '../output.ts';
 
 /** For work that the server goes on with when the command is stopped. `note` says so. */

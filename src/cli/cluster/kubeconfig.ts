@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import type { CredentialRequest, NewCredential } from '../../apiserver/tenants/credentials.ts';
-import { kubeconfig } from '../../local/kubeconfig.ts';
+import { kubeconfig } from '../../local/kubeconfig/kubeconfig.ts';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
 import { execUser } from '../credential/flags.ts';

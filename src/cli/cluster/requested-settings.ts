@@ -1,7 +1,7 @@
 /** A group of flags yields defaults for the flags that were not given. The server would take those for requests. */
 import { parseConfigFile } from '../../apiserver/config/text.ts';
 import type { ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
-import { readGiven } from '../../local/files.ts';
+import { readGiven } from '../../local/files/files.ts';
 import type { ParsedFlags, Settings } from '../../local/flags/group.ts';
 import { at, mapOf, size } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { type ClusterObject, type ClusterSpec, versionOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { expiryWarning } from '../../apiserver/tenants/ttl.ts';
-import { updateRecord } from '../../local/data-folder.ts';
+import { updateRecord } from '../../local/data/data-folder.ts';
+import { changeBetween, changeText } from '../../local/data/version-report.ts';
 import { UsageError } from '../../local/usage.ts';
-import { changeBetween, changeText } from '../../local/version-report.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { type ConfirmFlags, confirm, isInteractive, withYesFlag } from '../confirm.ts';
 import { clusterPath, managementCommand, systemClient, writeQuery } from '../management.ts';

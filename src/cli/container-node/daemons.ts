@@ -2,7 +2,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Rotation, rotatingFile } from '../../local/rotating-file.ts';
+import { type Rotation, rotatingFile } from '../../local/files/rotating-file.ts';
 import { UsageError } from '../../local/usage.ts';
 import { say } from '../output.ts';
 import { WARNING_PREFIX } from './protocol.ts';

@@ -5,8 +5,8 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } f
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as v from 'valibot';
-import { writePrivately } from '../../local/files.ts';
-import { lockFolder } from '../../local/folder-lock.ts';
+import { lockFolder } from '../../local/data/folder-lock.ts';
+import { writePrivately } from '../../local/files/files.ts';
 import { userCacheFolder } from '../../local/platform/system.mjs';
 import { UsageError } from '../../local/usage.ts';
 import { say } from '../output.ts';

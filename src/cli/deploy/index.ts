@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { readEgressKey } from '../../local/commands/egress.ts';
-import { DEPLOYMENT } from '../../local/data-folder.ts';
-import { markDataFolder, writePrivately } from '../../local/files.ts';
+import { DEPLOYMENT } from '../../local/data/data-folder.ts';
+import { lockFolder } from '../../local/data/folder-lock.ts';
+import { markDataFolder, writePrivately } from '../../local/files/files.ts';
 import { dependsOnRelease } from '../../local/flags/release-check.ts';
-import { lockFolder } from '../../local/folder-lock.ts';
 import {
   dataFlag,
   firstCommands,
@@ -15,9 +15,9 @@ import {
   OPERATOR_KUBECONFIG,
   operatorKubeconfig,
   writeKubeconfigs,
-} from '../../local/kubeconfig.ts';
+} from '../../local/kubeconfig/kubeconfig.ts';
+import { STOP_SIGNALS } from '../../local/process/signals.ts';
 import type { Settings } from '../../local/settings.ts';
-import { STOP_SIGNALS } from '../../local/signals.ts';
 import { UsageError } from '../../local/usage.ts';
 import { Client } from '../client.ts';
 import { confirm } from '../confirm.ts';

@@ -1,10 +1,10 @@
 /** The steps after the upload: create or update the cluster, and wait until it is ready. */
 
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
+import { changeBetween, changeText } from '../../local/data/version-report.ts';
 import { chosenRelease } from '../../local/flags/release.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
-import { changeBetween, changeText } from '../../local/version-report.ts';
 import { whenIdle } from '../busy.ts';
 import { ApiError, BlockedError, type Client, hasCause, hasStatus, RequestError } from '../client.ts';
 import { getCluster, putCluster } from '../cluster-api.ts';

@@ -5,7 +5,7 @@ import { rootCertificates } from 'node:tls';
 import { passedOver } from '../../apiserver/config/audit/policy.ts';
 import { parseTokenFile } from '../../apiserver/config/authn/token-file.ts';
 import { MAX_SETTINGS_BYTES } from '../../apiserver/tenants/management.ts';
-import { readCertificates } from '../../local/files.ts';
+import { readCertificates } from '../../local/files/files.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { releaseFlags } from '../../local/flags/release.ts';
 import { readForRelease } from '../../local/flags/release-check.ts';

@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { assertDataFolder, DEPLOYMENT, DEPLOYMENT_RECORD } from '../../local/data-folder.ts';
-import { readGiven, writePrivately } from '../../local/files.ts';
+import { assertDataFolder, DEPLOYMENT, DEPLOYMENT_RECORD } from '../../local/data/data-folder.ts';
+import { readGiven, writePrivately } from '../../local/files/files.ts';
 import { checkedRootKey, createKeyFile, ROOT_KEY_FILE, readKeyFile } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 

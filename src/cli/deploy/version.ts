@@ -2,9 +2,9 @@
 
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
 import { operatorToken } from '../../apiserver/tenants/root-key.ts';
+import { changeBetween, changeText } from '../../local/data/version-report.ts';
 import { chosenRelease } from '../../local/flags/release.ts';
 import type { Settings } from '../../local/settings.ts';
-import { changeBetween, changeText } from '../../local/version-report.ts';
 import { DEFAULT_RELEASE, type Release } from '../../machinery/api/releases.ts';
 import { whenIdle } from '../busy.ts';
 import { Client, RequestError } from '../client.ts';

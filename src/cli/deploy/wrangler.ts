@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { stripVTControlCharacters } from 'node:util';
-import { writePrivately } from '../../local/files.ts';
+import { writePrivately } from '../../local/files/files.ts';
 import { removeFolder } from '../../local/platform/files.ts';
 import { signalChild } from '../../local/platform/system.mjs';
 import { buildFolder } from '../../local/project.ts';

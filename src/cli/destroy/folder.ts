@@ -2,8 +2,8 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'yaml';
-import { DEPLOYMENT } from '../../local/data-folder.ts';
-import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
+import { DEPLOYMENT } from '../../local/data/data-folder.ts';
+import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../../local/kubeconfig/kubeconfig.ts';
 import { type DeploymentRecord, rootKeyFile, writeRecord } from '../deploy/state.ts';
 import { clusterUrl } from '../target.ts';
 import type { Row } from './listing.ts';

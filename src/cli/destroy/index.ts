@@ -2,9 +2,9 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { DEPLOYMENT } from '../../local/data-folder.ts';
-import { lockFolder } from '../../local/folder-lock.ts';
-import { STOP_SIGNALS } from '../../local/signals.ts';
+import { DEPLOYMENT } from '../../local/data/data-folder.ts';
+import { lockFolder } from '../../local/data/folder-lock.ts';
+import { STOP_SIGNALS } from '../../local/process/signals.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type DeploymentRecord, readRecord, readRootKey } from '../deploy/state.ts';

@@ -1,7 +1,7 @@
 /** `gunwale doctor`: checks a running cluster as a client sees it. */
 
 import { duration } from '../../local/options.ts';
-import { STOP_SIGNALS } from '../../local/signals.ts';
+import { STOP_SIGNALS } from '../../local/process/signals.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { MAX_PROBE_SILENCE_MS } from '../../protocol/edge.ts';

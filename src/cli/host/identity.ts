@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { readGiven, writePrivately } from '../../local/files.ts';
+import { readGiven, writePrivately } from '../../local/files/files.ts';
 import { ENGINES, type EngineName, HOST_FILE } from '../../local/flags/nodes.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type Engine, findEngine } from './engine.ts';

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { withTemporaryFolder } from '../../local/data/throwaway.ts';
 import { readProjectFile } from '../../local/project.ts';
-import { withTemporaryFolder } from '../../local/throwaway.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import { type Engine, EngineError } from './engine.ts';

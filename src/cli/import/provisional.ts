@@ -6,7 +6,7 @@
 import { constants } from 'node:os';
 import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
 import { duration } from '../../local/options.ts';
-import { STOP_SIGNALS } from '../../local/signals.ts';
+import { STOP_SIGNALS } from '../../local/process/signals.ts';
 import { type Client, hasStatus } from '../client.ts';
 import { deleteCluster } from '../cluster/delete.ts';
 import { patchSpec, unprotected } from '../cluster/protection.ts';

@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { fingerprintOf, operatorToken } from '../../apiserver/tenants/root-key.ts';
-import { changeLocalRootKey, replaceIn } from '../../local/change-root-key.ts';
-import { DEPLOYMENT } from '../../local/data-folder.ts';
-import { writePrivately } from '../../local/files.ts';
-import { lockFolder } from '../../local/folder-lock.ts';
-import { OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
+import { changeLocalRootKey, replaceIn } from '../../local/data/change-root-key.ts';
+import { DEPLOYMENT } from '../../local/data/data-folder.ts';
+import { lockFolder } from '../../local/data/folder-lock.ts';
+import { writePrivately } from '../../local/files/files.ts';
+import { OPERATOR_KUBECONFIG } from '../../local/kubeconfig/kubeconfig.ts';
 import { parseOptions } from '../../local/options.ts';
 import { localRootKey, localRootKeyFile } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { readRecord } from '../data-folder.ts';
-import { defragment, describeUsage } from '../defrag.ts';
-import { lockFolder } from '../folder-lock.ts';
-import { planProcesses } from '../layout.ts';
+import { readRecord } from '../data/data-folder.ts';
+import { defragment, describeUsage } from '../data/defrag.ts';
+import { lockFolder } from '../data/folder-lock.ts';
+import { planProcesses } from '../process/layout.ts';
 import { UsageError } from '../usage.ts';
 
 /** `gunwale defrag`: shrinks the files of a stopped local cluster. */

@@ -3,15 +3,15 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startCluster } from '../cluster.ts';
-import { assertDataFolder } from '../data-folder.ts';
+import { assertDataFolder } from '../data/data-folder.ts';
+import { isLocked } from '../data/folder-lock.ts';
+import { FolderVersion, forDataFolder, printDryRun } from '../data/version-change.ts';
 import { acceptingRelease } from '../flags/release-check.ts';
-import { isLocked } from '../folder-lock.ts';
 import type { Options } from '../options.ts';
 import { localRootKey } from '../pki/root-key.ts';
 import { checkInputs } from '../setup.ts';
 import { runningEndpoint } from '../transport/open.ts';
 import { say } from '../usage.ts';
-import { FolderVersion, forDataFolder, printDryRun } from '../version-change.ts';
 
 /** Asks the folder's server if one is running, and otherwise starts one that serves nothing else. */
 export async function dryRun(given: Options): Promise<number> {

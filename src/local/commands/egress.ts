@@ -2,10 +2,10 @@ import { existsSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import type { KeyPair } from '../../apiserver/tenants/pki.ts';
 import { openEgress } from '../../egress/index.ts';
-import { readGiven } from '../files.ts';
+import { readGiven } from '../files/files.ts';
 import { pairOf } from '../flags/readers/identity.ts';
 import { UsageError } from '../options.ts';
-import { STOP_SIGNALS } from '../signals.ts';
+import { STOP_SIGNALS } from '../process/signals.ts';
 
 const DEFAULT_PORT = '8790';
 /** A key that could be guessed would open the network to everyone. */

@@ -1,14 +1,14 @@
 import { join } from 'node:path';
 import { formatReport, type Scope, settledReport } from '../check.ts';
 import type { LocalCluster, startCluster } from '../cluster.ts';
-import { OPERATOR_KUBECONFIG } from '../kubeconfig.ts';
+import { throwawayOptions, withTemporaryFolder } from '../data/throwaway.ts';
+import { OPERATOR_KUBECONFIG } from '../kubeconfig/kubeconfig.ts';
 import { untilNodesReady } from '../node-readiness.ts';
 import type { Options } from '../options.ts';
-import { onStopSignal } from '../signals.ts';
-import { throwawayOptions, withTemporaryFolder } from '../throwaway.ts';
+import { onStopSignal } from '../process/signals.ts';
+import { exitCodeOf, UserCommand } from '../process/user-command.ts';
+import { webhookHint } from '../process/webhook-hint.ts';
 import { say } from '../usage.ts';
-import { exitCodeOf, UserCommand } from '../user-command.ts';
-import { webhookHint } from '../webhook-hint.ts';
 
 /** `gunwale run`: a cluster for one command. Returns the command's exit code. */
 export function run(flags: string[], command: readonly string[], launch: typeof startCluster): Promise<number> {

@@ -1,6 +1,6 @@
 import { UsageError } from '../options.ts';
+import { run } from '../process/tools.ts';
 import { projectFile } from '../project.ts';
-import { run } from '../tools.ts';
 
 /** Runs a TypeScript file of the project in this Node.js, which strips its types. */
 export async function script(args: string[]): Promise<number> {

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { startCluster } from '../cluster.ts';
 import { HOST_FILE } from '../flags/nodes.ts';
-import { dataFlag, firstCommands } from '../kubeconfig.ts';
+import { dataFlag, firstCommands } from '../kubeconfig/kubeconfig.ts';
 import { parseOptions } from '../options.ts';
-import { SAME_SIGNAL_MS, STOP_SIGNALS } from '../signals.ts';
+import { SAME_SIGNAL_MS, STOP_SIGNALS } from '../process/signals.ts';
 import { commandName, say } from '../usage.ts';
 
 const NODES_HINT =

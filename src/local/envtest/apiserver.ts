@@ -1,7 +1,7 @@
 import { start } from '../commands/start.ts';
+import { dataFlags, withTemporaryFolder } from '../data/throwaway.ts';
 import { refuseNodeFlags } from '../flags/nodes.ts';
 import { parseFlags, printNotices } from '../flags/parse.ts';
-import { dataFlags, withTemporaryFolder } from '../throwaway.ts';
 import { envtestDefaults } from './defaults.ts';
 import { etcdDataFolder } from './etcd.ts';
 

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { URL, urlToHttpOptions } from 'node:url';
 import { parseArgs } from 'node:util';
-import { onStopSignal } from '../signals.ts';
+import { onStopSignal } from '../process/signals.ts';
 import { UsageError } from '../usage.ts';
 
 const DATA_PATH = '/gunwale/data-dir';

@@ -8,7 +8,7 @@ import {
   makeLeaf,
   type SigningKey,
 } from '../../apiserver/tenants/pki.ts';
-import { warn } from '../files.ts';
+import { warn } from '../files/files.ts';
 import { UsageError } from '../usage.ts';
 import { generateSigningKeys, readSigningKeys, SIGNING_KEYS_FILE } from './signing-keys-file.ts';
 import { type PairFiles, pairFiles, readStoredPair, type StoredPair, writePair } from './stored-pair.ts';

@@ -3,7 +3,7 @@ import { createPrivateKey, createPublicKey, type KeyObject, X509Certificate } fr
 import type { KeyPair } from '../../apiserver/tenants/pki.ts';
 import { pemBlocks } from '../../util/pem.ts';
 import { attempt } from '../attempt.ts';
-import { readGiven } from '../files.ts';
+import { readGiven } from '../files/files.ts';
 import { UsageError } from '../usage.ts';
 
 interface Block {

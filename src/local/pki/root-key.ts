@@ -2,8 +2,8 @@
 import { existsSync, linkSync, rmSync, unwatchFile, watchFile, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fingerprintOf, generateRootKey, isRootKeyRing } from '../../apiserver/tenants/root-key.ts';
-import { readRecord, updateRecord } from '../data-folder.ts';
-import { readGiven } from '../files.ts';
+import { readRecord, updateRecord } from '../data/data-folder.ts';
+import { readGiven } from '../files/files.ts';
 import { UsageError } from '../usage.ts';
 
 export const ROOT_KEY_FILE = 'root.key';

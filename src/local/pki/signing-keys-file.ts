@@ -3,7 +3,7 @@ import { createPrivateKey } from 'node:crypto';
 import * as v from 'valibot';
 import { makeServiceAccountKey, type SigningKey } from '../../apiserver/tenants/pki.ts';
 import { attempt } from '../attempt.ts';
-import { readParsed, writePrivately } from '../files.ts';
+import { readParsed, writePrivately } from '../files/files.ts';
 import { isPresent } from './stored-pair.ts';
 
 export const SIGNING_KEYS_FILE = 'service-account.json';

@@ -4,7 +4,7 @@ import { lstatSync, mkdirSync, rmSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { CA_LIFETIME_MS, DAY_MS, type KeyPair } from '../../apiserver/tenants/pki.ts';
 import { attempt } from '../attempt.ts';
-import { writePrivately } from '../files.ts';
+import { writePrivately } from '../files/files.ts';
 import { UsageError } from '../usage.ts';
 import { readCertificateChain, readKeyPair } from './pem.ts';
 import { parseBundle } from './x509.ts';

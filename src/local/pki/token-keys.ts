@@ -4,7 +4,7 @@ import * as v from 'valibot';
 import type { Config } from '../../apiserver/config/index.ts';
 import { jwkError, keyIdOf, tokenKeyError } from '../../apiserver/config/service-accounts.ts';
 import { parseJsonText } from '../../apiserver/config/text.ts';
-import { readGiven, readParsed } from '../files.ts';
+import { readGiven, readParsed } from '../files/files.ts';
 import { readPrivateKey, readPublicKeys, unusable } from './pem.ts';
 
 type PublicKey = Config['serviceAccountPublicKeys'][number];

@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import type { ProcessStats } from '../../protocol/services/process-stats.ts';
-import type { Activity } from '../watchdog.ts';
+import type { Activity } from '../process/watchdog.ts';
 import { isLinux, isWindows } from './system.mjs';
 
 export interface Invocation {

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { pipeline } from 'node:stream';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
 import { type KeyPair, makePeerCertificate } from '../../apiserver/tenants/pki.ts';
-import { writePrivately } from '../files.ts';
+import { writePrivately } from '../files/files.ts';
 import type { Endpoint } from './endpoint.ts';
 import { SERVER_OPTIONS, type Transport } from './transport.ts';
 

@@ -17,11 +17,11 @@ import { Client, hasStatus } from '../../cli/client.ts';
 import { deleteCluster } from '../../cli/cluster/delete.ts';
 import { untilNodesReady } from '../../cli/cluster/wait.ts';
 import type { LocalCluster } from '../../local/cluster.ts';
-import { writePrivately } from '../../local/files.ts';
-import { localUrl, OPERATOR_KUBECONFIG } from '../../local/kubeconfig.ts';
+import { writePrivately } from '../../local/files/files.ts';
+import { localUrl, OPERATOR_KUBECONFIG } from '../../local/kubeconfig/kubeconfig.ts';
+import { connectionOf } from '../../local/kubeconfig/webhook.ts';
 import type { Options } from '../../local/options.ts';
 import type { Front } from '../../local/tls-proxy/front.ts';
-import { connectionOf } from '../../local/webhook-kubeconfig.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { ClusterAddress } from '../messages.ts';
 

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { writePrivately } from '../../local/files.ts';
+import { writePrivately } from '../../local/files/files.ts';
 import { say } from '../../local/usage.ts';
 import type { CallMessage, ClusterAddress, ReplyMessage, Ticket } from '../messages.ts';
 import type { Clones } from './clones.ts';

@@ -1,7 +1,7 @@
 /** The servers of the latency benchmark, each with three nodes that run nothing. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { writePrivately } from '../../../src/local/files.ts';
+import { writePrivately } from '../../../src/local/files/files.ts';
 import { untilNodesReady } from '../../../src/local/node-readiness.ts';
 import { DEFAULT_REGIONS } from '../../edge/platform/index.ts';
 import { startRig } from '../../edge/rig.ts';

@@ -6,8 +6,8 @@ import { postCluster } from '../../../src/cli/cluster/create.ts';
 import { untilSettled } from '../../../src/cli/cluster/wait.ts';
 import { clusterPath, systemClient } from '../../../src/cli/management.ts';
 import { clusterUrl } from '../../../src/cli/target.ts';
-import { writePrivately } from '../../../src/local/files.ts';
-import { kubeconfig } from '../../../src/local/kubeconfig.ts';
+import { writePrivately } from '../../../src/local/files/files.ts';
+import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { startDeployed, startLocal } from '../workerd.ts';
 
 export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import manifest from '../../../package.json' with { type: 'json' };
 import { makeAuthority } from '../../../src/apiserver/tenants/pki.ts';
-import { kubeconfig } from '../../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { makeServer } from '../../../src/local/pki/certificates.ts';
 import { projectFile } from '../../../src/local/project.ts';
 import { startLocalCluster } from '../../support/local-cluster.ts';

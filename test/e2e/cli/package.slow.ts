@@ -4,7 +4,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } fro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openDataFolder } from '../../../src/local/data-folder.ts';
+import { openDataFolder } from '../../../src/local/data/data-folder.ts';
 import { parseOptions } from '../../../src/local/options.ts';
 import { clusterKeys } from '../../../src/local/pki/certificates.ts';
 import { brokenLinks } from '../../support/markdown.ts';

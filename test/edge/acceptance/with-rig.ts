@@ -2,8 +2,8 @@
 // usage: with-rig.ts [FLAG OF npm run edge]... -- COMMAND...
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
-import { writePrivately } from '../../../src/local/files.ts';
-import { kubeconfig } from '../../../src/local/kubeconfig.ts';
+import { writePrivately } from '../../../src/local/files/files.ts';
+import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { execute } from '../../runner/execute.ts';
 import { parseRigFlags } from '../flags.ts';
 import { Monitor } from '../monitor.ts';

@@ -21,6 +21,6 @@ export const hang = (): Edit[] => [
     find: /const response = await api\(new DirectRequest\(/,
     replace: "while (path.includes('/hang-loop/')); $&",
   },
-  { file: 'src/local/watchdog.ts', find: /const SILENT_SECONDS = \w+;/, replace: 'const SILENT_SECONDS = 2;' },
-  { file: 'src/local/watchdog.ts', find: /const CHECK_MS = \w+;/, replace: 'const CHECK_MS = 200;' },
+  { file: 'src/local/process/watchdog.ts', find: /const SILENT_SECONDS = \w+;/, replace: 'const SILENT_SECONDS = 2;' },
+  { file: 'src/local/process/watchdog.ts', find: /const CHECK_MS = \w+;/, replace: 'const CHECK_MS = 200;' },
 ];

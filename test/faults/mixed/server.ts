@@ -11,7 +11,7 @@ import { ApiClient } from '../client.ts';
 import type { Random } from '../random.ts';
 import { DEADLINE_MS, until } from './deadline.ts';
 
-/** As in src/local/workerd-config.ts. It names stored data, so it cannot change. */
+/** As in src/local/process/workerd-config.ts. It names stored data, so it cannot change. */
 const REPLICA_NAMESPACE_KEY = 'gunwale-replica';
 
 export class Server {

@@ -17,7 +17,7 @@ import { query, upload } from '../../../src/cli/deploy/wrangler.ts';
 import type { DestroyFlags } from '../../../src/cli/destroy/flags.ts';
 import { destroy } from '../../../src/cli/destroy/index.ts';
 import { send } from '../../../src/cli/http.ts';
-import { kubeconfig } from '../../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { folderAccountId, loadDotEnv, wranglerScript } from '../../../src/local/wrangler.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { ADDRESS, DOMAIN, MemoryAccount, ROOT_KEY } from './memory-account.ts';
@@ -25,7 +25,7 @@ import { ADDRESS, DOMAIN, MemoryAccount, ROOT_KEY } from './memory-account.ts';
 vi.mock('../../../src/cli/http.ts', () => ({ send: vi.fn() }));
 vi.mock('../../../src/cli/deploy/wrangler.ts', () => ({ upload: vi.fn(), query: vi.fn(), bundleOnly: vi.fn() }));
 vi.mock('../../../src/cli/deploy/zones.ts', async (original) => ({ ...(await original()), ingressProblem: vi.fn() }));
-vi.mock('../../../src/local/signals.ts', async (original) => ({ ...(await original()), STOP_SIGNALS: [] }));
+vi.mock('../../../src/local/process/signals.ts', async (original) => ({ ...(await original()), STOP_SIGNALS: [] }));
 vi.mock('node:timers/promises', () => ({ setTimeout: async () => {} }));
 vi.mock('../../../src/local/wrangler.ts', () => ({
   loadDotEnv: vi.fn(),

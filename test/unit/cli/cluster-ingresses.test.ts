@@ -9,7 +9,7 @@ import { CLUSTERS_PATH } from '../../../src/apiserver/tenants/cluster-resource.t
 import { makeAuthority } from '../../../src/apiserver/tenants/pki.ts';
 import { declareCheck } from '../../../src/cli/cluster/check.ts';
 import { declareLink } from '../../../src/cli/cluster/link.ts';
-import { kubeconfig } from '../../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { makeServer } from '../../../src/local/pki/certificates.ts';
 import { INGRESS_LINKS_PATH } from '../../../src/machinery/meta/ingress.ts';
 import { INGRESSES_PATH } from '../../../src/management/check/ingresses.ts';

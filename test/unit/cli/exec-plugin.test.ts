@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Client } from '../../../src/cli/client.ts';
 import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
-import { kubeconfig } from '../../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { serve } from '../../e2e/auth/peers.ts';
 import { authority } from '../../support/authority.ts';
 import { temporaryFolder } from '../../support/temporary.ts';

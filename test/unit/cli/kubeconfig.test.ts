@@ -4,7 +4,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { Client } from '../../../src/cli/client.ts';
 import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
 import { findCluster, findTarget } from '../../../src/cli/target.ts';
-import { connectionOf, credentialsOf } from '../../../src/local/webhook-kubeconfig.ts';
+import { connectionOf, credentialsOf } from '../../../src/local/kubeconfig/webhook.ts';
 import { listen } from '../../e2e/cli/run.ts';
 import { authority } from '../../support/authority.ts';
 import { temporaryFolder } from '../../support/temporary.ts';

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { expect, test } from 'vitest';
-import { readGiven } from '../../../src/local/files.ts';
+import { readGiven } from '../../../src/local/files/files.ts';
 import { projectFolder } from '../../../src/local/project.ts';
 import { gunwale, outputOf } from '../../e2e/cli/run.ts';
 import { temporaryFolder } from '../../support/temporary.ts';

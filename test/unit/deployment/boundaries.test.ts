@@ -20,7 +20,7 @@ describe('only a few files know', () => {
         'src/deployment/index.ts',
         'src/protocol/bindings.ts',
         'durable-objects/replica.ts',
-        'src/local/workerd-config.ts',
+        'src/local/process/workerd-config.ts',
         'src/local/development.ts',
         'src/local/commands/configure-wrangler-dev.ts',
         'src/cli/backup/actions.ts',

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { watchClock } from '../../../src/local/clock-watch.ts';
+import { watchClock } from '../../../src/local/process/clock-watch.ts';
 import { ExpiringCache } from '../../../src/util/cache.ts';
 import { TokenBucket } from '../../../src/util/token-bucket.ts';
 

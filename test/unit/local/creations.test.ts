@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { applyCreation, createdShards } from '../../../src/local/creations.ts';
-import { openDataFolder, readRecord, updateRecord } from '../../../src/local/data-folder.ts';
-import { planProcesses } from '../../../src/local/layout.ts';
-import { LOOPS_NAMESPACE_KEY, objectFile, REPLICA_NAMESPACE_KEY } from '../../../src/local/object-files.ts';
+import { applyCreation, createdShards } from '../../../src/local/data/creations.ts';
+import { openDataFolder, readRecord, updateRecord } from '../../../src/local/data/data-folder.ts';
+import { LOOPS_NAMESPACE_KEY, objectFile, REPLICA_NAMESPACE_KEY } from '../../../src/local/data/object-files.ts';
 import { parseOptions } from '../../../src/local/options.ts';
+import { planProcesses } from '../../../src/local/process/layout.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
 function newFolder(): { data: string; uid: string; created(): string[] } {

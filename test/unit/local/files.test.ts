@@ -6,7 +6,7 @@ import { parseAuditPolicy } from '../../../src/apiserver/config/audit/policy.ts'
 import { parseTokenFile, tokenFileWarnings } from '../../../src/apiserver/config/authn/token-file.ts';
 import { parseAbacPolicy } from '../../../src/apiserver/config/authz/abac.ts';
 import { parseConfig } from '../../../src/apiserver/config/index.ts';
-import { readGiven } from '../../../src/local/files.ts';
+import { readGiven } from '../../../src/local/files/files.ts';
 import { parseOptions, UsageError } from '../../../src/local/options.ts';
 import { type Settings, settingsOf } from '../../../src/local/settings.ts';
 import { temporaryFolder } from '../../support/temporary.ts';

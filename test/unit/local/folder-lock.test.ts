@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
-import { lockFolder } from '../../../src/local/folder-lock.ts';
+import { lockFolder } from '../../../src/local/data/folder-lock.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'lock-'));
 afterAll(() => rmSync(root, { recursive: true, force: true }));
@@ -25,7 +25,7 @@ describe.each([
   });
 
   test('is free once the process that had it was killed', async () => {
-    const module = JSON.stringify(join(import.meta.dirname, '../../../src/local/folder-lock.ts'));
+    const module = JSON.stringify(join(import.meta.dirname, '../../../src/local/data/folder-lock.ts'));
     const script = `(await import(${module})).lockFolder(${JSON.stringify(folder)}).then((lock) => { lock.ref(); console.log('taken'); });`;
     const other = spawn(process.execPath, ['--input-type=module', '-e', script], {
       stdio: ['ignore', 'pipe', 'inherit'],

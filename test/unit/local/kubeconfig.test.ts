@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { subdomainUrl } from '../../../src/cli/target.ts';
-import { firstCommands, kubeconfig, localUrl } from '../../../src/local/kubeconfig.ts';
+import { firstCommands, kubeconfig, localUrl } from '../../../src/local/kubeconfig/kubeconfig.ts';
 
 test.each(['/home/a/.gunwale/kubeconfig', '/tmp/it\'s $HOME `a` "b" \\ *;&/kubeconfig', '/tmp/é/kubeconfig'])(
   'a shell reads %s back from the commands that are printed',

@@ -1,7 +1,7 @@
 /** Kubeconfig files that leave out what client-go lets them. */
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { connectionOf, credentialsOf } from '../../../src/local/webhook-kubeconfig.ts';
+import { connectionOf, credentialsOf } from '../../../src/local/kubeconfig/webhook.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
 const fileOf = (text: string): string => join(temporaryFolder({ config: text }), 'config');

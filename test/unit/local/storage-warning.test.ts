@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { storageWarning } from '../../../src/local/storage-warning.ts';
+import { storageWarning } from '../../../src/local/process/storage-warning.ts';
 
 afterEach(() => void vi.useRealTimers());
 

@@ -5,8 +5,8 @@ import { finished } from 'node:stream/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { processInfo } from '../../../src/local/platform/process-info.ts';
-import { ProcessLog } from '../../../src/local/process-log.ts';
-import { type Activity, Watchdog } from '../../../src/local/watchdog.ts';
+import { ProcessLog } from '../../../src/local/process/log.ts';
+import { type Activity, Watchdog } from '../../../src/local/process/watchdog.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 
 /** The number of the first check that reports a hang, or undefined after 500. */

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { planProcesses } from '../../../src/local/layout.ts';
+import { planProcesses } from '../../../src/local/process/layout.ts';
+import { type ClusterWiring, workerdConfig } from '../../../src/local/process/workerd-config.ts';
 import { unixTransport } from '../../../src/local/transport/unix.ts';
-import { type ClusterWiring, workerdConfig } from '../../../src/local/workerd-config.ts';
 
 function configurations(processes: number): Map<string, string> {
   const plans = planProcesses('/data', [1, 2, 3], processes);

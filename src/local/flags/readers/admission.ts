@@ -3,9 +3,9 @@ import * as v from 'valibot';
 import { type Settings, settingsFault, settingsSchema } from '../../../apiserver/config/admission/configuration.ts';
 import { order } from '../../../apiserver/config/admission/order.ts';
 import { parseLenientFile } from '../../../apiserver/config/text.ts';
-import { readGiven, warn } from '../../files.ts';
+import { readGiven, warn } from '../../files/files.ts';
+import { connectionOf, credentialsOf } from '../../kubeconfig/webhook.ts';
 import { UsageError } from '../../usage.ts';
-import { connectionOf, credentialsOf } from '../../webhook-kubeconfig.ts';
 
 /** What the Worker is given of it. */
 type Given = v.InferInput<typeof settingsSchema>;

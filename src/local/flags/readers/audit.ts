@@ -1,8 +1,8 @@
 import { AUDIT_FORMATS, AUDIT_MODES } from '../../../apiserver/config/audit/backend.ts';
 import { parseAuditPolicy } from '../../../apiserver/config/audit/policy.ts';
-import { readChecked } from '../../files.ts';
+import { readChecked } from '../../files/files.ts';
+import { connectionOf } from '../../kubeconfig/webhook.ts';
 import { UsageError } from '../../usage.ts';
-import { connectionOf } from '../../webhook-kubeconfig.ts';
 import { alias, type Flag, type FlagGroup, flagGroup, type ParsedFlags, type Settings } from '../group.ts';
 import { bool, converted, duration, file, integer, oneOf, string } from '../values.ts';
 

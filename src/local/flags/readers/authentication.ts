@@ -7,9 +7,9 @@ import {
   SIGNING_ALGORITHMS,
 } from '../../../apiserver/config/authn/jwt.ts';
 import { SERVICE_ACCOUNT_ISSUER } from '../../../apiserver/config/index.ts';
-import { readCertificates, readGiven, readTokenFile } from '../../files.ts';
+import { readCertificates, readGiven, readTokenFile } from '../../files/files.ts';
+import { connectionOf } from '../../kubeconfig/webhook.ts';
 import { UsageError } from '../../usage.ts';
-import { connectionOf } from '../../webhook-kubeconfig.ts';
 import {
   type FlagGroup,
   flagGroup,

@@ -7,9 +7,9 @@ import {
   authorizationFile,
   authorizationSchema,
 } from '../../../apiserver/config/authz/configuration.ts';
-import { readChecked, wrongFile } from '../../files.ts';
+import { readChecked, wrongFile } from '../../files/files.ts';
+import { connectionOf } from '../../kubeconfig/webhook.ts';
 import { UsageError } from '../../usage.ts';
-import { connectionOf } from '../../webhook-kubeconfig.ts';
 import { flagGroup, givenValues, type Values, withDefaults } from '../group.ts';
 import { converted, duration, file, list, oneOf } from '../values.ts';
 import { readConfigFile } from './config-file.ts';

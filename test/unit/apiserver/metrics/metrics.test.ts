@@ -9,7 +9,7 @@ import type { Outbound } from '../../../../src/apiserver/outbound/index.ts';
 import { requestInfo } from '../../../../src/apiserver/request/info.ts';
 import { resultOf } from '../../../../src/controllers/runtime/outcome.ts';
 import { parsePs } from '../../../../src/local/platform/process-info.ts';
-import { ProcessMeter } from '../../../../src/local/process-stats.ts';
+import { ProcessMeter } from '../../../../src/local/process/stats.ts';
 import { valuesOf } from '../../../e2e/monitoring/series.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';
 import { renderFamilies as render } from '../../../support/metrics.ts';

@@ -20,7 +20,7 @@ import { type Inputs, type Plan, planDeploy } from '../../../../src/cli/deploy/p
 import { deploySettings, edgeDefaults, warningsOf } from '../../../../src/cli/deploy/settings.ts';
 import { readRecord, readRootKey, saveRootKey } from '../../../../src/cli/deploy/state.ts';
 import type { Binding } from '../../../../src/cli/deploy/wrangler.ts';
-import { openDataFolder } from '../../../../src/local/data-folder.ts';
+import { openDataFolder } from '../../../../src/local/data/data-folder.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 import { temporaryFolder } from '../../../support/temporary.ts';
 

@@ -10,7 +10,7 @@ import { forgetDeployment } from '../../../../src/cli/destroy/folder.ts';
 import { deletedRows, formatRows, leftRows } from '../../../../src/cli/destroy/listing.ts';
 import { askToDestroy } from '../../../../src/cli/destroy/prompt.ts';
 import { isGunwale, type Worker, type WorkerBinding } from '../../../../src/cli/destroy/worker.ts';
-import { kubeconfig } from '../../../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../../../src/local/kubeconfig/kubeconfig.ts';
 import { temporaryFolder } from '../../../support/temporary.ts';
 
 const DEV = 'https://prod.acme.workers.dev';

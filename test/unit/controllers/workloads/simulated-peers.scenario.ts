@@ -1,6 +1,6 @@
 import { beforeEach, expect, test, vi } from 'vitest';
 import { unreachable } from '../../../../src/apiserver/outbound/index.ts';
-import { webhookHint } from '../../../../src/local/webhook-hint.ts';
+import { webhookHint } from '../../../../src/local/process/webhook-hint.ts';
 import { createNode, createPod, createService, NODES, NS, PODS } from '../objects.ts';
 import { Cluster } from '../support.ts';
 

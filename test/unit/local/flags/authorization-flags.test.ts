@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { givenValues } from '../../../../src/local/flags/group.ts';
 import { authorizationFlags, authorizationOf } from '../../../../src/local/flags/readers/authorization.ts';
+import { connectionOf } from '../../../../src/local/kubeconfig/webhook.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
-import { connectionOf } from '../../../../src/local/webhook-kubeconfig.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-flags-'));
 const read = (...args: string[]) => authorizationOf(givenValues(authorizationFlags, parseOptions(args)));

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { lastRelease, openDataFolder, readRecord, updateRecord } from '../../../../src/local/data-folder.ts';
+import { lastRelease, openDataFolder, readRecord, updateRecord } from '../../../../src/local/data/data-folder.ts';
 import type { ParsedFlags, Settings } from '../../../../src/local/flags/group.ts';
 import { noticesOf, parseFlags } from '../../../../src/local/flags/parse.ts';
 import { parseOptions } from '../../../../src/local/options.ts';

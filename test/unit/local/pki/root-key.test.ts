@@ -2,9 +2,9 @@ import { existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { generateRootKey, operatorToken } from '../../../../src/apiserver/tenants/root-key.ts';
-import { changeLocalRootKey } from '../../../../src/local/change-root-key.ts';
-import { noteMembers, openDataFolder } from '../../../../src/local/data-folder.ts';
-import { OPERATOR_KUBECONFIG, operatorKubeconfig } from '../../../../src/local/kubeconfig.ts';
+import { changeLocalRootKey } from '../../../../src/local/data/change-root-key.ts';
+import { noteMembers, openDataFolder } from '../../../../src/local/data/data-folder.ts';
+import { OPERATOR_KUBECONFIG, operatorKubeconfig } from '../../../../src/local/kubeconfig/kubeconfig.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 import { localRootKey, localRootKeyFile } from '../../../../src/local/pki/root-key.ts';
 import { temporaryFolder } from '../../../support/temporary.ts';

@@ -1,7 +1,7 @@
 /** Starts and stops a server's controllers where a test would start and stop upstream's. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { kubeconfig } from '../../../../src/local/kubeconfig.ts';
+import { kubeconfig } from '../../../../src/local/kubeconfig/kubeconfig.ts';
 import type { Settings } from '../packages.ts';
 import { type Child, launchReference } from './child.ts';
 import { argsOf, type Flag, send, TOKEN } from './server.ts';

@@ -1,7 +1,7 @@
 /** Returns the free pages of a data folder's databases to the file system. workerd reuses them but cannot run VACUUM. */
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { UsageError } from './usage.ts';
+import { UsageError } from '../usage.ts';
 
 /** A start rewrites a database only if this much of it is free, and at least half. */
 const WORTHWHILE_BYTES = 8 << 20;

@@ -1,4 +1,4 @@
-import { SIMULATED_WEBHOOK_LOG } from '../machinery/meta/simulation.ts';
+import { SIMULATED_WEBHOOK_LOG } from '../../machinery/meta/simulation.ts';
 
 const PREFIX = `${SIMULATED_WEBHOOK_LOG}: `;
 

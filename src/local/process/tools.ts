@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
-import { forwardSignals, signalChild } from './platform/system.mjs';
-import { projectFolder } from './project.ts';
+import { forwardSignals, signalChild } from '../platform/system.mjs';
+import { projectFolder } from '../project.ts';
 
 /** Runs a command with its output on this terminal and forwards signals to it; resolves with its exit code. */
 export function run(binary: string, args: string[], env: NodeJS.ProcessEnv = {}): Promise<number> {

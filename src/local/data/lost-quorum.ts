@@ -1,9 +1,9 @@
 /** Tells at a start whether a shard of `default` or `system` has lost its quorum, which waiting does not repair. */
 
-import type { RecoveryPlan } from '../keyspace/admin/recovery.ts';
-import { MAIN } from '../keyspace/shared/shards.ts';
-import type { Get } from '../management/check/read.ts';
-import { commandName } from './usage.ts';
+import type { RecoveryPlan } from '../../keyspace/admin/recovery.ts';
+import { MAIN } from '../../keyspace/shared/shards.ts';
+import type { Get } from '../../management/check/read.ts';
+import { commandName } from '../usage.ts';
 
 /** A replica that does not respond may be starting, or damaged. */
 const DAMAGED_AFTER_MS = 15_000;

@@ -2,12 +2,12 @@ import { createPrivateKey } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { dirname, join, resolve } from 'node:path';
-import { normalizeAddress } from '../apiserver/config/fields/network.ts';
-import { kubeconfigText } from '../apiserver/tenants/kubeconfig.ts';
-import type { KeyPair } from '../apiserver/tenants/pki.ts';
-import { operatorToken } from '../apiserver/tenants/root-key.ts';
-import { writePrivately } from './files.ts';
-import { exportCommand, localShellWord } from './platform/desktop.ts';
+import { normalizeAddress } from '../../apiserver/config/fields/network.ts';
+import { kubeconfigText } from '../../apiserver/tenants/kubeconfig.ts';
+import type { KeyPair } from '../../apiserver/tenants/pki.ts';
+import { operatorToken } from '../../apiserver/tenants/root-key.ts';
+import { writePrivately } from '../files/files.ts';
+import { exportCommand, localShellWord } from '../platform/desktop.ts';
 
 /** The credential of a kubeconfig: a client certificate, or a bearer token. */
 export type Credential = KeyPair | { token: string };

@@ -1,12 +1,12 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
+import { OWN_SESSION } from '../platform/children.ts';
+import { processInfo } from '../platform/process-info.ts';
+import type { Transport } from '../transport/transport.ts';
 import { watchClock } from './clock-watch.ts';
-import { OWN_SESSION } from './platform/children.ts';
-import { processInfo } from './platform/process-info.ts';
-import { ProcessLog } from './process-log.ts';
+import { ProcessLog } from './log.ts';
 import { storageWarning } from './storage-warning.ts';
-import type { Transport } from './transport/transport.ts';
 import { CHECK_MS, Watchdog, type Watched } from './watchdog.ts';
 
 /** A workerd process to keep running. */

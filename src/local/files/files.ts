@@ -13,11 +13,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { getSystemErrorMap } from 'node:util';
-import { parseTokenFile, tokenFileWarnings } from '../apiserver/config/authn/token-file.ts';
-import { pemBlocks } from '../util/pem.ts';
-import { versionOf } from './file-versions.ts';
-import { dropInheritedAccess } from './platform/files.ts';
-import { UsageError } from './usage.ts';
+import { parseTokenFile, tokenFileWarnings } from '../../apiserver/config/authn/token-file.ts';
+import { pemBlocks } from '../../util/pem.ts';
+import { dropInheritedAccess } from '../platform/files.ts';
+import { UsageError } from '../usage.ts';
+import { versionOf } from './versions.ts';
 
 const MAX_MEBIBYTES = 32;
 /** Contents of pipes, which can be read only once. */

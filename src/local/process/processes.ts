@@ -1,13 +1,13 @@
 import { copyFileSync, existsSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
-import { writePrivately } from './files.ts';
+import { writePrivately } from '../files/files.ts';
+import { startReaper } from '../platform/children.ts';
+import { buildFolder } from '../project.ts';
+import type { Transport } from '../transport/transport.ts';
 import { listenersOf } from './layout.ts';
-import { startReaper } from './platform/children.ts';
-import type { ProcessMeter } from './process-stats.ts';
-import { buildFolder } from './project.ts';
+import type { ProcessMeter } from './stats.ts';
 import { type ProcessSpec, Supervisor } from './supervisor.ts';
-import type { Transport } from './transport/transport.ts';
 import { WorkerClient } from './worker-client.ts';
 import { CLUSTER_SCRIPT, type ClusterWiring, workerdConfig } from './workerd-config.ts';
 

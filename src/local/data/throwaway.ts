@@ -3,11 +3,11 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import type { ParsedFlags } from './flags/group.ts';
-import { parseFlags } from './flags/parse.ts';
-import { type Options, parseOptions } from './options.ts';
-import { startReaper } from './platform/children.ts';
-import { removeFolder } from './platform/files.ts';
+import type { ParsedFlags } from '../flags/group.ts';
+import { parseFlags } from '../flags/parse.ts';
+import { type Options, parseOptions } from '../options.ts';
+import { startReaper } from '../platform/children.ts';
+import { removeFolder } from '../platform/files.ts';
 
 /** The folder is removed afterwards, even if this process is killed. */
 export async function withTemporaryFolder<T>(use: (folder: string) => Promise<T>): Promise<T> {

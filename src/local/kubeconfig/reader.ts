@@ -4,10 +4,10 @@ import { existsSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import * as v from 'valibot';
 import { parse } from 'yaml';
-import { dictionary } from '../apiserver/config/fields/dictionary.ts';
-import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
-import { parseYaml } from '../machinery/codec/yaml.ts';
-import { readGiven } from './files.ts';
+import { dictionary } from '../../apiserver/config/fields/dictionary.ts';
+import type { Connection, Credentials } from '../../apiserver/outbound/connection.ts';
+import { parseYaml } from '../../machinery/codec/yaml.ts';
+import { readGiven } from '../files/files.ts';
 
 const text = v.optional(v.nullable(v.string()), '');
 

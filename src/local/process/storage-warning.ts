@@ -1,4 +1,4 @@
-import { describeFault, faultCodeOf } from '../protocol/storage/storage-error.ts';
+import { describeFault, faultCodeOf } from '../../protocol/storage/storage-error.ts';
 
 const REPEAT_MS = 60_000;
 

@@ -1,11 +1,11 @@
 import { type Agent, type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { json, text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { statusHasCause } from '../machinery/status/server-causes.ts';
-import type { LauncherMessage } from '../protocol/services/launcher.ts';
-import { agentFor, type Endpoint } from './transport/endpoint.ts';
-import { UsageError } from './usage.ts';
-import { statusOf } from './version-report.ts';
+import { statusHasCause } from '../../machinery/status/server-causes.ts';
+import type { LauncherMessage } from '../../protocol/services/launcher.ts';
+import { statusOf } from '../data/version-report.ts';
+import { agentFor, type Endpoint } from '../transport/endpoint.ts';
+import { UsageError } from '../usage.ts';
 
 const TIMEOUT_MS = 2_000;
 const READ_TIMEOUT_MS = 30_000;

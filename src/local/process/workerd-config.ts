@@ -1,9 +1,9 @@
-import { KEY_HEADER } from '../apiserver/outbound/egress-protocol.ts';
-import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../protocol/compatibility.ts';
+import { KEY_HEADER } from '../../apiserver/outbound/egress-protocol.ts';
+import { COMPATIBILITY_DATE, COMPATIBILITY_FLAGS } from '../../protocol/compatibility.ts';
+import { LOOPS_NAMESPACE_KEY, REPLICA_NAMESPACE_KEY } from '../data/object-files.ts';
+import type { Addresses } from '../transport/transport.ts';
 import type { ProcessPlan } from './layout.ts';
 import { listenersOf } from './layout.ts';
-import { LOOPS_NAMESPACE_KEY, REPLICA_NAMESPACE_KEY } from './object-files.ts';
-import type { Addresses } from './transport/transport.ts';
 
 /** In the build folder, and beside the configuration. */
 export const CLUSTER_SCRIPT = 'cluster.txt';

@@ -1,11 +1,11 @@
 /** The files that kube-apiserver and kube-controller-manager reload, and what a new version may not change. */
 import { isDeepStrictEqual } from 'node:util';
-import { FileReloader } from './file-reloader.ts';
-import type { Options } from './options.ts';
-import type { ClusterKeys } from './pki/certificates.ts';
-import { rereadSettings, type Settings } from './settings.ts';
-import { readSetup, type Setup } from './setup.ts';
-import { UsageError } from './usage.ts';
+import type { Options } from '../options.ts';
+import type { ClusterKeys } from '../pki/certificates.ts';
+import { rereadSettings, type Settings } from '../settings.ts';
+import { readSetup, type Setup } from '../setup.ts';
+import { UsageError } from '../usage.ts';
+import { FileReloader } from './reloader.ts';
 
 /** Besides the serving certificates. Other groups of flags keep their settings, even if they name the same file. */
 const RELOADED =

@@ -1,15 +1,8 @@
 /** The kubeconfig files that say how to reach a webhook. */
 
-import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
-import { readParsed } from './files.ts';
-import {
-  chooseContext,
-  impersonationField,
-  parseKubeconfig,
-  shownBy,
-  type User,
-  warnIgnored,
-} from './kubeconfig-reader.ts';
+import type { Connection, Credentials } from '../../apiserver/outbound/connection.ts';
+import { readParsed } from '../files/files.ts';
+import { chooseContext, impersonationField, parseKubeconfig, shownBy, type User, warnIgnored } from './reader.ts';
 
 /** Throws if the webhook would be called with more rights than the file says. */
 function webhookCredentials(who: User, path: string): Credentials {

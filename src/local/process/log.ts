@@ -1,8 +1,8 @@
 /** The output of a workerd process. */
 import { existsSync, renameSync } from 'node:fs';
 import type { Readable } from 'node:stream';
-import { FIRST_RUNNING } from '../protocol/services/launcher.ts';
-import { type Rotation, rotatingFile } from './rotating-file.ts';
+import { FIRST_RUNNING } from '../../protocol/services/launcher.ts';
+import { type Rotation, rotatingFile } from '../files/rotating-file.ts';
 
 const ROTATION: Rotation = { maxBytes: 32 << 20, maxBackups: 2, maxAgeMs: Infinity, compress: false };
 const TAIL_CHARACTERS = 8 << 10;

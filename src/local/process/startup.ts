@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SYSTEM } from './creations.ts';
-import { processFlags } from './flags/process.ts';
-import { dataFlag } from './kubeconfig.ts';
-import { lostQuorum } from './lost-quorum.ts';
-import { type Options, UsageError } from './options.ts';
-import type { FolderVersion } from './version-change.ts';
+import { SYSTEM } from '../data/creations.ts';
+import { lostQuorum } from '../data/lost-quorum.ts';
+import type { FolderVersion } from '../data/version-change.ts';
+import { processFlags } from '../flags/process.ts';
+import { dataFlag } from '../kubeconfig/kubeconfig.ts';
+import { type Options, UsageError } from '../options.ts';
 import type { WorkerClient } from './worker-client.ts';
 
 const READY_TIMEOUT_MS = 60_000;

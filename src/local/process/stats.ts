@@ -1,8 +1,8 @@
 /** Measures the local processes for `/metrics`. A Worker cannot see its own memory or CPU time. */
 
 import type { RequestListener } from 'node:http';
-import type { ProcessStats } from '../protocol/services/process-stats.ts';
-import { processInfo } from './platform/process-info.ts';
+import type { ProcessStats } from '../../protocol/services/process-stats.ts';
+import { processInfo } from '../platform/process-info.ts';
 
 /** Sums over the launcher and its children. CPU time does not fall when a child restarts. */
 export class ProcessMeter {

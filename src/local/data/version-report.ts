@@ -1,6 +1,6 @@
 /** How the commands describe an upgrade or rollback. */
 import * as v from 'valibot';
-import { type Release, releasesUpTo } from '../machinery/api/releases.ts';
+import { type Release, releasesUpTo } from '../../machinery/api/releases.ts';
 
 /** The check reads every built-in object before the server responds. */
 export const CHANGE_TIMEOUT_MS = 300_000;

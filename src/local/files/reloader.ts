@@ -1,8 +1,8 @@
 /** Recomputes a value when the files that it was read from change. */
 import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type FileVersions, withVersions } from './file-versions.ts';
 import { readGiven } from './files.ts';
+import { type FileVersions, withVersions } from './versions.ts';
 
 /** Polling also follows renames and the swapped symbolic links of mounted Secrets. */
 const POLL_MS = 500;

@@ -1,9 +1,9 @@
 /** The stored ServiceCIDR and `kubernetes` Service, which outlast a change of `--service-cluster-ip-range`. */
 import { isIP } from 'node:net';
-import { DEFAULT_SERVICE_RANGE } from '../apiserver/config/fields/network.ts';
-import type { Get } from '../management/check/read.ts';
-import { serverAddresses } from './flags/network.ts';
-import type { Options } from './options.ts';
+import { DEFAULT_SERVICE_RANGE } from '../../apiserver/config/fields/network.ts';
+import type { Get } from '../../management/check/read.ts';
+import { serverAddresses } from '../flags/network.ts';
+import type { Options } from '../options.ts';
 
 /** The addresses that the Service has or may get when it is created again, the current one first. */
 export async function serviceAddresses(options: Options, get: Get, say: (line: string) => void): Promise<string[]> {

@@ -2,12 +2,12 @@ import { randomUUID } from 'node:crypto';
 import { chmodSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as v from 'valibot';
-import { isShardedBy, MAIN, shardsFault } from '../keyspace/shared/shards.ts';
-import { DEFAULT_RELEASE, isRelease, RELEASES, type Release } from '../machinery/api/releases.ts';
-import { IGNORE_FILE, markDataFolder, writePrivately } from './files.ts';
-import { KUBECONFIG, OPERATOR_KUBECONFIG } from './kubeconfig.ts';
-import type { Options } from './options.ts';
-import { UsageError } from './options.ts';
+import { isShardedBy, MAIN, shardsFault } from '../../keyspace/shared/shards.ts';
+import { DEFAULT_RELEASE, isRelease, RELEASES, type Release } from '../../machinery/api/releases.ts';
+import { IGNORE_FILE, markDataFolder, writePrivately } from '../files/files.ts';
+import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../kubeconfig/kubeconfig.ts';
+import type { Options } from '../options.ts';
+import { UsageError } from '../options.ts';
 
 /** Format of the data folder; raised when an older launcher could not read what a newer one wrote. 2 added shards, 3 encrypted Secrets. */
 export const FORMAT = 3;

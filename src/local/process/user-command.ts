@@ -3,8 +3,8 @@
 import type { ChildProcess } from 'node:child_process';
 import { constants } from 'node:os';
 import { isatty } from 'node:tty';
-import { OWN_SESSION, spawnProgram, startReaper } from './platform/children.ts';
-import { signalChild } from './platform/system.mjs';
+import { OWN_SESSION, spawnProgram, startReaper } from '../platform/children.ts';
+import { signalChild } from '../platform/system.mjs';
 
 /** A shell's exit codes. */
 const NOT_EXECUTABLE = 126;

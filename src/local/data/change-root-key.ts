@@ -1,12 +1,12 @@
 /** Gives a local deployment another root key ring, as `wrangler secret put` does on Cloudflare. */
 import { existsSync, readFileSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
-import { operatorToken } from '../apiserver/tenants/root-key.ts';
-import { writePrivately } from './files.ts';
-import { OPERATOR_KUBECONFIG } from './kubeconfig.ts';
-import { localRootKey, localRootKeyFile } from './pki/root-key.ts';
-import { projectFile } from './project.ts';
-import { isCheckout } from './wrangler.ts';
+import { operatorToken } from '../../apiserver/tenants/root-key.ts';
+import { writePrivately } from '../files/files.ts';
+import { OPERATOR_KUBECONFIG } from '../kubeconfig/kubeconfig.ts';
+import { localRootKey, localRootKeyFile } from '../pki/root-key.ts';
+import { projectFile } from '../project.ts';
+import { isCheckout } from '../wrangler.ts';
 
 /** `ring` must hold the current first key. A running `start` or `wrangler dev` picks it up soon after. */
 export async function changeLocalRootKey(data: string, ring: string): Promise<void> {

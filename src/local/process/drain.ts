@@ -1,9 +1,9 @@
 /** The order of a graceful shutdown, up to the point where the processes can be stopped. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { ParsedFlags } from './flags/group.ts';
-import { shutdownFlags } from './flags/lifecycle.ts';
-import type { Front } from './tls-proxy/front.ts';
-import type { Refusal } from './tls-proxy/request-head.ts';
+import type { ParsedFlags } from '../flags/group.ts';
+import { shutdownFlags } from '../flags/lifecycle.ts';
+import type { Front } from '../tls-proxy/front.ts';
+import type { Refusal } from '../tls-proxy/request-head.ts';
 import type { WorkerClient } from './worker-client.ts';
 
 const DEFAULT_REQUEST_MS = 60_000;

@@ -1,6 +1,6 @@
 import { connect, createServer, type Server } from 'node:net';
-import { ipcPath, removeStaleSocket } from './platform/files.ts';
-import { UsageError } from './usage.ts';
+import { ipcPath, removeStaleSocket } from '../platform/files.ts';
+import { UsageError } from '../usage.ts';
 
 /**
  * Takes a data folder for this process until the server that it gives is closed. The lock is a socket that listens: a

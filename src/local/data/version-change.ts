@@ -4,17 +4,17 @@ import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { VERSION_PATH } from '../apiserver/tenants/management.ts';
-import { operatorToken } from '../apiserver/tenants/root-key.ts';
-import type { Release } from '../machinery/api/releases.ts';
-import { warningTexts } from '../util/warning-header.ts';
+import { VERSION_PATH } from '../../apiserver/tenants/management.ts';
+import { operatorToken } from '../../apiserver/tenants/root-key.ts';
+import type { Release } from '../../machinery/api/releases.ts';
+import { warningTexts } from '../../util/warning-header.ts';
+import { chosenRelease } from '../flags/release.ts';
+import { acceptingRelease } from '../flags/release-check.ts';
+import type { Options } from '../options.ts';
+import { type Settings, validateSettings } from '../settings.ts';
+import { agentFor, type Endpoint } from '../transport/endpoint.ts';
+import { UsageError } from '../usage.ts';
 import { hasCluster, lastRelease, updateRecord } from './data-folder.ts';
-import { chosenRelease } from './flags/release.ts';
-import { acceptingRelease } from './flags/release-check.ts';
-import type { Options } from './options.ts';
-import { type Settings, validateSettings } from './settings.ts';
-import { agentFor, type Endpoint } from './transport/endpoint.ts';
-import { UsageError } from './usage.ts';
 import {
   CHANGE_TIMEOUT_MS,
   changeBetween,

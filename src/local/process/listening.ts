@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import type { Options } from './options.ts';
-import { UsageError } from './usage.ts';
+import type { Options } from '../options.ts';
+import { UsageError } from '../usage.ts';
 
 /** A UsageError for a failed system call, and any other error as it is. */
 export function listenError({ port, bindAddress }: Options, error: unknown): unknown {
