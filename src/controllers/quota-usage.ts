@@ -8,7 +8,7 @@ import type { KubeObject } from '../machinery/api/object.ts';
 import { releaseOf } from '../machinery/api/releases.ts';
 import type { Resource } from '../machinery/api/resource.ts';
 import { add, addInto, listOf, type ResourceList } from '../machinery/api/resource-lists.ts';
-import { stringifyJson } from '../machinery/codec/json.ts';
+import { stringifyJson } from '../machinery/codec/json/json.ts';
 import { countDevices } from './quota-devices.ts';
 import type { ControllerClient } from './runtime/client.ts';
 import { filterSliced, stepsOfBytes } from './runtime/step-meter.ts';

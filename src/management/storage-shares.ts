@@ -12,7 +12,7 @@ import { CLUSTERS_PREFIX, OWNER_LABEL, TENANCY_GROUP } from '../apiserver/tenant
 import type { Deployment } from '../apiserver/tenants/tenant.ts';
 import { shardSize } from '../keyspace/admin/size.ts';
 import type { KubeObject } from '../machinery/api/object.ts';
-import { jsonText } from '../machinery/codec/json.ts';
+import { jsonText } from '../machinery/codec/json/json.ts';
 import { atRevision } from '../protocol/storage/at-revision.ts';
 import { parseJson, putJson } from '../protocol/storage/json-record.ts';
 import type { StoredRecord } from '../protocol/storage/keyspace.ts';

@@ -10,7 +10,7 @@ import {
 import type { Release } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { builtinKind } from '../../machinery/apply/kind-type.ts';
-import { plainValue } from '../../machinery/codec/json.ts';
+import { plainValue } from '../../machinery/codec/json/json.ts';
 import { DecodeError, decodeTyped, decodeUntyped, strictError } from '../../machinery/codec/typed.ts';
 import { internalError, plainError } from '../../machinery/status/status.ts';
 import type { Attributes } from '../context/context.ts';

@@ -1,8 +1,8 @@
 /** Reads a JSON list of tolerations as Go's `encoding/json` does: names ignore case, and types are checked. */
 
 import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
-import { JsonSyntaxError, parseJson } from '../../machinery/codec/json.ts';
-import { jsonTypeName } from '../../machinery/codec/json-type.ts';
+import { JsonSyntaxError, parseJson } from '../../machinery/codec/json/json.ts';
+import { jsonTypeName } from '../../machinery/codec/json/type.ts';
 import { plainError, type StatusError } from '../../machinery/status/status.ts';
 
 const FIELDS = [

@@ -2,7 +2,7 @@ import { isEnabled } from '../../machinery/api/features.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
 import { withDecisions } from '../../machinery/cel/expressions.ts';
 import type { Decisions } from '../../machinery/cel/library/authorizer.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
 import type { StatusError } from '../../machinery/status/status.ts';
 import { ownValue } from '../../util/own.ts';
 import { spend } from '../../util/work-meter.ts';

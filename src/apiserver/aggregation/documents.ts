@@ -2,7 +2,7 @@ import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
 import { isEnabled } from '../../machinery/api/features.ts';
 import type { UserInfo } from '../../machinery/api/identity.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
-import { countValues } from '../../machinery/codec/json.ts';
+import { countValues } from '../../machinery/codec/json/json.ts';
 import type { Keyspace } from '../../protocol/storage/keyspace.ts';
 import { ExpiringCache } from '../../util/cache.ts';
 import type { Config } from '../config/index.ts';

@@ -1,4 +1,4 @@
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
 import type { StatusError } from '../../machinery/status/status.ts';
 import { logLimited, logPlatformError } from '../../protocol/platform-errors.ts';
 import { within } from '../../protocol/within.ts';

@@ -1,4 +1,4 @@
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
 import { exceedsBytes } from '../../util/go-strings.ts';
 import type { AuditEvent } from './event.ts';
 import type { EventWriter, SinkCounts } from './sink.ts';

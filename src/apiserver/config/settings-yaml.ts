@@ -1,7 +1,7 @@
 /** Reads YAML settings. What an earlier release accepted may be stored, and must stay in force. */
 import { parseDocument, visit } from 'yaml';
-import type { ParsedValue } from '../../machinery/codec/json.ts';
-import { parseYaml } from '../../machinery/codec/yaml.ts';
+import type { ParsedValue } from '../../machinery/codec/json/json.ts';
+import { parseYaml } from '../../machinery/codec/yaml/yaml.ts';
 
 /** More than 1 MiB of settings can have without aliases. */
 const MAX_VALUES = 600_000;

@@ -1,5 +1,5 @@
 import * as v from 'valibot';
-import { type ParsedValue, parseJson, parsePlainJson, plainValue } from '../../machinery/codec/json.ts';
+import { type ParsedValue, parseJson, parsePlainJson, plainValue } from '../../machinery/codec/json/json.ts';
 import { parseSettingsYaml } from './settings-yaml.ts';
 
 /** What is null in a configuration file counts as left out, as for kube-apiserver. */

@@ -1,6 +1,6 @@
 import type { ClientConfig } from '../../machinery/api/client-config.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
 import { isSimulatedAddress } from '../../machinery/meta/simulation.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import type { Connection, Credentials } from '../outbound/connection.ts';

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
-import { encodeProtobuf } from '../../machinery/codec/protobuf.ts';
+import { encodeProtobuf } from '../../machinery/codec/protobuf/protobuf.ts';
 import { hex } from '../../util/cache.ts';
 import { encodeTree } from '../request/encode.ts';
 import { type Negotiated, PROTOBUF_TYPE } from '../request/negotiate.ts';

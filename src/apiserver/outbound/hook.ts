@@ -1,7 +1,7 @@
 import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
-import { JsonSyntaxError, parseJson, REQUEST_LIMITS } from '../../machinery/codec/json.ts';
+import { JsonSyntaxError, parseJson, REQUEST_LIMITS } from '../../machinery/codec/json/json.ts';
 import { MAX_VALUES, treeSize } from '../../machinery/codec/limits.ts';
-import { parseYaml, YamlSyntaxError } from '../../machinery/codec/yaml.ts';
+import { parseYaml, YamlSyntaxError } from '../../machinery/codec/yaml/yaml.ts';
 
 /** Why a hook gave no usable answer; `code` is that of its answer, or of the Status that upstream makes of the failure. */
 export class HookError extends Error {

@@ -1,5 +1,5 @@
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';
-import { plainValue } from '../../machinery/codec/json.ts';
+import { plainValue } from '../../machinery/codec/json/json.ts';
 import { decodeTyped } from '../../machinery/codec/typed.ts';
 import type { Connection } from './connection.ts';
 import { answerTo, HookError } from './hook.ts';

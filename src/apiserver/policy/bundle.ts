@@ -10,7 +10,7 @@ import {
 import type { TenantUid } from '../../machinery/api/identity.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { parseTree } from '../../machinery/codec/json.ts';
+import { parseTree } from '../../machinery/codec/json/json.ts';
 import {
   FIRST_GENERATION,
   GENERATION_KEY,

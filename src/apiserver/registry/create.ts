@@ -1,7 +1,7 @@
 import { withGates } from '../../machinery/api/features.ts';
 import { deepCopy, type KubeObject } from '../../machinery/api/object.ts';
 import { formatTime } from '../../machinery/api/time.ts';
-import { withFloats } from '../../machinery/codec/floats.ts';
+import { withFloats } from '../../machinery/codec/json/floats.ts';
 import { alreadyExists, forbidden, invalid, StatusError } from '../../machinery/status/status.ts';
 import { validateCreate } from '../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../machinery/validation/limit.ts';

@@ -3,10 +3,10 @@
 import { convert } from '../../machinery/api/conversion.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { encodeListFrame, encodeListItems, type ListFrame } from '../../machinery/codec/protobuf-list.ts';
-import { RawManagedFields } from '../../machinery/codec/raw-managed-fields.ts';
+import { RawManagedFields } from '../../machinery/codec/json/raw-managed-fields.ts';
+import { encodeListFrame, encodeListItems, type ListFrame } from '../../machinery/codec/protobuf/list.ts';
+import { type RecordEncoder, recordEncoder } from '../../machinery/codec/protobuf/stored.ts';
 import { itemsJson, type ListMetadata, listJson, objectText, parseStored } from '../../machinery/codec/stored.ts';
-import { type RecordEncoder, recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
 import { isMetadataAsStored } from '../../machinery/printers/partial.ts';
 import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
 import { concatBytes } from '../../util/bytes.ts';

@@ -3,10 +3,10 @@
 import { type Features, isEnabled } from '../../machinery/api/features.ts';
 import { isObject, type JsonValue } from '../../machinery/api/object.ts';
 import { bodyName } from '../../machinery/apply/server-side-apply.ts';
-import { JsonSyntaxError, type ParsedValue, parseJson } from '../../machinery/codec/json.ts';
-import { jsonTypeName } from '../../machinery/codec/json-type.ts';
+import { JsonSyntaxError, type ParsedValue, parseJson } from '../../machinery/codec/json/json.ts';
+import { jsonTypeName } from '../../machinery/codec/json/type.ts';
 import { refuseOverflow } from '../../machinery/codec/typed.ts';
-import { parseYaml } from '../../machinery/codec/yaml.ts';
+import { parseYaml } from '../../machinery/codec/yaml/yaml.ts';
 import { badRequest } from '../../machinery/status/status.ts';
 import type { WriteOptions } from '../request/options.ts';
 

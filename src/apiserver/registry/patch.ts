@@ -15,8 +15,8 @@ import { mergePatch } from '../../machinery/apply/merge-patch.ts';
 import { bodyName, kindText, nameText, serverSideApply } from '../../machinery/apply/server-side-apply.ts';
 import { strategicMergePatch } from '../../machinery/apply/strategic-merge-patch.ts';
 import { otherKind } from '../../machinery/codec/body.ts';
-import { jsonPatchLiterals } from '../../machinery/codec/floats.ts';
-import { type ParsedValue, plainValue, stringifyJson } from '../../machinery/codec/json.ts';
+import { jsonPatchLiterals } from '../../machinery/codec/json/floats.ts';
+import { type ParsedValue, plainValue, stringifyJson } from '../../machinery/codec/json/json.ts';
 import { MAX_BODY_BYTES, MAX_FINDINGS, treeSize } from '../../machinery/codec/limits.ts';
 import { numberFault } from '../../machinery/codec/numbered.ts';
 import {

@@ -3,10 +3,10 @@ import { isEnabled } from '../../machinery/api/features.ts';
 import { type JsonObject, type KubeObject, omitEmpty } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
-import { encodeProtobuf, encodeWatchFrame } from '../../machinery/codec/protobuf.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
+import { encodeProtobuf, encodeWatchFrame } from '../../machinery/codec/protobuf/protobuf.ts';
+import { recordEncoder } from '../../machinery/codec/protobuf/stored.ts';
 import { decodeStored, type ListMetadata, listMetadata, objectJson } from '../../machinery/codec/stored.ts';
-import { recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
 import {
   checkTransform,
   toPartialObjectMetadata,

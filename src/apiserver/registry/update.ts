@@ -2,7 +2,7 @@ import { isEnabled, withGates } from '../../machinery/api/features.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { keepTimesOfNoop } from '../../machinery/apply/managed-fields.ts';
-import { withFloats } from '../../machinery/codec/floats.ts';
+import { withFloats } from '../../machinery/codec/json/floats.ts';
 import { causes, conflict, invalid, notFound, StatusError } from '../../machinery/status/status.ts';
 import { validateUpdate } from '../../machinery/validation/index.ts';
 import { limitingOwnCauses } from '../../machinery/validation/limit.ts';

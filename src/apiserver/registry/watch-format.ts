@@ -2,8 +2,8 @@
 
 import type { KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
+import { recordEncoder } from '../../machinery/codec/protobuf/stored.ts';
 import { watchEventJson } from '../../machinery/codec/stored.ts';
-import { recordEncoder } from '../../machinery/codec/stored-protobuf.ts';
 import type { IncludeObject } from '../../machinery/printers/table.ts';
 import type { WatchEvent } from '../../protocol/storage/keyspace.ts';
 import { concatBytes } from '../../util/bytes.ts';

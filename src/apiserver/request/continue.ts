@@ -1,6 +1,6 @@
 import { isObject, type JsonValue } from '../../machinery/api/object.ts';
-import { JsonSyntaxError, parseJson } from '../../machinery/codec/json.ts';
-import { jsonTypeName } from '../../machinery/codec/json-type.ts';
+import { JsonSyntaxError, parseJson } from '../../machinery/codec/json/json.ts';
+import { jsonTypeName } from '../../machinery/codec/json/type.ts';
 import { badRequest, type StatusError } from '../../machinery/status/status.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { toBase64 } from '../../util/base64.ts';

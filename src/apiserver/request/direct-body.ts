@@ -1,5 +1,5 @@
 import type { JsonObject } from '../../machinery/api/object.ts';
-import { escapeHtml, jsonText, SURROGATE } from '../../machinery/codec/json.ts';
+import { escapeHtml, jsonText, SURROGATE } from '../../machinery/codec/json/json.ts';
 
 const encoder = new TextEncoder();
 

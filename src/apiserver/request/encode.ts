@@ -1,7 +1,7 @@
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
-import { encodeProtobuf } from '../../machinery/codec/protobuf.ts';
-import { stringifyYaml } from '../../machinery/codec/yaml.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
+import { encodeProtobuf } from '../../machinery/codec/protobuf/protobuf.ts';
+import { stringifyYaml } from '../../machinery/codec/yaml/yaml.ts';
 import type { Negotiated } from './negotiate.ts';
 
 export const encoder = new TextEncoder();

@@ -2,7 +2,7 @@
 import { at, objects } from '../../machinery/api/fields.ts';
 import { deepEqual, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
 import { plainError, type StatusError } from '../../machinery/status/status.ts';
 import type { ValueTag } from '../../protocol/storage/keyspace.ts';
 

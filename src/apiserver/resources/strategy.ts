@@ -9,7 +9,7 @@ import {
 } from '../../machinery/api/object.ts';
 import type { Resource, Strategy } from '../../machinery/api/resource.ts';
 import { formatTime } from '../../machinery/api/time.ts';
-import { plainValue } from '../../machinery/codec/json.ts';
+import { plainValue } from '../../machinery/codec/json/json.ts';
 import { decodeTyped } from '../../machinery/codec/typed.ts';
 import { dropGatedFields } from './gated-fields.ts';
 import { keepPath, removePath, setPath, type TablePath, tablePath } from './paths.ts';

@@ -7,7 +7,7 @@ import { at, mapOf } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { Release } from '../../machinery/api/releases.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
-import { jsonText, plainValue } from '../../machinery/codec/json.ts';
+import { jsonText, plainValue } from '../../machinery/codec/json/json.ts';
 import { decodeTyped } from '../../machinery/codec/typed.ts';
 import { checkObject } from '../../management/snapshots/checks.ts';
 import type { Entry } from '../../management/snapshots/entries.ts';

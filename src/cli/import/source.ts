@@ -3,7 +3,7 @@ import { Buffer } from 'node:buffer';
 import { UsageError } from '../../local/usage.ts';
 import { at, objects, text } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
-import { parseTree } from '../../machinery/codec/json.ts';
+import { parseTree } from '../../machinery/codec/json/json.ts';
 import { type Client, hasStatus, RequestError } from '../client.ts';
 import { retry } from '../retry.ts';
 

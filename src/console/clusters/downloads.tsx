@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { CredentialRequest, KubeconfigResponse } from '../../apiserver/tenants/credentials.ts';
-import { stringifyYaml } from '../../machinery/codec/yaml-print.ts';
+import { stringifyYaml } from '../../machinery/codec/yaml/print.ts';
 import { toBase64 } from '../../util/base64.ts';
 import { clusterPath } from '../access.ts';
 import { asApiError } from '../api/client.ts';

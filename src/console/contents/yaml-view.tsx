@@ -1,7 +1,7 @@
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { KubeObject } from '../../machinery/api/object.ts';
-import { stringifyYaml } from '../../machinery/codec/yaml-print.ts';
+import { stringifyYaml } from '../../machinery/codec/yaml/print.ts';
 import { apiVersionOf, type ResourceType } from '../api/resources.ts';
 import { CopyButton } from '../components/command.tsx';
 import { decodedValue, isSecret, redacted } from './redact.ts';

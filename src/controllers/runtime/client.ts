@@ -5,7 +5,7 @@ import { type Query, visitPage } from '../../keyspace/shared/single-page.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
 import { arrange } from '../../machinery/codec/arrange.ts';
-import { parseTree, stringifyJson } from '../../machinery/codec/json.ts';
+import { parseTree, stringifyJson } from '../../machinery/codec/json/json.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { pathSegment } from '../../machinery/meta/names.ts';
 import { enqueue } from '../../protocol/services/controller-work.ts';

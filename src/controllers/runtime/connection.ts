@@ -12,7 +12,7 @@ import type { AggregatedVersion } from '../../machinery/api/api-service.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { PATCH_VERSIONS, releaseOf } from '../../machinery/api/releases.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { parseTree } from '../../machinery/codec/json.ts';
+import { parseTree } from '../../machinery/codec/json/json.ts';
 import { MAX_BODY_BYTES } from '../../machinery/codec/limits.ts';
 import { CAUSES_HEADER } from '../../protocol/storage/fence.ts';
 import type { Keyspace, Outbox, Revision } from '../../protocol/storage/keyspace.ts';

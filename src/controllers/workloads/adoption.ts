@@ -9,7 +9,7 @@ import { at, mapOf } from '../../machinery/api/fields.ts';
 import { matchesLabelSelector, requirementsOf } from '../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject, OwnerReference } from '../../machinery/api/object.ts';
 import type { Resource } from '../../machinery/api/resource.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
 import { controllerWork } from '../../protocol/services/controller-work.ts';
 import type { WorkItem } from '../../protocol/storage/keyspace.ts';
 import { ApiError, conflictError } from '../runtime/api-error.ts';

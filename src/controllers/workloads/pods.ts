@@ -3,7 +3,7 @@
 import { isDeleting, isReady, isTerminal, nodeNameOf, phaseOf } from '../../apiserver/resources/controlled.ts';
 import { at, condition, int, mapOf, objects, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
 import { isRejection } from '../runtime/api-error.ts';
 import { type Cause, type ControllerClient, core } from '../runtime/client.ts';
 import { pathOf } from '../runtime/connection.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { inKeyOrder, type JsonValue } from '../../machinery/api/object.ts';
-import { stringifyJson } from '../../machinery/codec/json.ts';
+import { stringifyJson } from '../../machinery/codec/json/json.ts';
 
 /** Without vowels, so that a hash spells no word. */
 const ALPHABET = 'bcdfghjklmnpqrstvwxz2456789';

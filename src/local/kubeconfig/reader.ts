@@ -6,7 +6,7 @@ import * as v from 'valibot';
 import { parse } from 'yaml';
 import { dictionary } from '../../apiserver/config/fields/dictionary.ts';
 import type { Connection, Credentials } from '../../apiserver/outbound/connection.ts';
-import { parseYaml } from '../../machinery/codec/yaml.ts';
+import { parseYaml } from '../../machinery/codec/yaml/yaml.ts';
 import { readGiven } from '../files/files.ts';
 
 const text = v.optional(v.nullable(v.string()), '');

@@ -1,7 +1,7 @@
 import { compareText, unitRank } from '../../util/go-strings.ts';
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { parseJson, parseTree, REQUEST_LIMITS, stringifyJson } from '../codec/json.ts';
+import { parseJson, parseTree, REQUEST_LIMITS, stringifyJson } from '../codec/json/json.ts';
 
 /**
  * A set of field paths, held as the tree that `fieldsV1` shows (KEP-555): keys are path elements (`f:name`, `k:{…}`, `v:…`,

@@ -1,5 +1,5 @@
 import type { JsonValue } from '../api/object.ts';
-import { goSyntaxStyle, render, type Style } from '../codec/render.ts';
+import { goSyntaxStyle, render, type Style } from '../codec/json/render.ts';
 
 const PLAIN: Style = {
   list: ['[', ']'],

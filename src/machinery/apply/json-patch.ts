@@ -9,8 +9,8 @@ import {
   membersInOrder,
   setKey,
 } from '../api/object.ts';
-import { jsonText, MAX_JSON_DEPTH, type ParsedValue } from '../codec/json.ts';
-import { jsonTypeName } from '../codec/json-type.ts';
+import { jsonText, MAX_JSON_DEPTH, type ParsedValue } from '../codec/json/json.ts';
+import { jsonTypeName } from '../codec/json/type.ts';
 import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES, treeSize } from '../codec/limits.ts';
 import { badRequest, requestEntityTooLarge, unprocessable } from '../status/status.ts';
 import { Work } from './work.ts';

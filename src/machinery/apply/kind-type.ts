@@ -2,7 +2,7 @@ import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject, setKey } from '../api/object.ts';
 import { DEFAULT_RELEASE, perRelease, type Release } from '../api/releases.ts';
 import { definition, definitionName } from '../api/schema.ts';
-import { type RawField, wireMessage } from '../codec/wire-table.ts';
+import { type RawField, wireMessage } from '../codec/protobuf/wire-table.ts';
 
 export type ScalarType = 'numeric' | 'string' | 'boolean' | 'untyped';
 

@@ -1,8 +1,8 @@
 import { utf8Length } from '../../util/go-strings.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { escapeHtml, jsonText, parseJson } from '../codec/json.ts';
-import { render, type Style } from '../codec/render.ts';
+import { escapeHtml, jsonText, parseJson } from '../codec/json/json.ts';
+import { render, type Style } from '../codec/json/render.ts';
 import type { FieldSet } from './field-set.ts';
 import { difference } from './field-set.ts';
 import type { Versions } from './ownership.ts';

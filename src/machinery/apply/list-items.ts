@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue } from '../api/object.ts';
 import { isObject } from '../api/object.ts';
-import { stringifyJson } from '../codec/json.ts';
+import { stringifyJson } from '../codec/json/json.ts';
 import { MAX_FINDINGS } from '../codec/limits.ts';
 import { keyElement } from './field-set.ts';
 import type { ListType } from './kind-type.ts';

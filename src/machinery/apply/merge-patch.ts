@@ -1,5 +1,5 @@
 import { isObject, type JsonObject, type JsonValue, membersInOrder, setKey } from '../api/object.ts';
-import { jsonTypeName } from '../codec/json-type.ts';
+import { jsonTypeName } from '../codec/json/type.ts';
 import { badRequest } from '../status/status.ts';
 
 /**

@@ -2,7 +2,7 @@ import { type Features, isEnabled } from '../api/features.ts';
 import { text } from '../api/fields.ts';
 import { deepCopy, deepEqual, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import { formatTime } from '../api/time.ts';
-import { jsonTypeName } from '../codec/json-type.ts';
+import { jsonTypeName } from '../codec/json/type.ts';
 import { badRequest, plainError, requestEntityTooLarge } from '../status/status.ts';
 import { conflictError } from './conflicts.ts';
 import type { FieldSet } from './field-set.ts';

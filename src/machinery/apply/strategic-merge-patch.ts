@@ -2,7 +2,7 @@ import { isObject, type JsonObject, type JsonValue, setKey } from '../api/object
 import type { Release } from '../api/releases.ts';
 import type { Schema } from '../api/schema.ts';
 import { definition, resolve } from '../api/schema.ts';
-import { jsonTypeName } from '../codec/json-type.ts';
+import { jsonTypeName } from '../codec/json/type.ts';
 import { MAX_VALUES } from '../codec/limits.ts';
 import { badRequest, plainError } from '../status/status.ts';
 import { goText } from './go-text.ts';

@@ -1,7 +1,7 @@
 import { fromBase64, toBase64 } from '../../util/base64.ts';
 import { allocate, spend } from '../../util/work-meter.ts';
 import { isObject, type JsonObject, type JsonValue, setKey, WrittenNumber } from '../api/object.ts';
-import { isFloatAt } from '../codec/floats.ts';
+import { isFloatAt } from '../codec/json/floats.ts';
 import type { Structural } from '../meta/structural.ts';
 import { meteredEqual } from '../meta/tree-size.ts';
 import { unescapeName, withTypeMeta } from './declarations.ts';

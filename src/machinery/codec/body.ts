@@ -3,15 +3,15 @@ import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import type { Release } from '../api/releases.ts';
 import { DEFAULT_RELEASE } from '../api/releases.ts';
 import { badRequest, unknownBodyFormat } from '../status/status.ts';
-import type { ParsedValue } from './json.ts';
-import { JsonSyntaxError, parseJson, plainValue, REQUEST_LIMITS } from './json.ts';
+import type { ParsedValue } from './json/json.ts';
+import { JsonSyntaxError, parseJson, plainValue, REQUEST_LIMITS } from './json/json.ts';
 import { bodyValueLimit } from './limits.ts';
-import type { ProtobufObject } from './protobuf.ts';
-import { decodeProtobuf, ProtobufError, type TypeName } from './protobuf.ts';
+import type { ProtobufObject } from './protobuf/protobuf.ts';
+import { decodeProtobuf, ProtobufError, type TypeName } from './protobuf/protobuf.ts';
 import type { Decoded } from './typed.ts';
 import { DecodeError, decodeTyped, decodeUntyped, isTyped, strictError } from './typed.ts';
 import { unservedKinds } from './unserved.ts';
-import { parseYaml, YamlSyntaxError } from './yaml.ts';
+import { parseYaml, YamlSyntaxError } from './yaml/yaml.ts';
 
 /** A request body by its media type. */
 export type Body = { format: 'json' | 'yaml'; parsed: ParsedValue } | { format: 'protobuf'; decoded: ProtobufObject };

@@ -15,11 +15,11 @@ import {
 } from '../api/object.ts';
 import { quote } from '../status/status.ts';
 import { RAW_EXTENSION, Refused, readers, readResource, schemaUnions, WrongType } from './custom.ts';
-import type { ParsedValue } from './json.ts';
-import { asWritten, plainValue } from './json.ts';
-import { jsonTypeName } from './json-type.ts';
+import type { ParsedValue } from './json/json.ts';
+import { asWritten, plainValue } from './json/json.ts';
+import { LiteralCursor } from './json/literals.ts';
+import { jsonTypeName } from './json/type.ts';
 import { MAX_FINDINGS, MAX_SHOWN_PATH, ValueBudget } from './limits.ts';
-import { LiteralCursor } from './literals.ts';
 import type { Field, Message, Scalar } from './plan.ts';
 import { assemble, goType, message, zeroElement } from './plan.ts';
 import { restoredInteger, restoreFault } from './restore.ts';

@@ -9,7 +9,7 @@ import type { Release } from '../api/releases.ts';
 import { definition, definitionName } from '../api/schema.ts';
 import { isCustom, RAW_EXTENSION } from './custom.ts';
 import type { ValueBudget } from './limits.ts';
-import { hasWireMessage, type RawField, type RawMessage, wireMessage } from './wire-table.ts';
+import { hasWireMessage, type RawField, type RawMessage, wireMessage } from './protobuf/wire-table.ts';
 
 export type Scalar = 'string' | 'bool' | 'int32' | 'int64' | 'double' | 'bytes';
 

@@ -7,11 +7,11 @@ import { type StoredRecord, TooLargeError, type ValueTag } from '../../protocol/
 import { compareText } from '../../util/go-strings.ts';
 import { isObject, type JsonObject, type JsonValue, type KubeObject, setKey } from '../api/object.ts';
 import { arrange } from './arrange.ts';
-import { escapeGrowth, escapeHtml, jsonText, parseRawJson, parseTree, stringifyJson } from './json.ts';
+import { escapeGrowth, escapeHtml, jsonText, parseRawJson, parseTree, stringifyJson } from './json/json.ts';
 import { MAX_BODY_BYTES } from './limits.ts';
 import { keepsRawJson } from './plan.ts';
-import { hasProtobuf } from './protobuf.ts';
-import { recordEncoder } from './stored-protobuf.ts';
+import { hasProtobuf } from './protobuf/protobuf.ts';
+import { recordEncoder } from './protobuf/stored.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

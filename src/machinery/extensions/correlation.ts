@@ -2,7 +2,7 @@
 
 import { spend } from '../../util/work-meter.ts';
 import { isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import { stringifyJson } from '../codec/json.ts';
+import { stringifyJson } from '../codec/json/json.ts';
 import type { Structural } from '../meta/structural.ts';
 import { meteredEqual } from '../meta/tree-size.ts';
 

@@ -1,6 +1,6 @@
 import { spend } from '../../util/work-meter.ts';
 import { inKeyOrder, isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import { plainValue } from '../codec/json.ts';
+import { plainValue } from '../codec/json/json.ts';
 import { DecodeError, decodeUntyped } from '../codec/typed.ts';
 import { distinctCauses } from '../meta/distinct-causes.ts';
 import { validateCommonMetadata } from '../meta/metadata.ts';

@@ -14,7 +14,7 @@ import {
 import { CostExceeded } from '../cel/evaluation.ts';
 import { schemaValue } from '../cel/json-values.ts';
 import { Fault, NONE, NoOverload, Optional, type Value } from '../cel/values.ts';
-import { isFloatAt } from '../codec/floats.ts';
+import { isFloatAt } from '../codec/json/floats.ts';
 import type { Structural, ValidationRule } from '../meta/structural.ts';
 import { MAX_CAUSES } from '../status/cause-limit.ts';
 import { type StatusCause, shownNumber } from '../status/status.ts';

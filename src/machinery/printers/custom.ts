@@ -2,7 +2,7 @@ import { isNumeric, numberText, toInt64 } from '../../util/go-numbers.ts';
 import { ownValue } from '../../util/own.ts';
 import { isObject, type JsonValue, type KubeObject } from '../api/object.ts';
 import type { CustomResource } from '../api/resource.ts';
-import { compilePath, type Path, PathError } from '../codec/jsonpath.ts';
+import { compilePath, type Path, PathError } from '../codec/json/jsonpath.ts';
 import { treeSize } from '../meta/tree-size.ts';
 import { ageColumn, type Column, nameColumn } from './columns.ts';
 import { nameOf, since } from './format.ts';

@@ -1,7 +1,7 @@
 import { fromBase64 } from '../../util/base64.ts';
 import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
-import { JsonSyntaxError, parseJson } from '../codec/json.ts';
-import { jsonTypeName } from '../codec/json-type.ts';
+import { JsonSyntaxError, parseJson } from '../codec/json/json.ts';
+import { jsonTypeName } from '../codec/json/type.ts';
 import { part, text, unchanged } from '../meta/checks.ts';
 import { configKeyErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';

@@ -1,8 +1,8 @@
 /** The two legacy annotations of nodes that hold JSON. Go decodes them with field names in any case. */
 
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../api/object.ts';
-import { JsonSyntaxError, parseJson } from '../codec/json.ts';
-import { jsonTypeName } from '../codec/json-type.ts';
+import { JsonSyntaxError, parseJson } from '../codec/json/json.ts';
+import { jsonTypeName } from '../codec/json/type.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 
 const PATH = 'metadata.annotations';

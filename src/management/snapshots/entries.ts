@@ -7,7 +7,7 @@ import { sharesBuiltinStorage } from '../../machinery/api/builtin-storage.ts';
 import { toStorage } from '../../machinery/api/conversion.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import { builtins, type Resource } from '../../machinery/api/resource.ts';
-import { countValues, parseRawJson, parseTree } from '../../machinery/codec/json.ts';
+import { countValues, parseRawJson, parseTree } from '../../machinery/codec/json/json.ts';
 import { DELETION_VALUES, MAX_VALUES } from '../../machinery/codec/limits.ts';
 import { keepsRawJson, message, messageName } from '../../machinery/codec/plan.ts';
 import { encodeStored } from '../../machinery/codec/stored.ts';

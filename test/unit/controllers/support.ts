@@ -16,7 +16,7 @@ import type { LoopConnection } from '../../../src/controllers/runtime/connection
 import { ApiClient, unlessMissing } from '../../../src/controllers/runtime/connection.ts';
 import { STALL_MS } from '../../../src/controllers/runtime/step-pool.ts';
 import type { TenantUid, UserInfo } from '../../../src/machinery/api/identity.ts';
-import { stringifyJson } from '../../../src/machinery/codec/json.ts';
+import { stringifyJson } from '../../../src/machinery/codec/json/json.ts';
 import { management } from '../../../src/management/hooks.ts';
 import { resyncOperation } from '../../../src/protocol/services/controller-work.ts';
 import type { Operation } from '../../../src/protocol/storage/keyspace.ts';

@@ -1,5 +1,5 @@
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { stringifyJson } from '../../../machinery/codec/json.ts';
+import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { internalError, StatusError } from '../../../machinery/status/status.ts';
 import { type Attributes, type Plugin, Reinvocation } from '../../context/context.ts';
 import { NamespaceReader } from '../matching/match.ts';

@@ -1,6 +1,6 @@
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json.ts';
+import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json/json.ts';
 import { internalError } from '../../../machinery/status/status.ts';
 import type { Attributes } from '../../context/context.ts';
 import { applyOperations, PatchFault } from '../json-patches.ts';

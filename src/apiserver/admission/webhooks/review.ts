@@ -1,6 +1,6 @@
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { plainValue } from '../../../machinery/codec/json.ts';
+import { plainValue } from '../../../machinery/codec/json/json.ts';
 import { DecodeError, decodeTyped } from '../../../machinery/codec/typed.ts';
 import type { Attributes } from '../../context/context.ts';
 import { HookError, UNREACHABLE_CODE } from '../../outbound/hook.ts';

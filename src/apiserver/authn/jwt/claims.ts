@@ -1,7 +1,7 @@
 /** The registered claims of an ID token, as Go decodes them: names match in any case, and a wrong type is an error. */
 
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
-import { jsonTypeName } from '../../../machinery/codec/json-type.ts';
+import { jsonTypeName } from '../../../machinery/codec/json/type.ts';
 import { TokenFault } from '../token.ts';
 
 /** `field` names the value in errors. */

@@ -1,7 +1,7 @@
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import type { JsonObject, JsonValue } from '../../../machinery/api/object.ts';
 import { Fault, type Value } from '../../../machinery/cel/values.ts';
-import { jsonTypeName } from '../../../machinery/codec/json-type.ts';
+import { jsonTypeName } from '../../../machinery/codec/json/type.ts';
 import { bounded } from '../../../util/work-meter.ts';
 import type { JwtConfiguration } from '../../config/authn/jwt.ts';
 import {

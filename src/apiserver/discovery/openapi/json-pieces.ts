@@ -1,5 +1,5 @@
 import { isObject, type JsonValue } from '../../../machinery/api/object.ts';
-import { jsonText } from '../../../machinery/codec/json.ts';
+import { jsonText } from '../../../machinery/codec/json/json.ts';
 
 const encoder = new TextEncoder();
 

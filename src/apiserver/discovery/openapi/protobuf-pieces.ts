@@ -1,5 +1,5 @@
 import { isObject, type JsonObject } from '../../../machinery/api/object.ts';
-import { Reader, Writer } from '../../../machinery/codec/wire.ts';
+import { Reader, Writer } from '../../../machinery/codec/protobuf/wire.ts';
 
 /** The large maps of a document and what holds them, by depth. */
 const SPLIT: readonly (readonly string[])[] = [['paths', 'definitions', 'components'], ['schemas']];

@@ -1,5 +1,5 @@
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
-import { Writer } from '../../../machinery/codec/wire.ts';
+import { Writer } from '../../../machinery/codec/protobuf/wire.ts';
 import { isNumeric } from '../../../util/go-numbers.ts';
 import { ownValue } from '../../../util/own.ts';
 import { unwrap } from './protobuf-pieces.ts';

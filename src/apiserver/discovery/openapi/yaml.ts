@@ -1,9 +1,9 @@
 /** YAML as gnostic writes it with go-yaml version 3: keys in byte order, four spaces, indented lists, no folding. */
 
 import { isObject, type JsonObject, type JsonValue } from '../../../machinery/api/object.ts';
-import { levelsToIndent } from '../../../machinery/codec/indentation.ts';
-import { jsonText } from '../../../machinery/codec/json.ts';
-import { doubleQuoted, literal, MAX_SIMPLE_KEY_BYTES, stringStyle } from '../../../machinery/codec/yaml-print.ts';
+import { levelsToIndent } from '../../../machinery/codec/json/indentation.ts';
+import { jsonText } from '../../../machinery/codec/json/json.ts';
+import { doubleQuoted, literal, MAX_SIMPLE_KEY_BYTES, stringStyle } from '../../../machinery/codec/yaml/print.ts';
 import { compareText, utf8Length } from '../../../util/go-strings.ts';
 import { replaceMany, TextBuilder } from '../../../util/text-builder.ts';
 

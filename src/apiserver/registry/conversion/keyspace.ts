@@ -1,7 +1,7 @@
 import { pageMemory } from '../../../keyspace/shared/pages.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { parseTree } from '../../../machinery/codec/json.ts';
+import { parseTree } from '../../../machinery/codec/json/json.ts';
 import { decodeStored, encodeStored } from '../../../machinery/codec/stored.ts';
 import type {
   Batch,

@@ -4,7 +4,7 @@ import { CONTROLLER_HEADER, controllerUser } from '../../../apiserver/authn/loop
 import { AUTOSCALER_ACCOUNT } from '../../../apiserver/resources/workload-triggers/autoscaling.ts';
 import { at, text } from '../../../machinery/api/fields.ts';
 import type { JsonValue } from '../../../machinery/api/object.ts';
-import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json.ts';
+import { JsonSyntaxError, parseJson } from '../../../machinery/codec/json/json.ts';
 import { within } from '../../../protocol/within.ts';
 import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
 import { ApiError } from '../../runtime/api-error.ts';

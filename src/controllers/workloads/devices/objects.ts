@@ -12,7 +12,7 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, condition, mapOf, objects, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { stringifyJson } from '../../../machinery/codec/json.ts';
+import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { firstByKey } from '../../../util/lists.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import { readList, readView } from '../../runtime/views.ts';

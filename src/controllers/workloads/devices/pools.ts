@@ -2,7 +2,7 @@
 import { type Features, isEnabled } from '../../../machinery/api/features.ts';
 import { at, int, mapOf, objects, quantity, size, text } from '../../../machinery/api/fields.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
-import { stringifyJson } from '../../../machinery/codec/json.ts';
+import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { compareText } from '../../../util/go-strings.ts';
 import { filterSliced, type Sliced } from '../../runtime/step-meter.ts';
 import { matchesNodeSelector } from '../placement.ts';

@@ -12,7 +12,7 @@ import { requirementsOf } from '../../../machinery/api/label-selector.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Resource } from '../../../machinery/api/resource.ts';
-import { stringifyJson } from '../../../machinery/codec/json.ts';
+import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { type ControllerClient, core, type Filter } from '../../runtime/client.ts';
 import type { Summaries } from '../../runtime/view-snapshot.ts';
 import { readList, type View, walked } from '../../runtime/views.ts';

@@ -4,7 +4,7 @@ import { hasFinalizer, RESOURCE_CLAIM_PROTECTION } from '../../../apiserver/reso
 import { deviceId } from '../../../machinery/api/device-id.ts';
 import { FOR_POD } from '../../../machinery/api/extended-resource-claims.ts';
 import { deepEqual, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import { parseTree } from '../../../machinery/codec/json.ts';
+import { parseTree } from '../../../machinery/codec/json/json.ts';
 import { ALLOCATION_FENCE_KEY } from '../../../protocol/storage/allocation-fence.ts';
 import { ApiError, conflictError, failedAs } from '../../runtime/api-error.ts';
 import { type ControllerClient, pathTo, revisionOf } from '../../runtime/client.ts';

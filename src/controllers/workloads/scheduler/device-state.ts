@@ -2,7 +2,7 @@ import { claimNameOf } from '../../../machinery/api/extended-resource-claims.ts'
 import type { Features } from '../../../machinery/api/features.ts';
 import { size } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { parseTree } from '../../../machinery/codec/json.ts';
+import { parseTree } from '../../../machinery/codec/json/json.ts';
 import type { Revision } from '../../../protocol/storage/keyspace.ts';
 import type { ControllerClient } from '../../runtime/client.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';

@@ -1,6 +1,6 @@
 /** Caches values for every node, so that pods that ask the same of the nodes compute them only for those that changed. */
 import type { JsonValue } from '../../../machinery/api/object.ts';
-import { stringifyJson } from '../../../machinery/codec/json.ts';
+import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import { HEAP } from './counts.ts';
 import type { Node } from './summaries.ts';

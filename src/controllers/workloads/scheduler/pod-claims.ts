@@ -6,7 +6,7 @@ import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, objects } from '../../../machinery/api/fields.ts';
 import { deepEqual, type JsonObject } from '../../../machinery/api/object.ts';
 import { formatTime } from '../../../machinery/api/time.ts';
-import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
+import { parseTree, stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { quote } from '../../../machinery/status/status.ts';
 import { sum } from '../../../util/counts.ts';
 import { firstByKey } from '../../../util/lists.ts';

@@ -6,7 +6,7 @@ import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/o
 import { hasPodLevelResources, podResources } from '../../../machinery/api/pod-resources.ts';
 import { unitsOf } from '../../../machinery/api/quantity.ts';
 import type { Release } from '../../../machinery/api/releases.ts';
-import { parseTree, stringifyJson } from '../../../machinery/codec/json.ts';
+import { parseTree, stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { spend } from '../../../util/work-meter.ts';
 import { type Sliced, stepsOfBytes } from '../../runtime/step-meter.ts';
 import { type ExtendedRequests, extendedRequestsOf } from '../devices/extended-resources.ts';

@@ -3,7 +3,7 @@
 import { inNamespace, nameOf } from '../../../apiserver/resources/change.ts';
 import { at, mapOf, text, texts } from '../../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../machinery/api/object.ts';
-import { stringifyJson } from '../../../machinery/codec/json.ts';
+import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { spend } from '../../../util/work-meter.ts';
 import type { Sliced } from '../../runtime/step-meter.ts';
 import type { PodCounts } from './counts.ts';

@@ -10,7 +10,7 @@ import { ALL_DAEMON_SETS } from '../../../apiserver/resources/workload-triggers/
 import { isEnabled } from '../../../machinery/api/features.ts';
 import { at, int } from '../../../machinery/api/fields.ts';
 import type { KubeObject } from '../../../machinery/api/object.ts';
-import { stringifyJson } from '../../../machinery/codec/json.ts';
+import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { controllerWork } from '../../../protocol/services/controller-work.ts';
 import { type ControllerClient, core, type Handler } from '../../runtime/client.ts';
 import { backOff } from '../../runtime/events.ts';

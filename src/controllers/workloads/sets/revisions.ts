@@ -1,7 +1,7 @@
 /** The ControllerRevisions of a StatefulSet or DaemonSet, in the form that upstream's controllers and kubectl compare. */
 import { at, int, mapOf } from '../../../machinery/api/fields.ts';
 import { deepEqual, inKeyOrder, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
-import { stringifyJson } from '../../../machinery/codec/json.ts';
+import { stringifyJson } from '../../../machinery/codec/json/json.ts';
 import { compareText } from '../../../util/go-strings.ts';
 import { controllerReference } from '../adoption.ts';
 import { safeEncode, templateHash } from '../template-hash.ts';

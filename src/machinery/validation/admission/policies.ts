@@ -1,8 +1,8 @@
 import { repeatedIndexes } from '../../../util/lists.ts';
 import { deepEqual, isObject, type JsonObject, type KubeObject } from '../../api/object.ts';
 import { ExpressionCompiler } from '../../cel/expressions.ts';
-import { JsonSyntaxError } from '../../codec/json.ts';
-import { compilePath, PathError } from '../../codec/jsonpath.ts';
+import { JsonSyntaxError } from '../../codec/json/json.ts';
+import { compilePath, PathError } from '../../codec/json/jsonpath.ts';
 import { each, has, joined, part, parts, requiredOneOf, requiredText, text, texts } from '../../meta/checks.ts';
 import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors, pathSegment } from '../../meta/names.ts';

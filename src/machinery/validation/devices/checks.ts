@@ -6,7 +6,7 @@ import { deviceEnvironment, deviceSelectorCost, MAX_SELECTOR_COST } from '../../
 import { CompileError } from '../../cel/environment.ts';
 import { shownType } from '../../cel/expressions.ts';
 import { ANY, BOOL } from '../../cel/types.ts';
-import { jsonText } from '../../codec/json.ts';
+import { jsonText } from '../../codec/json/json.ts';
 import { duplicates, each, has, oneOf, part, parts, text, texts } from '../../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';

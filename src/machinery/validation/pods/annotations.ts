@@ -3,7 +3,7 @@ import { APP_ARMOR_ANNOTATION as APP_ARMOR } from '../../api/annotations.ts';
 import { isOn } from '../../api/features.ts';
 import { objects } from '../../api/fields.ts';
 import { isObject, type JsonObject } from '../../api/object.ts';
-import { JsonSyntaxError, parseJson } from '../../codec/json.ts';
+import { JsonSyntaxError, parseJson } from '../../codec/json/json.ts';
 import { has, part, text } from '../../meta/checks.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { descendingPathFaults } from '../shared/paths.ts';

@@ -5,7 +5,7 @@ import { portableSettings, tenantSettingsError } from '../../../../src/apiserver
 import type { Schema } from '../../../../src/machinery/api/schema.ts';
 import { kubernetesEnvironment } from '../../../../src/machinery/cel/kubernetes.ts';
 import { formatType } from '../../../../src/machinery/cel/types.ts';
-import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { clusterDefinition } from '../../../../src/management/lifecycle/definition.ts';
 import * as entries from '../../../../src/management/snapshots/entries.ts';
 import type { Operation, StoredRecord } from '../../../../src/protocol/storage/keyspace.ts';

@@ -1,7 +1,7 @@
 // YAML that f110e01 accepted and may have stored as a setting, although a request may not contain it.
 import { expect, test } from 'vitest';
 import { parseConfigFile } from '../../../../src/apiserver/config/text.ts';
-import { parseYaml } from '../../../../src/machinery/codec/yaml.ts';
+import { parseYaml } from '../../../../src/machinery/codec/yaml/yaml.ts';
 
 test.each<[string, object]>([
   ['a: 1\nb\n  : [yes, "no"]\n', { a: 1, b: [true, 'no'] }],

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { bootstrapTable } from '../../../../src/apiserver/config/bootstrap-table.ts';
-import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import type { TestApp } from '../../../support/app.ts';
 import { viewOf } from '../../../support/view.ts';
 import { CA, container, workload } from './enabled.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { testApp } from '../../../support/app.ts';
 
 const MAPS = '/api/v1/namespaces/default/configmaps';

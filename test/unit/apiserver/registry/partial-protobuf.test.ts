@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { decodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
-import { Reader } from '../../../../src/machinery/codec/wire.ts';
+import { decodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
+import { Reader } from '../../../../src/machinery/codec/protobuf/wire.ts';
 import { struct, version, type Widgets, widgets, widgetsPath } from './widgets.ts';
 
 const ROLES = '/apis/rbac.authorization.k8s.io/v1/clusterroles';

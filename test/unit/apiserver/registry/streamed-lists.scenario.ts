@@ -9,7 +9,7 @@ import { Metrics } from '../../../../src/apiserver/metrics/metrics.ts';
 import type { Outbound } from '../../../../src/apiserver/outbound/index.ts';
 import { STALLED_BYTES } from '../../../../src/apiserver/request/streamed-response.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
-import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { CompactedError, type ListPage, type ListRequest } from '../../../../src/protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';

@@ -21,7 +21,7 @@ import { replanSlices } from '../../../../src/controllers/workloads/network/repl
 import { planServiceSlices } from '../../../../src/controllers/workloads/network/service-slices.ts';
 import type { JsonObject, KubeObject } from '../../../../src/machinery/api/object.ts';
 import type { Resource } from '../../../../src/machinery/api/resource.ts';
-import { stringifyJson } from '../../../../src/machinery/codec/json.ts';
+import { stringifyJson } from '../../../../src/machinery/codec/json/json.ts';
 import { encodeStored } from '../../../../src/machinery/codec/stored.ts';
 import type { Keyspace, Operation } from '../../../../src/protocol/storage/keyspace.ts';
 import { memoryKeyspace } from '../../../support/memory-keyspace.ts';

@@ -3,7 +3,7 @@ import { applyDefaults } from '../../../../src/apiserver/resources/defaults.ts';
 import { defaultPodLevelRequests } from '../../../../src/apiserver/resources/pod-level-defaults.ts';
 import type { JsonObject, JsonValue, KubeObject } from '../../../../src/machinery/api/object.ts';
 import { arrange } from '../../../../src/machinery/codec/arrange.ts';
-import { plainValue } from '../../../../src/machinery/codec/json.ts';
+import { plainValue } from '../../../../src/machinery/codec/json/json.ts';
 import { decodeTyped } from '../../../../src/machinery/codec/typed.ts';
 import observed from './testdata/observed.json';
 

@@ -5,7 +5,7 @@ import { RELEASES } from '../../../../src/machinery/api/releases.ts';
 import { knownApis } from '../../../../src/machinery/api/resource.ts';
 import { featuresOnRead } from '../../../../src/machinery/api/stored-forms.ts';
 import { applyChanges, releaseTable } from '../../../../src/machinery/api/table-changes.ts';
-import { wireMessage } from '../../../../src/machinery/codec/wire-table.ts';
+import { wireMessage } from '../../../../src/machinery/codec/protobuf/wire-table.ts';
 import { changesBetween } from '../../../generator/changes.ts';
 import { committedTable } from '../../../generator/checkout.ts';
 import { forAll } from '../../../support/property.ts';

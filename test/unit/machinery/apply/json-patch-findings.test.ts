@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { jsonPatchFindings } from '../../../../src/machinery/apply/json-patch.ts';
-import { parseJson } from '../../../../src/machinery/codec/json.ts';
+import { parseJson } from '../../../../src/machinery/codec/json/json.ts';
 
 const findings = (patch: string): string[] => jsonPatchFindings(parseJson(patch));
 

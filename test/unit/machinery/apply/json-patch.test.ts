@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { JsonValue } from '../../../../src/machinery/api/object.ts';
 import { jsonPatch, jsonPatchFindings } from '../../../../src/machinery/apply/json-patch.ts';
-import { plainValue } from '../../../../src/machinery/codec/json.ts';
+import { plainValue } from '../../../../src/machinery/codec/json/json.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
 
 const document = { data: { k: 'v', gone: '1' }, list: ['a', 'b', 'c'], 'x.y/z': { '~': 1 } };

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { decodeBody, decodeObject, type Expected } from '../../../../src/machinery/codec/body.ts';
-import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { StatusError } from '../../../../src/machinery/status/status.ts';
 import bodies from './testdata/bodies.json';
 

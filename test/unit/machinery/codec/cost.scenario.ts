@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { JsonValue } from '../../../../src/machinery/api/object.ts';
 import { decodeObject } from '../../../../src/machinery/codec/body.ts';
-import { parseJson, parseRawJson, parseTree, stringifyJson } from '../../../../src/machinery/codec/json.ts';
-import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { parseJson, parseRawJson, parseTree, stringifyJson } from '../../../../src/machinery/codec/json/json.ts';
+import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { decodeTyped } from '../../../../src/machinery/codec/typed.ts';
-import { parseYaml, stringifyYaml } from '../../../../src/machinery/codec/yaml.ts';
+import { parseYaml, stringifyYaml } from '../../../../src/machinery/codec/yaml/yaml.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { testApp } from '../../../support/app.ts';
 

@@ -7,8 +7,8 @@ import {
   parseRawJson,
   parseTree,
   stringifyJson,
-} from '../../../../src/machinery/codec/json.ts';
-import { parseYaml } from '../../../../src/machinery/codec/yaml.ts';
+} from '../../../../src/machinery/codec/json/json.ts';
+import { parseYaml } from '../../../../src/machinery/codec/yaml/yaml.ts';
 import { testApp } from '../../../support/app.ts';
 import { damagedBytes, damagedText, forAll, nested, valueOrCleanError } from '../../../support/property.ts';
 

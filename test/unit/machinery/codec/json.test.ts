@@ -7,7 +7,7 @@ import {
   parseJson,
   parseTree,
   stringifyJson,
-} from '../../../../src/machinery/codec/json.ts';
+} from '../../../../src/machinery/codec/json/json.ts';
 
 describe('numbers', () => {
   test('whole numbers beyond 2^53 are exact up to 64 bits', () => {

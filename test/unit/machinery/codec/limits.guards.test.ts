@@ -1,10 +1,10 @@
 /** Each limit on what a small body can decode to, just above it and at it. */
 import { describe, expect, test } from 'vitest';
 import { jsonPatch } from '../../../../src/machinery/apply/json-patch.ts';
-import { parseJson } from '../../../../src/machinery/codec/json.ts';
-import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { parseJson } from '../../../../src/machinery/codec/json/json.ts';
+import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { decodeTyped } from '../../../../src/machinery/codec/typed.ts';
-import { parseYaml } from '../../../../src/machinery/codec/yaml.ts';
+import { parseYaml } from '../../../../src/machinery/codec/yaml/yaml.ts';
 import { testApp } from '../../../support/app.ts';
 
 const VALUES = 150_000;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { decodeProtobuf, encodeProtobuf, ProtobufError } from '../../../../src/machinery/codec/protobuf.ts';
-import { Writer } from '../../../../src/machinery/codec/wire.ts';
+import { decodeProtobuf, encodeProtobuf, ProtobufError } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
+import { Writer } from '../../../../src/machinery/codec/protobuf/wire.ts';
 import { fromBase64 } from '../../../../src/util/base64.ts';
 import { damagedBytes, nested, valueOrCleanError } from '../../../support/property.ts';
 import recorded from './testdata/protobuf.json';

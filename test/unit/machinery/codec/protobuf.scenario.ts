@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
 import { arrange } from '../../../../src/machinery/codec/arrange.ts';
-import { parseJson, plainValue, stringifyJson } from '../../../../src/machinery/codec/json.ts';
+import { parseJson, plainValue, stringifyJson } from '../../../../src/machinery/codec/json/json.ts';
 import { message, messageName } from '../../../../src/machinery/codec/plan.ts';
 import {
   decodeProtobuf,
@@ -11,7 +11,7 @@ import {
   encodeWatchFrame,
   hasProtobuf,
   ProtobufError,
-} from '../../../../src/machinery/codec/protobuf.ts';
+} from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { decodeTyped } from '../../../../src/machinery/codec/typed.ts';
 import recorded from './testdata/protobuf.json';
 import { treeOf } from './trees.ts';

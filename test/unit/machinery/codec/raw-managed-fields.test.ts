@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { RawManagedFields } from '../../../../src/machinery/codec/raw-managed-fields.ts';
+import { RawManagedFields } from '../../../../src/machinery/codec/json/raw-managed-fields.ts';
 import { forAll } from '../../../support/property.ts';
 
 test('managed fields pass a parse unchanged, whatever the strings around and in them', () => {

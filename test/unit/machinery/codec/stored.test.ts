@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
-import { parseJson } from '../../../../src/machinery/codec/json.ts';
+import { parseJson } from '../../../../src/machinery/codec/json/json.ts';
 import {
   decodeStored,
   encodeStored,

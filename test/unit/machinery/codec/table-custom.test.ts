@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { JsonValue, KubeObject } from '../../../../src/machinery/api/object.ts';
-import { compilePath, PathError } from '../../../../src/machinery/codec/jsonpath.ts';
+import { compilePath, PathError } from '../../../../src/machinery/codec/json/jsonpath.ts';
 import { customScaleTable, customTable } from '../../../../src/machinery/printers/custom.ts';
 import { humanDuration, since } from '../../../../src/machinery/printers/format.ts';
 

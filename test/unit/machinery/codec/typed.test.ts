@@ -8,8 +8,8 @@ import {
   omitEmpty,
 } from '../../../../src/machinery/api/object.ts';
 import { arrange } from '../../../../src/machinery/codec/arrange.ts';
-import { parseJson, plainValue, stringifyJson } from '../../../../src/machinery/codec/json.ts';
-import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { parseJson, plainValue, stringifyJson } from '../../../../src/machinery/codec/json/json.ts';
+import { decodeProtobuf, encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import {
   DecodeError,
   decodeTyped,
@@ -17,7 +17,7 @@ import {
   restoreTyped,
   strictError,
 } from '../../../../src/machinery/codec/typed.ts';
-import { stringifyYaml } from '../../../../src/machinery/codec/yaml.ts';
+import { stringifyYaml } from '../../../../src/machinery/codec/yaml/yaml.ts';
 
 const decode = (groupVersion: string, kind: string, text: string) => decodeTyped(parseJson(text), groupVersion, kind);
 const configMap = (text: string) => decode('v1', 'ConfigMap', text);

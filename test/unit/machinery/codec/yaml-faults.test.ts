@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { readerFault } from '../../../../src/machinery/codec/yaml-faults.ts';
+import { readerFault } from '../../../../src/machinery/codec/yaml/errors.ts';
 
 test.each([
   [[0x61], undefined],

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { parseYaml } from '../../../../src/machinery/codec/yaml.ts';
+import { parseYaml } from '../../../../src/machinery/codec/yaml/yaml.ts';
 
 test.each([
   ['a:\n  b: "c\nd"\n  e: f\n', { a: { b: 'c d', e: 'f' } }],

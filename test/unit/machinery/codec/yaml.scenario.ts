@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { deepEqual, type JsonValue } from '../../../../src/machinery/api/object.ts';
-import { parseYaml, stringifyYaml, YamlSyntaxError } from '../../../../src/machinery/codec/yaml.ts';
+import { parseYaml, stringifyYaml, YamlSyntaxError } from '../../../../src/machinery/codec/yaml/yaml.ts';
 
 describe('YAML 1.1', () => {
   test.each<[string, JsonValue]>([

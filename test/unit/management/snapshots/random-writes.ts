@@ -2,9 +2,9 @@
 import fc from 'fast-check';
 import { isObject, type JsonObject, type JsonValue, type KubeObject } from '../../../../src/machinery/api/object.ts';
 import { builtins, type Resource } from '../../../../src/machinery/api/resource.ts';
-import { jsonText, parseTree } from '../../../../src/machinery/codec/json.ts';
+import { jsonText, parseTree } from '../../../../src/machinery/codec/json/json.ts';
 import { type Field, type Message, message, messageName } from '../../../../src/machinery/codec/plan.ts';
-import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { encodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { readCorpus } from '../../../faults/growth/corpus.ts';
 import { OBJECT_SEEDS, WIDGET } from '../../../faults/growth/seeds.ts';
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { inspectBatch } from '../../../../durable-objects/replica/driver/proposals.ts';
-import { decodeProtobuf } from '../../../../src/machinery/codec/protobuf.ts';
+import { decodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { checkObject } from '../../../../src/management/snapshots/checks.ts';
 import { encodeEntry, encodeProposal, FORMAT, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
 import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';

@@ -2,10 +2,10 @@
  * Writes stored JSON as protobuf without building a tree. Structs, lists, maps, times and plain strings are handled here;
  * every other value goes to the tree encoder, whose output this must equal.
  */
-import type { KubeObject } from '../api/object.ts';
-import { parseRawJson, parseTree } from './json.ts';
-import { FIELD_SET, JsonTape, LIST, OBJECT, PLAIN } from './json-tape.ts';
-import { type Field, type Message, message } from './plan.ts';
+import type { KubeObject } from '../../api/object.ts';
+import { parseRawJson, parseTree } from '../json/json.ts';
+import { FIELD_SET, JsonTape, LIST, OBJECT, PLAIN } from '../json/tape.ts';
+import { type Field, type Message, message } from '../plan.ts';
 import { hasCustomWire, writeElement, writeField, writeMessage } from './protobuf.ts';
 import { type Rewriter, Template } from './transcode-template.ts';
 import { secondsOf } from './transcode-time.ts';

@@ -2,10 +2,10 @@
  * Upstream validates a custom resource's `2.0` as a float and its `2` as an integer, and stores both as `2`. A tree cannot
  * tell them apart, so the request's literals are attached to it while it is validated.
  */
-import { deepEqual, isObject, type JsonObject, type JsonValue } from '../api/object.ts';
-import { badRequest } from '../status/status.ts';
+import { deepEqual, isObject, type JsonObject, type JsonValue } from '../../api/object.ts';
+import { badRequest } from '../../status/status.ts';
+import { LONG_PATHS } from '../limits.ts';
 import { type ParsedValue, REQUEST_LIMITS } from './json.ts';
-import { LONG_PATHS } from './limits.ts';
 import { LiteralCursor, type Literals } from './literals.ts';
 
 export type { Literals };

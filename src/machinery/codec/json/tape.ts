@@ -1,5 +1,5 @@
 /** Locates the values of JSON that the server wrote (valid, without whitespace), without building a tree. */
-import type { JsonValue } from '../api/object.ts';
+import type { JsonValue } from '../../api/object.ts';
 import { parseTree } from './json.ts';
 
 /** What a token is. `ESCAPED` is a string with escapes, `FIELD_SET` an object whose members have no tokens. */

@@ -1,16 +1,16 @@
-import { fromBase64, toBase64 } from '../../util/base64.ts';
-import { throughJson } from '../../util/go-numbers.ts';
-import { type JsonObject, type JsonValue, type KubeObject, sortedMap } from '../api/object.ts';
-import { canonicalResource, QuantityError } from '../api/quantity.ts';
-import type { Release } from '../api/releases.ts';
-import { RAW_EXTENSION } from './custom.ts';
-import { JsonSyntaxError, parseJson, parseRawJson, REQUEST_LIMITS, stringifyJson } from './json.ts';
-import { JsonLimitError } from './json-parser.ts';
-import { treeSize } from './limits.ts';
-import type { Field, Message } from './plan.ts';
-import { assemble, message, messageName, zeroElement } from './plan.ts';
-import { MAGIC, writeEnvelope, writeWatchFrame } from './protobuf-envelope.ts';
-import { type CustomWire, fieldsOf, intOrStringWire, quantityWire, timeWire } from './protobuf-scalars.ts';
+import { fromBase64, toBase64 } from '../../../util/base64.ts';
+import { throughJson } from '../../../util/go-numbers.ts';
+import { type JsonObject, type JsonValue, type KubeObject, sortedMap } from '../../api/object.ts';
+import { canonicalResource, QuantityError } from '../../api/quantity.ts';
+import type { Release } from '../../api/releases.ts';
+import { RAW_EXTENSION } from '../custom.ts';
+import { JsonSyntaxError, parseJson, parseRawJson, REQUEST_LIMITS, stringifyJson } from '../json/json.ts';
+import { JsonLimitError } from '../json/parser.ts';
+import { treeSize } from '../limits.ts';
+import type { Field, Message } from '../plan.ts';
+import { assemble, message, messageName, zeroElement } from '../plan.ts';
+import { MAGIC, writeEnvelope, writeWatchFrame } from './envelope.ts';
+import { type CustomWire, fieldsOf, intOrStringWire, quantityWire, timeWire } from './scalars.ts';
 import { BYTES, GROUP_END, Reader, WireError, Writer } from './wire.ts';
 
 /** What an object is, as an envelope names it. */

@@ -1,6 +1,6 @@
 /** Splits YAML into tokens on demand, with indentation turned into explicit starts and ends of collections. */
-import { type Cursor, END, isBlank, isSpaceOrEnd } from './yaml-cursor.ts';
-import { blockScalar, isFlowIndicator, plainScalar, quotedScalar } from './yaml-strings.ts';
+import { type Cursor, END, isBlank, isSpaceOrEnd } from './cursor.ts';
+import { blockScalar, isFlowIndicator, plainScalar, quotedScalar } from './strings.ts';
 
 type Indicator = '[' | ']' | '{' | '}' | ',' | '-' | '?' | ':';
 type Marker = 'blockMap' | 'blockList' | 'blockEnd' | '---' | '...' | 'end';

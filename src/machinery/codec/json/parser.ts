@@ -1,5 +1,5 @@
-import { type JsonObject, type JsonValue, setKey } from '../api/object.ts';
-import { LONG_PATHS, MAX_FINDINGS, tooMany } from './limits.ts';
+import { type JsonObject, type JsonValue, setKey } from '../../api/object.ts';
+import { LONG_PATHS, MAX_FINDINGS, tooMany } from '../limits.ts';
 import type { Literals } from './literals.ts';
 
 /** A parsed body with what a plain tree cannot say. */

@@ -1,7 +1,7 @@
-import type { JsonValue } from '../api/object.ts';
-import { canonicalQuantity } from '../api/quantity.ts';
-import { microTimeFromUnix, parseTime, timeFromUnix } from '../api/time.ts';
-import type { Message } from './plan.ts';
+import type { JsonValue } from '../../api/object.ts';
+import { canonicalQuantity } from '../../api/quantity.ts';
+import { microTimeFromUnix, parseTime, timeFromUnix } from '../../api/time.ts';
+import type { Message } from '../plan.ts';
 import { type Reader, WireError, type Writer } from './wire.ts';
 
 /** How a type with a JSON form of its own travels. */

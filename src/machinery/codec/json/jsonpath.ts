@@ -1,5 +1,5 @@
-import { isNumeric } from '../../util/go-numbers.ts';
-import { isObject, type JsonValue } from '../api/object.ts';
+import { isNumeric } from '../../../util/go-numbers.ts';
+import { isObject, type JsonValue } from '../../api/object.ts';
 import { parseTree } from './json.ts';
 
 /** One step: from the values reached so far to the next ones. Throws where the path does not fit the data. */

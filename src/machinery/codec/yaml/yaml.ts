@@ -1,17 +1,17 @@
-import { fromBase64 } from '../../util/base64.ts';
-import { floatText, throughJson } from '../../util/go-numbers.ts';
-import { utf8Length } from '../../util/go-strings.ts';
-import { isObject, type JsonObject, type JsonValue, membersInOrder, setKey } from '../api/object.ts';
-import type { ParsedValue } from './json.ts';
-import { MAX_JSON_DEPTH, parsePlainJson, plainValue } from './json.ts';
-import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES } from './limits.ts';
-import { decodeUtf8 } from './utf8.ts';
-import { type NodeKind, type Tag, YamlDocument } from './yaml-document.ts';
-import { decodeYaml } from './yaml-encoding.ts';
-import { goSyntax, YamlSyntaxError } from './yaml-faults.ts';
-import { resolvePlain, type Scalar, tagOf } from './yaml-scalars.ts';
+import { fromBase64 } from '../../../util/base64.ts';
+import { floatText, throughJson } from '../../../util/go-numbers.ts';
+import { utf8Length } from '../../../util/go-strings.ts';
+import { isObject, type JsonObject, type JsonValue, membersInOrder, setKey } from '../../api/object.ts';
+import type { ParsedValue } from '../json/json.ts';
+import { MAX_JSON_DEPTH, parsePlainJson, plainValue } from '../json/json.ts';
+import { MAX_BODY_BYTES, MAX_FINDINGS, MAX_VALUES } from '../limits.ts';
+import { decodeUtf8 } from '../utf8.ts';
+import { type NodeKind, type Tag, YamlDocument } from './document.ts';
+import { decodeYaml } from './encoding.ts';
+import { goSyntax, YamlSyntaxError } from './errors.ts';
+import { resolvePlain, type Scalar, tagOf } from './scalars.ts';
 
-export { stringifyYaml } from './yaml-print.ts';
+export { stringifyYaml } from './print.ts';
 export { YamlSyntaxError };
 
 /**

@@ -1,6 +1,6 @@
 /** Reads the text of plain, quoted and block scalars. `indent` is the column of the enclosing block collection, or -1. */
-import { TextBuilder } from '../../util/text-builder.ts';
-import { type Cursor, END, isBlank, isBreak, isSpaceOrEnd } from './yaml-cursor.ts';
+import { TextBuilder } from '../../../util/text-builder.ts';
+import { type Cursor, END, isBlank, isBreak, isSpaceOrEnd } from './cursor.ts';
 
 const EMPTY_LAST_LINE = /[ \t]*(?:#[^\n\u2028\u2029]*)?$/y;
 

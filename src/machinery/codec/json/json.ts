@@ -1,8 +1,11 @@
-import { byteString } from '../../util/base64.ts';
-import { replaceMany } from '../../util/text-builder.ts';
-import type { JsonObject, JsonValue } from '../api/object.ts';
-import { isObject, rawJSON, setKey, WrittenNumber } from '../api/object.ts';
+import { byteString } from '../../../util/base64.ts';
+import { replaceMany } from '../../../util/text-builder.ts';
+import type { JsonObject, JsonValue } from '../../api/object.ts';
+import { isObject, rawJSON, setKey, WrittenNumber } from '../../api/object.ts';
+import { MAX_VALUES } from '../limits.ts';
+import { decodeUtf8 } from '../utf8.ts';
 import { levelsToIndent } from './indentation.ts';
+import { LiteralCursor } from './literals.ts';
 import {
   type Entry,
   endOfString,
@@ -11,10 +14,7 @@ import {
   type Limits,
   type ParsedValue,
   Parser,
-} from './json-parser.ts';
-import { MAX_VALUES } from './limits.ts';
-import { LiteralCursor } from './literals.ts';
-import { decodeUtf8 } from './utf8.ts';
+} from './parser.ts';
 
 export { JsonSyntaxError, type ParsedValue };
 

@@ -1,9 +1,9 @@
 /** Protobuf of built-in records in their storage version, and the sizes from which a list computes its length. */
-import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
-import { keepsRawJson, type Message } from './plan.ts';
+import type { StoredRecord } from '../../../protocol/storage/keyspace.ts';
+import { keepsRawJson, type Message } from '../plan.ts';
+import { writeEnvelope, writeWatchFrame } from './envelope.ts';
+import { LIST_ITEMS } from './list.ts';
 import { messageOf } from './protobuf.ts';
-import { writeEnvelope, writeWatchFrame } from './protobuf-envelope.ts';
-import { LIST_ITEMS } from './protobuf-list.ts';
 import { Transcoder } from './transcode.ts';
 import { fieldLength, Reader, Writer } from './wire.ts';
 

@@ -1,6 +1,6 @@
-import type { JsonValue } from '../api/object.ts';
-import { goSyntaxStyle, render } from './render.ts';
-import { sequenceAt } from './utf8.ts';
+import type { JsonValue } from '../../api/object.ts';
+import { goSyntaxStyle, render } from '../json/render.ts';
+import { sequenceAt } from '../utf8.ts';
 
 /** Malformed YAML; the message is of upstream's form (`yaml: line 2: …`). */
 export class YamlSyntaxError extends Error {}

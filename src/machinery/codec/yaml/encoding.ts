@@ -1,5 +1,5 @@
 /** Decodes a YAML stream as libyaml does: UTF-8, or UTF-16 after a byte order mark. */
-import { controlFault, readerFault } from './yaml-faults.ts';
+import { controlFault, readerFault } from './errors.ts';
 
 const utf8 = new TextDecoder();
 

@@ -1,8 +1,8 @@
 /** A protobuf list in parts, whose concatenation equals what `encodeProtobuf` gives. */
-import type { JsonObject, JsonValue } from '../api/object.ts';
-import type { Field, Message } from './plan.ts';
+import type { JsonObject, JsonValue } from '../../api/object.ts';
+import type { Field, Message } from '../plan.ts';
+import { writeEnvelope } from './envelope.ts';
 import { messageOf, writeField, writeMessage } from './protobuf.ts';
-import { writeEnvelope } from './protobuf-envelope.ts';
 import { Writer } from './wire.ts';
 
 /** The number of `items` in every list but the PartialObjectMetadataList of v1beta1, where they come first. */

@@ -1,5 +1,5 @@
 /** Indentation grows with depth times lines, so a small, deep object could print as hundreds of MiB. */
-import { isObject, type JsonValue } from '../api/object.ts';
+import { isObject, type JsonValue } from '../../api/object.ts';
 
 /** Column after which YAML folds text. */
 export const YAML_WIDTH = 80;

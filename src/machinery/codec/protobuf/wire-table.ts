@@ -5,9 +5,9 @@ import goTypes from '#tables/gotypes';
 import goTypesChanges from '#tables/gotypes.changes';
 import protobuf from '#tables/protobuf';
 import protobufChanges from '#tables/protobuf.changes';
-import { ownValue } from '../../util/own.ts';
-import { RELEASES, type Release } from '../api/releases.ts';
-import { releaseTable } from '../api/table-changes.ts';
+import { ownValue } from '../../../util/own.ts';
+import { RELEASES, type Release } from '../../api/releases.ts';
+import { releaseTable } from '../../api/table-changes.ts';
 
 export interface RawField {
   name: string;

@@ -1,10 +1,10 @@
-import { floatText } from '../../util/go-numbers.ts';
-import { utf8Length } from '../../util/go-strings.ts';
-import { replaceMany, TextBuilder } from '../../util/text-builder.ts';
-import { isObject, type JsonObject, type JsonValue, WrittenNumber } from '../api/object.ts';
-import { levelsToIndent, YAML_WIDTH as WIDTH } from './indentation.ts';
-import { render, type Style } from './render.ts';
-import { readsAsText } from './yaml-scalars.ts';
+import { floatText } from '../../../util/go-numbers.ts';
+import { utf8Length } from '../../../util/go-strings.ts';
+import { replaceMany, TextBuilder } from '../../../util/text-builder.ts';
+import { isObject, type JsonObject, type JsonValue, WrittenNumber } from '../../api/object.ts';
+import { levelsToIndent, YAML_WIDTH as WIDTH } from '../json/indentation.ts';
+import { render, type Style } from '../json/render.ts';
+import { readsAsText } from './scalars.ts';
 
 /** Longer keys are written as complex ones. */
 export const MAX_SIMPLE_KEY_BYTES = 128;

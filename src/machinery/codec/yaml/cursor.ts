@@ -1,5 +1,5 @@
-import { replaceMany } from '../../util/text-builder.ts';
-import { YamlSyntaxError } from './yaml-faults.ts';
+import { replaceMany } from '../../../util/text-builder.ts';
+import { YamlSyntaxError } from './errors.ts';
 
 export const END = '';
 

@@ -1,4 +1,4 @@
-import type { JsonValue } from '../api/object.ts';
+import type { JsonValue } from '../../api/object.ts';
 
 /** A value's type in the words of Go's JSON decoder: `object`, `array`, `string`, `number`, `bool`. */
 export function jsonTypeName(value: JsonValue): string {

@@ -1,5 +1,5 @@
 /** Protocol buffers wire format: a writer that fills its buffer from the end, and a reader. */
-import { ValueBudget } from './limits.ts';
+import { ValueBudget } from '../limits.ts';
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: false, ignoreBOM: true });

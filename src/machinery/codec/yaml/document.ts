@@ -1,9 +1,9 @@
 /** The grammar of YAML: reads the first document of a stream into a flat table of nodes. */
-import { MAX_JSON_DEPTH } from './json.ts';
-import { tooMany } from './limits.ts';
-import { Cursor } from './yaml-cursor.ts';
-import { YamlSyntaxError } from './yaml-faults.ts';
-import { type Token, Tokens, type TokenType } from './yaml-tokens.ts';
+import { MAX_JSON_DEPTH } from '../json/json.ts';
+import { tooMany } from '../limits.ts';
+import { Cursor } from './cursor.ts';
+import { YamlSyntaxError } from './errors.ts';
+import { type Token, Tokens, type TokenType } from './tokens.ts';
 
 const CORE = 'tag:yaml.org,2002:';
 const TAGS = ['binary', 'bool', 'int', 'float', 'null', 'merge'] as const;

@@ -1,5 +1,5 @@
-import { TextBuilder } from '../../util/text-builder.ts';
-import { isObject, type JsonValue, WrittenNumber } from '../api/object.ts';
+import { TextBuilder } from '../../../util/text-builder.ts';
+import { isObject, type JsonValue, WrittenNumber } from '../../api/object.ts';
 
 /** How a tree is written on one line. */
 export interface Style {

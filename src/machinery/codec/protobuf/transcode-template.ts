@@ -2,7 +2,7 @@
  * Neighbours in a list mostly have one structure, and differ in names, times and addresses. So the output of one record is
  * the template of the next: only the values that differ are transcoded, and the lengths around them corrected.
  */
-import type { JsonTape } from './json-tape.ts';
+import type { JsonTape } from '../json/tape.ts';
 import { JsonDiff } from './transcode-diff.ts';
 import type { Writer } from './wire.ts';
 

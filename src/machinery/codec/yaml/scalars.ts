@@ -1,5 +1,5 @@
 /** Plain scalars of YAML 1.1 as go-yaml version 2 reads them. */
-import { replaceMany } from '../../util/text-builder.ts';
+import { replaceMany } from '../../../util/text-builder.ts';
 
 export type Scalar = string | number | bigint | boolean | null;
 
