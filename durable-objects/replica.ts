@@ -28,7 +28,7 @@ import { Driver } from './replica/driver/driver.ts';
 import type { Host } from './replica/driver/host.ts';
 import { Rejection } from './replica/driver/rejection.ts';
 import { Settings } from './replica/driver/settings.ts';
-import { CHUNK_BYTES } from './replica/driver/state-source.ts';
+import { CHUNK_BYTES } from './replica/driver/transfer/state-source.ts';
 import type { Transport } from './replica/driver/transport.ts';
 import { Alarm } from './replica/object/alarm.ts';
 import { CallDepth } from './replica/object/call-depth.ts';

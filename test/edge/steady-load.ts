@@ -1,6 +1,6 @@
 /** The background traffic of a cluster, and what it is billed for once compaction runs. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DEFERRAL } from '../../durable-objects/replica/driver/deferral.ts';
+import { DEFERRAL } from '../../durable-objects/replica/driver/writes/deferral.ts';
 import { LOG_EVENT_BYTES } from '../../src/apiserver/metrics/cost.ts';
 import type { Overview } from '../../src/apiserver/tenants/overview.ts';
 import { CORE, named } from './api-support.ts';

@@ -3,7 +3,7 @@ import { policyPage } from '../../durable-objects/keyspace/list.ts';
 import { StateMachine } from '../../durable-objects/keyspace/state.ts';
 import type { Version } from '../../durable-objects/keyspace/storage.ts';
 import { type Cursor, Hub } from '../../durable-objects/keyspace/watch.ts';
-import { SharedEntries } from '../../durable-objects/replica/driver/shared-entries.ts';
+import { SharedEntries } from '../../durable-objects/replica/driver/writes/shared-entries.ts';
 import {
   type BatchCommand,
   decodeCommand,

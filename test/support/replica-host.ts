@@ -1,5 +1,5 @@
 import type { Host } from '../../durable-objects/replica/driver/host.ts';
-import { CHUNK_BYTES } from '../../durable-objects/replica/driver/state-source.ts';
+import { CHUNK_BYTES } from '../../durable-objects/replica/driver/transfer/state-source.ts';
 import { ResumeStore } from '../../durable-objects/replica/sql/resume-store.ts';
 import { WriteCount } from '../../durable-objects/replica/sql/write-count.ts';
 import { FORMAT } from '../../src/protocol/storage/commands.ts';

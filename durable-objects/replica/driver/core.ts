@@ -1,7 +1,7 @@
 import type { StateMachine } from '../../keyspace/state.ts';
 import type { RawNode } from '../../raft/node.ts';
 import type { RaftLog } from '../sql/raft-log.ts';
-import type { StateTransfer } from './transfer.ts';
+import type { StateTransfer } from './transfer/transfer.ts';
 
 /** What the parts of a driver share. */
 export interface Core {

@@ -3,8 +3,8 @@ import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
 import { decodeResponse } from '../../../src/protocol/wire/messages.ts';
 import { decodeFrame, encodeFrame } from '../../raft/codec.ts';
 import type { Message } from '../../raft/types.ts';
-import { decodeReport, encodeReport, type Report } from './reports.ts';
-import type { RoundTrips } from './round-trips.ts';
+import { decodeReport, encodeReport, type Report } from './leadership/reports.ts';
+import type { RoundTrips } from './leadership/round-trips.ts';
 
 /** Calls in flight per peer. Further messages wait for the next call. */
 const MAX_CALLS = 3;

@@ -5,8 +5,8 @@ import type { ProposalOutcome, ProposalReply } from '../../../src/protocol/wire/
 import type { Outcome } from '../../keyspace/state.ts';
 import { requireOpen } from '../driver/closed.ts';
 import type { Driver } from '../driver/driver.ts';
-import { isUnchanged } from '../driver/preconditions.ts';
 import { Rejection } from '../driver/rejection.ts';
+import { isUnchanged } from '../driver/writes/preconditions.ts';
 import type { Handlers } from './dispatch.ts';
 
 /** A follower's response would be a second copy of larger records in the Worker. */

@@ -3,7 +3,7 @@ import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
 import type { ReplicaStats } from '../../../src/protocol/services/stats.ts';
 import type { KeyCounts } from '../../keyspace/counts.ts';
 import type { Driver } from '../driver/driver.ts';
-import type { ReadServer } from '../driver/read-server.ts';
+import type { ReadServer } from '../driver/reads/read-server.ts';
 import type { Settings } from '../driver/settings.ts';
 import type { WriteCount } from '../sql/write-count.ts';
 

@@ -1,4 +1,4 @@
-import { decodeStateRequest } from '../../../durable-objects/replica/driver/chunks.ts';
+import { decodeStateRequest } from '../../../durable-objects/replica/driver/transfer/chunks.ts';
 import { Replica } from '../../../durable-objects/replica.ts';
 import type { Format } from '../../../src/protocol/storage/commands.ts';
 import { PING, PONG } from '../../../src/protocol/wire/watch.ts';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it, vi } from 'vitest';
 import { countKeys, type KeyCounts } from '../../../../durable-objects/keyspace/counts.ts';
-import { ReadServer } from '../../../../durable-objects/replica/driver/read-server.ts';
+import { ReadServer } from '../../../../durable-objects/replica/driver/reads/read-server.ts';
 import { countsOf } from '../../../../durable-objects/replica/operations/stats.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { CountedStore, PODS, put, times } from '../../../support/counted-store.ts';

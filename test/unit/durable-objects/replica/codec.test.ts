@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/leadership/reports.ts';
 import {
   decodeChunk,
   decodeStateRequest,
@@ -8,8 +9,7 @@ import {
   encodeStateRequest,
   type StateChunk,
   type StateRow,
-} from '../../../../durable-objects/replica/driver/chunks.ts';
-import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/reports.ts';
+} from '../../../../durable-objects/replica/driver/transfer/chunks.ts';
 import { ROW_REQUEST } from '../../../../src/protocol/wire/operation-codecs.ts';
 
 const uint = fc.oneof(fc.nat({ max: 300 }), fc.maxSafeNat());

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { RETENTION } from '../../../../durable-objects/keyspace/retention.ts';
-import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/chunks.ts';
-import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/reports.ts';
+import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/leadership/reports.ts';
+import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/transfer/chunks.ts';
 import { SPARE_LIMIT } from '../../../../durable-objects/replica/sql/spare-rows.ts';
 import { firstRow } from '../../../../durable-objects/replica/sql/sql.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { RETENTION } from '../../../../durable-objects/keyspace/retention.ts';
-import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/chunks.ts';
-import { DEFERRAL } from '../../../../durable-objects/replica/driver/deferral.ts';
+import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/transfer/chunks.ts';
+import { DEFERRAL } from '../../../../durable-objects/replica/driver/writes/deferral.ts';
 import { firstRow } from '../../../../durable-objects/replica/sql/sql.ts';
 import { MemoryBudget } from '../../../../src/util/memory-budget.ts';
 import type { Group } from '../../../support/replica-group.ts';

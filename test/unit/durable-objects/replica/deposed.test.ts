@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Proposals } from '../../../../durable-objects/replica/driver/proposals.ts';
+import { Proposals } from '../../../../durable-objects/replica/driver/writes/proposals.ts';
 import { Group } from '../../../support/replica-group.ts';
 
 it('a deposed leader does not take what others committed at the same index for its own proposals', async () => {

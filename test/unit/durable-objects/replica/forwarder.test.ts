@@ -1,5 +1,5 @@
 import { expect, it, vi } from 'vitest';
-import { Forwarder } from '../../../../durable-objects/replica/driver/forwarder.ts';
+import { Forwarder } from '../../../../durable-objects/replica/driver/writes/forwarder.ts';
 
 it.each([
   { bytes: 100, timeoutMs: 500 },

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/reports.ts';
+import { decodeReport, encodeReport } from '../../../../durable-objects/replica/driver/leadership/reports.ts';
 import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
 import { DamagedError } from '../../../../durable-objects/replica/sql/damage.ts';
 import { decodeCommand, encodeEntry, FORMAT, type Format, KIND } from '../../../../src/protocol/storage/commands.ts';

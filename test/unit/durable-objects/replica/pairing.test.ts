@@ -1,6 +1,6 @@
 /** The replica's side of the pair rules, in cases that need exact control of the messages. */
 import { expect, it } from 'vitest';
-import { PAIRS } from '../../../../durable-objects/replica/driver/reports.ts';
+import { PAIRS } from '../../../../durable-objects/replica/driver/leadership/reports.ts';
 import { DRIVER_OPERATIONS } from '../../../../durable-objects/replica/operations/operations.ts';
 import { encodeProposal, proposalId } from '../../../../src/protocol/storage/commands.ts';
 import { encodeConditional, encodeProposalHead } from '../../../../src/protocol/storage/nearby.ts';

@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it, vi } from 'vitest';
-import { ReadServer } from '../../../../durable-objects/replica/driver/read-server.ts';
+import { ReadServer } from '../../../../durable-objects/replica/driver/reads/read-server.ts';
 import { resumedPage } from '../../../../src/keyspace/shared/resumed-page.ts';
 import type { ListRequest } from '../../../../src/protocol/storage/keyspace.ts';
 import { decodeList, decodeListResponse, decodeResponse, encodeList } from '../../../../src/protocol/wire/messages.ts';

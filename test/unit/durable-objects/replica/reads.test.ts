@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { decodeFrame } from '../../../../durable-objects/raft/codec.ts';
 import type { RawNode } from '../../../../durable-objects/raft/node.ts';
-import { ReadIndexQueue } from '../../../../durable-objects/replica/driver/read-index-queue.ts';
+import { ReadIndexQueue } from '../../../../durable-objects/replica/driver/reads/read-index-queue.ts';
 import { Reader } from '../../../../src/protocol/wire/bytes.ts';
 import { Group } from './group.ts';
 

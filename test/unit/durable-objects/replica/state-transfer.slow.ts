@@ -7,9 +7,9 @@ import {
   decodeChunk,
   decodeStateRequest,
   encodeStateRequest,
-} from '../../../../durable-objects/replica/driver/chunks.ts';
-import { StateSink } from '../../../../durable-objects/replica/driver/state-sink.ts';
-import { StateSource } from '../../../../durable-objects/replica/driver/state-source.ts';
+} from '../../../../durable-objects/replica/driver/transfer/chunks.ts';
+import { StateSink } from '../../../../durable-objects/replica/driver/transfer/state-sink.ts';
+import { StateSource } from '../../../../durable-objects/replica/driver/transfer/state-source.ts';
 import type { Sql } from '../../../../durable-objects/replica/sql/sql.ts';
 import { SqlStaging, STATE_TABLES } from '../../../../durable-objects/replica/sql/staging.ts';
 import { SqlStorage } from '../../../../durable-objects/replica/sql/storage.ts';

@@ -1,8 +1,8 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Entry, Message } from '../../../../durable-objects/raft/types.ts';
-import type { Report } from '../../../../durable-objects/replica/driver/reports.ts';
-import { RoundTrips } from '../../../../durable-objects/replica/driver/round-trips.ts';
+import type { Report } from '../../../../durable-objects/replica/driver/leadership/reports.ts';
+import { RoundTrips } from '../../../../durable-objects/replica/driver/leadership/round-trips.ts';
 import { Transport } from '../../../../durable-objects/replica/driver/transport.ts';
 
 const REPORT: Report = { level: 1, checkpoint: undefined, confirmed: undefined };

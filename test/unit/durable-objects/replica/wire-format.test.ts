@@ -1,7 +1,7 @@
 /** Pins the name and bytes of every operation of a replica, which consecutive releases must share. */
 
 import { afterEach, expect, test, vi } from 'vitest';
-import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/chunks.ts';
+import { encodeStateRequest, START } from '../../../../durable-objects/replica/driver/transfer/chunks.ts';
 import { Replica } from '../../../../durable-objects/replica.ts';
 import { encodeProposal, proposalId } from '../../../../src/protocol/storage/commands.ts';
 import { type ListRequest, PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';

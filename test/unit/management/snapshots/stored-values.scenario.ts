@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { inspectBatch } from '../../../../durable-objects/replica/driver/proposals.ts';
+import { inspectBatch } from '../../../../durable-objects/replica/driver/writes/proposals.ts';
 import { decodeProtobuf } from '../../../../src/machinery/codec/protobuf/protobuf.ts';
 import { checkObject } from '../../../../src/management/snapshots/checks.ts';
 import { encodeEntry, encodeProposal, FORMAT, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';

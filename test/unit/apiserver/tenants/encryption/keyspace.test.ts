@@ -1,6 +1,6 @@
 import { beforeEach, expect, it, vi } from 'vitest';
 import type { Version } from '../../../../../durable-objects/keyspace/storage.ts';
-import { zeroStaleSecrets } from '../../../../../durable-objects/replica/driver/stale-secrets.ts';
+import { zeroStaleSecrets } from '../../../../../durable-objects/replica/driver/writes/stale-secrets.ts';
 import { Cipher } from '../../../../../src/apiserver/tenants/encryption/cipher.ts';
 import { DataKeys } from '../../../../../src/apiserver/tenants/encryption/data-keys.ts';
 import { encryptingKeyspace } from '../../../../../src/apiserver/tenants/encryption/keyspace.ts';

@@ -1,7 +1,7 @@
-import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
-import { SPARE_LIMIT, type SpareLimit, STEP_ROWS } from '../sql/spare-rows.ts';
-import type { Core } from './core.ts';
-import type { Host } from './host.ts';
+import type { Revision } from '../../../../src/protocol/storage/keyspace.ts';
+import { SPARE_LIMIT, type SpareLimit, STEP_ROWS } from '../../sql/spare-rows.ts';
+import type { Core } from '../core.ts';
+import type { Host } from '../host.ts';
 
 /** One deferral at most. The first two bound the replay after a restart, the third how long the log keeps old values. */
 export const DEFERRAL: Readonly<{ entries: number; bytes: number; ms: number }> = {

@@ -1,8 +1,8 @@
 /** Checks that need no log entry. */
-import type { ProposalHead } from '../../../src/protocol/storage/commands.ts';
-import type { Precondition } from '../../../src/protocol/storage/nearby.ts';
-import type { StateMachine } from '../../keyspace/state.ts';
-import { rangeOf } from '../../keyspace/storage.ts';
+import type { ProposalHead } from '../../../../src/protocol/storage/commands.ts';
+import type { Precondition } from '../../../../src/protocol/storage/nearby.ts';
+import type { StateMachine } from '../../../keyspace/state.ts';
+import { rangeOf } from '../../../keyspace/storage.ts';
 
 /** Whether a proposal can no longer commit: the policy revision never falls. */
 export function isOutdated(state: StateMachine, { id, policyRevision }: ProposalHead): boolean {

@@ -1,5 +1,5 @@
-import { MemoryBudget, type Reservation } from '../../../src/util/memory-budget.ts';
-import { Rejection } from './rejection.ts';
+import { MemoryBudget, type Reservation } from '../../../../src/util/memory-budget.ts';
+import { Rejection } from '../rejection.ts';
 
 /** For all leaders of an isolate together. Each byte is held twice, as request and as entry. */
 const SHARED_BYTES = 16 << 20;

@@ -1,4 +1,4 @@
-import type { Core } from './core.ts';
+import type { Core } from '../core.ts';
 import { PAIRS, type Report } from './reports.ts';
 
 /**

@@ -3,10 +3,10 @@
  * its first proposal, the *carrier*. The others, its *riders*, would fail with it and are not checked again, so only
  * proposals that are certain to commit share an entry.
  */
-import { type BatchCommand, type BatchEntry, levelOf } from '../../../src/protocol/storage/commands.ts';
-import { type Condition, isPolicyKey } from '../../../src/protocol/storage/keyspace.ts';
-import { Outcomes } from '../../keyspace/outcomes.ts';
-import { holds, type StateMachine } from '../../keyspace/state.ts';
+import { type BatchCommand, type BatchEntry, levelOf } from '../../../../src/protocol/storage/commands.ts';
+import { type Condition, isPolicyKey } from '../../../../src/protocol/storage/keyspace.ts';
+import { Outcomes } from '../../../keyspace/outcomes.ts';
+import { holds, type StateMachine } from '../../../keyspace/state.ts';
 import type { Effects } from './proposals.ts';
 
 const MAX_BYTES = 512 << 10;

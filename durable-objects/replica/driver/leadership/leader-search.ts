@@ -1,6 +1,6 @@
-import type { RawNode } from '../../raft/node.ts';
-import type { Message } from '../../raft/types.ts';
-import { Rejection } from './rejection.ts';
+import type { RawNode } from '../../../raft/node.ts';
+import type { Message } from '../../../raft/types.ts';
+import { Rejection } from '../rejection.ts';
 import type { RoundTrips } from './round-trips.ts';
 
 /** How long a replica without a leader keeps its watchers. */

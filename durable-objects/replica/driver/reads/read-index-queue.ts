@@ -1,7 +1,7 @@
-import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
-import type { RawNode } from '../../raft/node.ts';
-import type { ReadState } from '../../raft/types.ts';
-import { Rejection } from './rejection.ts';
+import type { Revision } from '../../../../src/protocol/storage/keyspace.ts';
+import type { RawNode } from '../../../raft/node.ts';
+import type { ReadState } from '../../../raft/types.ts';
+import { Rejection } from '../rejection.ts';
 
 interface Waiter {
   resolve: () => void;

@@ -1,10 +1,10 @@
-import type { MemoryBudget, Reservation } from '../../../src/util/memory-budget.ts';
-import type { Change } from '../../keyspace/state.ts';
-import { isRenewal } from '../sql/packs.ts';
-import { keepsSpares } from '../sql/spare-rows.ts';
-import type { Core } from './core.ts';
+import type { MemoryBudget, Reservation } from '../../../../src/util/memory-budget.ts';
+import type { Change } from '../../../keyspace/state.ts';
+import { isRenewal } from '../../sql/packs.ts';
+import { keepsSpares } from '../../sql/spare-rows.ts';
+import type { Core } from '../core.ts';
+import type { Host } from '../host.ts';
 import { Deferral } from './deferral.ts';
-import type { Host } from './host.ts';
 
 /** Longer than the time between two compactions, whose flush then is the only one. A deferral writes the commit index. */
 const LATEST_MS = 80_000;

@@ -1,5 +1,5 @@
-import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
-import type { Checkpoint, Checkpoints } from '../../keyspace/checkpoints.ts';
+import { Reader, Writer } from '../../../../src/protocol/wire/bytes.ts';
+import type { Checkpoint, Checkpoints } from '../../../keyspace/checkpoints.ts';
 
 /** What a replica tells its peers with every frame of messages. */
 export interface Report {

@@ -1,6 +1,6 @@
-import type { MembershipChange, ProposeResult } from '../../raft/types.ts';
-import type { Core } from './core.ts';
-import { Rejection } from './rejection.ts';
+import type { MembershipChange, ProposeResult } from '../../../raft/types.ts';
+import type { Core } from '../core.ts';
+import { Rejection } from '../rejection.ts';
 
 /** Proposes changes of membership and leadership, and turns the Raft core's results into rejections. */
 export class Membership {

@@ -7,21 +7,21 @@ import {
   setEntryTime,
   withRiders,
   writtenKeys,
-} from '../../../src/protocol/storage/commands.ts';
-import { decodeProposalHead } from '../../../src/protocol/storage/nearby.ts';
-import type { Outcome } from '../../keyspace/state.ts';
-import type { Entry } from '../../raft/types.ts';
+} from '../../../../src/protocol/storage/commands.ts';
+import { decodeProposalHead } from '../../../../src/protocol/storage/nearby.ts';
+import type { Outcome } from '../../../keyspace/state.ts';
+import type { Entry } from '../../../raft/types.ts';
+import { requireOpenForProposal } from '../closed.ts';
+import type { Core } from '../core.ts';
+import type { Host } from '../host.ts';
+import { earliest } from '../leadership/leader-alarm.ts';
+import type { Pairing } from '../leadership/pairing.ts';
+import type { ReadBarrier } from '../reads/read-barrier.ts';
+import { Rejection } from '../rejection.ts';
 import { AwaitedOutcomes } from './awaited-outcomes.ts';
-import { requireOpenForProposal } from './closed.ts';
-import type { Core } from './core.ts';
 import { HeldRenewals } from './held-renewals.ts';
-import type { Host } from './host.ts';
-import { earliest } from './leader-alarm.ts';
-import type { Pairing } from './pairing.ts';
 import { isOutdated } from './preconditions.ts';
 import { inspectBatch, Proposals, type Waiter } from './proposals.ts';
-import type { ReadBarrier } from './read-barrier.ts';
-import { Rejection } from './rejection.ts';
 import { SharedEntries } from './shared-entries.ts';
 import { zeroStaleSecrets } from './stale-secrets.ts';
 import { reserveUncommitted } from './uncommitted.ts';

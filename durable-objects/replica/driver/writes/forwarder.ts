@@ -1,7 +1,7 @@
-import { OPERATIONS } from '../../../src/protocol/wire/operations.ts';
-import { timeoutScaleFor } from '../../../src/protocol/wire/timeouts.ts';
-import type { Host } from './host.ts';
-import { Rejection } from './rejection.ts';
+import { OPERATIONS } from '../../../../src/protocol/wire/operations.ts';
+import { timeoutScaleFor } from '../../../../src/protocol/wire/timeouts.ts';
+import type { Host } from '../host.ts';
+import { Rejection } from '../rejection.ts';
 
 const MAX_BYTES = 4 << 20;
 /** The minimum charge per call, which bounds their number. */

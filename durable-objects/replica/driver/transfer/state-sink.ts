@@ -1,8 +1,8 @@
-import { termsOf } from '../../../src/protocol/storage/records.ts';
-import { concatBytes } from '../../../src/util/bytes.ts';
-import type { Answered } from '../../keyspace/outcomes.ts';
-import { type Changes, FIRST_SCALARS, type Storage, type Version, type WorkRow } from '../../keyspace/storage.ts';
-import type { Staging } from '../sql/staging.ts';
+import { termsOf } from '../../../../src/protocol/storage/records.ts';
+import { concatBytes } from '../../../../src/util/bytes.ts';
+import type { Answered } from '../../../keyspace/outcomes.ts';
+import { type Changes, FIRST_SCALARS, type Storage, type Version, type WorkRow } from '../../../keyspace/storage.ts';
+import type { Staging } from '../../sql/staging.ts';
 import { type Position, START, type StateChunk, type StateHead, type StateRequest, type VersionRow } from './chunks.ts';
 
 /** The most outcomes in one row of the store. */

@@ -1,7 +1,7 @@
-import type { Storage } from '../../keyspace/storage.ts';
-import type { RawNode } from '../../raft/node.ts';
-import type { Index, NodeId } from '../../raft/types.ts';
-import type { Staging } from '../sql/staging.ts';
+import type { Storage } from '../../../keyspace/storage.ts';
+import type { RawNode } from '../../../raft/node.ts';
+import type { Index, NodeId } from '../../../raft/types.ts';
+import type { Staging } from '../../sql/staging.ts';
 import { decodeChunk, decodeStateRequest, encodeStateRequest, type StateHead } from './chunks.ts';
 import { StateSink } from './state-sink.ts';
 import { StateSource } from './state-source.ts';

@@ -1,8 +1,8 @@
 /** When a hibernating leader has to wake. */
-import { SUSPENDED_KEY } from '../../../src/protocol/storage/suspension.ts';
-import type { StateMachine } from '../../keyspace/state.ts';
-import type { Host } from './host.ts';
-import type { Housekeeping } from './housekeeping.ts';
+import { SUSPENDED_KEY } from '../../../../src/protocol/storage/suspension.ts';
+import type { StateMachine } from '../../../keyspace/state.ts';
+import type { Host } from '../host.ts';
+import type { Housekeeping } from '../housekeeping.ts';
 
 const FIRST_REMINDER_MS = 120_000;
 

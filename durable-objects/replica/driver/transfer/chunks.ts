@@ -6,14 +6,14 @@
  * A row is JSON followed by bytes. Unknown properties are tolerated, so the sender may be newer than the receiver.
  */
 
-import type { Revision } from '../../../src/protocol/storage/keyspace.ts';
-import { Reader, Writer } from '../../../src/protocol/wire/bytes.ts';
-import { jsonBytes } from '../../../src/util/json-bytes.ts';
-import { checksum } from '../../keyspace/checksum.ts';
-import type { Answered } from '../../keyspace/outcomes.ts';
-import type { Scalars, Version, WorkRow } from '../../keyspace/storage.ts';
-import type { Index, Membership, NodeId, Term } from '../../raft/types.ts';
-import type { Skips } from '../sql/write-count.ts';
+import type { Revision } from '../../../../src/protocol/storage/keyspace.ts';
+import { Reader, Writer } from '../../../../src/protocol/wire/bytes.ts';
+import { jsonBytes } from '../../../../src/util/json-bytes.ts';
+import { checksum } from '../../../keyspace/checksum.ts';
+import type { Answered } from '../../../keyspace/outcomes.ts';
+import type { Scalars, Version, WorkRow } from '../../../keyspace/storage.ts';
+import type { Index, Membership, NodeId, Term } from '../../../raft/types.ts';
+import type { Skips } from '../../sql/write-count.ts';
 
 const FORMAT = 1;
 

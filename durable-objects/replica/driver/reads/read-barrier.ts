@@ -1,12 +1,12 @@
-import { type Consistency, isUnconfirmed, type Revision } from '../../../src/protocol/storage/keyspace.ts';
-import { elapsedSince } from '../../../src/util/elapsed.ts';
-import type { Ready } from '../../raft/types.ts';
-import type { Core } from './core.ts';
-import { KeyLocks } from './key-locks.ts';
-import { earliest } from './leader-alarm.ts';
-import { PendingWrites } from './pending-writes.ts';
+import { type Consistency, isUnconfirmed, type Revision } from '../../../../src/protocol/storage/keyspace.ts';
+import { elapsedSince } from '../../../../src/util/elapsed.ts';
+import type { Ready } from '../../../raft/types.ts';
+import type { Core } from '../core.ts';
+import { earliest } from '../leadership/leader-alarm.ts';
+import { Rejection } from '../rejection.ts';
+import { KeyLocks } from '../writes/key-locks.ts';
+import { PendingWrites } from '../writes/pending-writes.ts';
 import { ReadIndexQueue, RevisionWaits } from './read-index-queue.ts';
-import { Rejection } from './rejection.ts';
 
 const FUTURE_WAIT_MS = 3_000;
 /** A replica that has no proof this recent of being current asks a quorum, even for a relaxed read. */

@@ -1,5 +1,5 @@
-import { backoff } from '../../../src/util/delay.ts';
-import type { RawNode } from '../../raft/node.ts';
+import { backoff } from '../../../../src/util/delay.ts';
+import type { RawNode } from '../../../raft/node.ts';
 import type { RoundTrips } from './round-trips.ts';
 
 /** How long a preferred replica must keep up before it gets leadership. Less than a leader takes to quiesce. */

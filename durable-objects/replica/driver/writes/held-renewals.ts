@@ -1,8 +1,8 @@
 /** Most writes of a cluster renew a lease, but they arrive one by one. So a renewal waits briefly to share an entry. */
 
-import { type BatchEntry, stampOf } from '../../../src/protocol/storage/commands.ts';
-import { LEASES_PREFIX } from '../../../src/protocol/storage/keyspace.ts';
-import type { StateMachine } from '../../keyspace/state.ts';
+import { type BatchEntry, stampOf } from '../../../../src/protocol/storage/commands.ts';
+import { LEASES_PREFIX } from '../../../../src/protocol/storage/keyspace.ts';
+import type { StateMachine } from '../../../keyspace/state.ts';
 
 /** A renewal waits for this share of the time since the previous one, so a client in a loop does not wait. */
 const WAIT_SHARE = 1 / 8;

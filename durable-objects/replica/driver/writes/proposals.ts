@@ -1,8 +1,8 @@
-import { type BatchCommand, type Command, type Format, levelOf } from '../../../src/protocol/storage/commands.ts';
-import { fitsRow, MAX_PROPOSAL_BYTES, ROW_PART_BYTES } from '../../../src/protocol/storage/sizes.ts';
-import type { Outcome } from '../../keyspace/state.ts';
-import type { Entry } from '../../raft/types.ts';
-import { Rejection } from './rejection.ts';
+import { type BatchCommand, type Command, type Format, levelOf } from '../../../../src/protocol/storage/commands.ts';
+import { fitsRow, MAX_PROPOSAL_BYTES, ROW_PART_BYTES } from '../../../../src/protocol/storage/sizes.ts';
+import type { Outcome } from '../../../keyspace/state.ts';
+import type { Entry } from '../../../raft/types.ts';
+import { Rejection } from '../rejection.ts';
 
 /** What an unapplied proposal may change. */
 export interface Effects {

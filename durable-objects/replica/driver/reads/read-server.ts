@@ -1,4 +1,4 @@
-import { REGISTRY_PREFIX, type Revision } from '../../../src/protocol/storage/keyspace.ts';
+import { REGISTRY_PREFIX, type Revision } from '../../../../src/protocol/storage/keyspace.ts';
 import {
   type Encoded,
   encodeChangesResponse,
@@ -6,16 +6,16 @@ import {
   encodeListResponse,
   encodePolicyResponse,
   type ListQuery,
-} from '../../../src/protocol/wire/messages.ts';
-import { MemoryExhaustedError } from '../../../src/util/memory-budget.ts';
-import { RECORD_OVERHEAD } from '../../keyspace/cache.ts';
-import { type ChangedPage, changedPage } from '../../keyspace/changed-page.ts';
-import { countKeys, type KeyCounts } from '../../keyspace/counts.ts';
-import { PageReader, policyPage } from '../../keyspace/list.ts';
-import type { StateMachine } from '../../keyspace/state.ts';
-import { rangeOf } from '../../keyspace/storage.ts';
-import type { Host } from './host.ts';
-import { Rejection } from './rejection.ts';
+} from '../../../../src/protocol/wire/messages.ts';
+import { MemoryExhaustedError } from '../../../../src/util/memory-budget.ts';
+import { RECORD_OVERHEAD } from '../../../keyspace/cache.ts';
+import { type ChangedPage, changedPage } from '../../../keyspace/changed-page.ts';
+import { countKeys, type KeyCounts } from '../../../keyspace/counts.ts';
+import { PageReader, policyPage } from '../../../keyspace/list.ts';
+import type { StateMachine } from '../../../keyspace/state.ts';
+import { rangeOf } from '../../../keyspace/storage.ts';
+import type { Host } from '../host.ts';
+import { Rejection } from '../rejection.ts';
 
 /** Smaller responses are built without a reservation. */
 const SMALL_BYTES = 32 << 10;

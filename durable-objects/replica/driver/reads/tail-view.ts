@@ -2,16 +2,16 @@
  * Reads the state that this replica's whole log leads to. After a crash the stored state lags the log, and only a quorum
  * lets the driver apply the rest, so it is applied here to a second state machine that never writes.
  */
-import type { Format } from '../../../src/protocol/storage/commands.ts';
-import type { LogPosition, ReplicaView } from '../../../src/protocol/storage/replica-view.ts';
-import type { Encoded, ListQuery } from '../../../src/protocol/wire/messages.ts';
-import type { Reservation } from '../../../src/util/memory-budget.ts';
-import { StateMachine } from '../../keyspace/state.ts';
-import type { Storage } from '../../keyspace/storage.ts';
-import type { RaftLog } from '../sql/raft-log.ts';
-import type { Host } from './host.ts';
+import type { Format } from '../../../../src/protocol/storage/commands.ts';
+import type { LogPosition, ReplicaView } from '../../../../src/protocol/storage/replica-view.ts';
+import type { Encoded, ListQuery } from '../../../../src/protocol/wire/messages.ts';
+import type { Reservation } from '../../../../src/util/memory-budget.ts';
+import { StateMachine } from '../../../keyspace/state.ts';
+import type { Storage } from '../../../keyspace/storage.ts';
+import type { RaftLog } from '../../sql/raft-log.ts';
+import type { Host } from '../host.ts';
+import { Rejection } from '../rejection.ts';
 import { ReadServer, type ReadSource } from './read-server.ts';
-import { Rejection } from './rejection.ts';
 
 const NO_DATA = new Uint8Array(0);
 const STEP_BYTES = 1 << 20;

@@ -1,6 +1,6 @@
-import { concatBytes } from '../../../src/util/bytes.ts';
-import { EVERYTHING, type Storage, type Version } from '../../keyspace/storage.ts';
-import type { Index, NodeId } from '../../raft/types.ts';
+import { concatBytes } from '../../../../src/util/bytes.ts';
+import { EVERYTHING, type Storage, type Version } from '../../../keyspace/storage.ts';
+import type { Index, NodeId } from '../../../raft/types.ts';
 import { encodeChunk, encodeRow, type Position, type StateHead, type StateRequest } from './chunks.ts';
 
 /** The approximate size of a chunk's rows. */

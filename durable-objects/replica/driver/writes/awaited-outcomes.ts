@@ -1,7 +1,7 @@
-import { proposalOf } from '../../../src/protocol/storage/commands.ts';
-import type { Outcome } from '../../keyspace/state.ts';
-import type { Entry } from '../../raft/types.ts';
-import { Rejection } from './rejection.ts';
+import { proposalOf } from '../../../../src/protocol/storage/commands.ts';
+import type { Outcome } from '../../../keyspace/state.ts';
+import type { Entry } from '../../../raft/types.ts';
+import { Rejection } from '../rejection.ts';
 
 /** The leader may have rejected the proposal, so that it never arrives. */
 const WAIT_MS = 1_500;

@@ -1,8 +1,8 @@
-import type { Command } from '../../../src/protocol/storage/commands.ts';
-import { isSensitiveKey } from '../../../src/protocol/storage/encrypted-value.ts';
-import { SETTINGS_KEY } from '../../../src/protocol/storage/keyspace.ts';
-import { Reader } from '../../../src/protocol/wire/bytes.ts';
-import type { StateMachine } from '../../keyspace/state.ts';
+import type { Command } from '../../../../src/protocol/storage/commands.ts';
+import { isSensitiveKey } from '../../../../src/protocol/storage/encrypted-value.ts';
+import { SETTINGS_KEY } from '../../../../src/protocol/storage/keyspace.ts';
+import { Reader } from '../../../../src/protocol/wire/bytes.ts';
+import type { StateMachine } from '../../../keyspace/state.ts';
 
 /**
  * An isolate that has not seen a cluster's first data key proposes plaintext. The proposal fails on its last condition, but
