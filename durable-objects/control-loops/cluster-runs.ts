@@ -1,11 +1,11 @@
 import type { ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
-import { expiryOf } from '../../src/management/lifecycle/expiry.ts';
 import { retryLoops } from '../../src/management/lifecycle/loop-health.ts';
 import { readCluster } from '../../src/management/lifecycle/objects.ts';
-import { reconcileHere, reportFailure } from '../../src/management/lifecycle/reconcile.ts';
-import { runRemotely } from '../../src/management/lifecycle/remote-run.ts';
-import { isStopOnly, type RunTarget, tenantUidFor } from '../../src/management/lifecycle/run-target.ts';
+import { expiryOf } from '../../src/management/lifecycle/runs/expiry.ts';
+import { reconcileHere, reportFailure } from '../../src/management/lifecycle/runs/reconcile.ts';
+import { runRemotely } from '../../src/management/lifecycle/runs/remote.ts';
+import { isStopOnly, type RunTarget, tenantUidFor } from '../../src/management/lifecycle/runs/target.ts';
 import { RECONCILED, unmet, updateStatus } from '../../src/management/lifecycle/status.ts';
 import type { RunResult } from '../../src/management/operations.ts';
 import { steps } from '../../src/management/steps.ts';

@@ -4,7 +4,7 @@ import { resultOf } from '../../src/controllers/runtime/outcome.ts';
 import { type Job, STALL_MS, StepPool } from '../../src/controllers/runtime/step-pool.ts';
 import { type Pause, Task } from '../../src/controllers/runtime/task.ts';
 import { type Entry, type Row, type StoredDelay, WorkQueue } from '../../src/controllers/runtime/work-queue.ts';
-import { ClusterScheduler } from '../../src/management/lifecycle/scheduler.ts';
+import { ClusterScheduler } from '../../src/management/lifecycle/runs/scheduler.ts';
 import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { QUEUES } from '../../src/protocol/services/control-loops.ts';
 import { GENERATION_HEADER, ReplacedError } from '../../src/protocol/services/loops-generation.ts';

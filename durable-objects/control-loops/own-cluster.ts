@@ -1,7 +1,7 @@
 import { CLUSTER_FINALIZER } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../src/apiserver/tenants/tenant.ts';
-import { reconcileHere } from '../../src/management/lifecycle/reconcile.ts';
-import { runResponse } from '../../src/management/lifecycle/remote-run.ts';
+import { reconcileHere } from '../../src/management/lifecycle/runs/reconcile.ts';
+import { runResponse } from '../../src/management/lifecycle/runs/remote.ts';
 import type { RunResult } from '../../src/management/operations.ts';
 import { tenantOfName } from '../../src/protocol/services/loops-object.ts';
 import { Attempts } from './attempts.ts';

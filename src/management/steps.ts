@@ -1,7 +1,7 @@
 import { reconcileEncryption } from './encryption/step.ts';
 import { reconcileKubeconfigSecret } from './kubeconfig-secret/step.ts';
-import { forgetRequest } from './lifecycle/clone-request.ts';
-import { protectedTTLStep } from './lifecycle/protected-ttl.ts';
+import { forgetRequest } from './lifecycle/clone/request.ts';
+import { protectedTTLStep } from './lifecycle/guards/protected-ttl.ts';
 import { reconcileNodes } from './nodes/step.ts';
 import type { ReconcileStep } from './operations.ts';
 import { reconcilePlacement } from './placement/step.ts';

@@ -17,9 +17,9 @@ import { atRevision } from '../protocol/storage/at-revision.ts';
 import { parseJson, putJson } from '../protocol/storage/json-record.ts';
 import type { StoredRecord } from '../protocol/storage/keyspace.ts';
 import { type Account, FairShares } from '../util/fair-shares.ts';
+import { ownerId } from './lifecycle/guards/owners.ts';
+import { mayEscalate } from './lifecycle/guards/privileges.ts';
 import { eachRecord } from './lifecycle/objects.ts';
-import { ownerId } from './lifecycle/owners.ts';
-import { mayEscalate } from './lifecycle/privileges.ts';
 
 const RESERVE_KEY = '/gunwale/storage-reserve';
 const RESERVE_SHARE = 1 / 4;

@@ -7,8 +7,8 @@ import type { Deployment } from '../apiserver/tenants/tenant.ts';
 import type { RequestInfo } from '../machinery/api/identity.ts';
 import { badRequest, conflict, methodNotSupported, notFound } from '../machinery/status/status.ts';
 import { mayIssueCredentials } from './credentials/permission.ts';
+import { mayEscalate, requireEscalate, requireUnfrozen } from './lifecycle/guards/privileges.ts';
 import { publishedTenant, readCluster } from './lifecycle/objects.ts';
-import { mayEscalate, requireEscalate, requireUnfrozen } from './lifecycle/privileges.ts';
 import { beginningBy } from './operation-deadline.ts';
 import type { Subresource } from './operations.ts';
 

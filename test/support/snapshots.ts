@@ -3,7 +3,7 @@ import { type ClusterObject, TENANCY_VERSION } from '../../src/apiserver/tenants
 import type { Tenant } from '../../src/apiserver/tenants/tenant.ts';
 import { recordsOf } from '../../src/keyspace/shared/pages.ts';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
-import { startRun } from '../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../src/management/lifecycle/runs/supersession.ts';
 import type { ManagedCluster, StepResult, SubresourceRequest } from '../../src/management/operations.ts';
 import { cloneInto } from '../../src/management/snapshots/clone.ts';
 import { snapshot } from '../../src/management/snapshots/download.ts';

@@ -7,7 +7,7 @@
 import { statSync } from 'node:fs';
 import { CLUSTERS_PATH, type ClusterObject, firstUidOf } from '../../apiserver/tenants/cluster-resource.ts';
 import { unseal } from '../../management/backup/protocol.ts';
-import { expiryOf } from '../../management/lifecycle/expiry.ts';
+import { expiryOf } from '../../management/lifecycle/runs/expiry.ts';
 import { someNames } from '../../util/some-names.ts';
 import { clusterObjects, summaryOf } from './contents.ts';
 import { type BackupEncoder, BackupFile, isBackup, type Manifest, type SectionSummary } from './file.ts';

@@ -5,7 +5,7 @@ import { operatorToken } from '../../apiserver/tenants/root-key.ts';
 import { SYSTEM_TENANT } from '../../apiserver/tenants/settings.ts';
 import { connectLoops, serve } from '../../deployment/index.ts';
 import { publishedTenant } from '../../management/lifecycle/objects.ts';
-import { storeSuspension } from '../../management/lifecycle/suspension.ts';
+import { storeSuspension } from '../../management/lifecycle/runs/suspension.ts';
 import type { Bindings } from '../../protocol/bindings.ts';
 import { Settlement } from '../../util/settled-elsewhere.ts';
 import { launcherBindings } from './launcher-bindings.ts';

@@ -27,7 +27,7 @@ import { SUSPENDED_KEY } from '../../protocol/storage/suspension.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
 import { workForAllClusters } from '../lifecycle/install.ts';
 import { readCluster } from '../lifecycle/objects.ts';
-import { withSpec, withSpecExceptVersion } from '../lifecycle/spec-settings.ts';
+import { withSpec, withSpecExceptVersion } from '../lifecycle/runs/spec-settings.ts';
 import { hasHadNodes, revokeOrphans } from '../nodes/revocation.ts';
 import { repeatIfSuperseded, startOperation } from '../run.ts';
 import { withProtections } from '../settings/resolve.ts';

@@ -13,7 +13,7 @@ import {
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { statusHasCause } from '../../machinery/status/server-causes.ts';
 import { badRequest, conflict, StatusError } from '../../machinery/status/status.ts';
-import { ownerName } from '../lifecycle/clone-request.ts';
+import { ownerName } from '../lifecycle/clone/request.ts';
 import { callSystem, initialRef, readCluster } from '../lifecycle/objects.ts';
 import { type RecreateRequest, type RecreateResult, unseal } from './protocol.ts';
 import { recreatedObject } from './recreated-object.ts';

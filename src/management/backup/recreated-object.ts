@@ -13,8 +13,8 @@ import {
 import { formatLimits, type OwnerQuota, QUOTAS_PREFIX } from '../../apiserver/tenants/owner-quota.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from '../kubeconfig-secret/approval.ts';
-import { expiryOf } from '../lifecycle/expiry.ts';
 import { OPERATOR } from '../lifecycle/objects.ts';
+import { expiryOf } from '../lifecycle/runs/expiry.ts';
 import { limitOf } from '../quotas/amounts.ts';
 import { exceeded } from '../quotas/ceilings.ts';
 import { markedLimits, OPERATOR_LIMITS } from '../quotas/operator-limits.ts';

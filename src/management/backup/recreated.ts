@@ -6,8 +6,8 @@ import {
   TENANCY_GROUP,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
+import { isServer } from '../lifecycle/guards/owners.ts';
 import { publishedTenant } from '../lifecycle/objects.ts';
-import { isServer } from '../lifecycle/owners.ts';
 import { READY, RECONCILED, readyStatus, reportRun, unmet } from '../lifecycle/status.ts';
 import type { RunResult } from '../operations.ts';
 

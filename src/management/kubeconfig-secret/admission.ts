@@ -20,9 +20,9 @@ import { dnsLabelErrors, dnsSubdomainErrors } from '../../machinery/meta/names.t
 import { causes, invalid, type StatusCause } from '../../machinery/status/status.ts';
 import { atRevision } from '../../protocol/storage/at-revision.ts';
 import { mayIssueCredentials } from '../credentials/permission.ts';
+import { isServer } from '../lifecycle/guards/owners.ts';
+import { differs } from '../lifecycle/guards/validation.ts';
 import { annotatedOwner, clusterKey } from '../lifecycle/objects.ts';
-import { isServer } from '../lifecycle/owners.ts';
-import { differs } from '../lifecycle/validation.ts';
 import { APPROVAL_ANNOTATION, approvalOf } from './approval.ts';
 import { FORMAT_LABEL } from './contents.ts';
 

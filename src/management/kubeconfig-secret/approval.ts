@@ -4,8 +4,8 @@
  */
 import { type ClusterObject, kubeconfigSecretOf, TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
+import { signatureOf } from '../lifecycle/guards/signature.ts';
 import { annotatedOwner } from '../lifecycle/objects.ts';
-import { signatureOf } from '../lifecycle/signature.ts';
 
 export const APPROVAL_ANNOTATION: string = `${TENANCY_GROUP}/kubeconfig-secret-approval`;
 

@@ -15,9 +15,9 @@ import { deepEqual, isObject, type JsonValue } from '../../machinery/api/object.
 import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { SupersededError } from '../../protocol/storage/operation-record.ts';
-import { expiryOf } from './expiry.ts';
 import { callSystem, initialRef, isConflict, readCluster } from './objects.ts';
-import { isOvertaken } from './supersession.ts';
+import { expiryOf } from './runs/expiry.ts';
+import { isOvertaken } from './runs/supersession.ts';
 
 export type Condition = Pick<ClusterCondition, 'type' | 'status' | 'reason' | 'message'>;
 

@@ -7,8 +7,8 @@ import { DEFAULT_RELEASE } from '../../machinery/api/releases.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { HOST_WAIT_MS } from '../../protocol/services/node-host.ts';
 import type { Keyspace, StoredRecord } from '../../protocol/storage/keyspace.ts';
-import { isExpired } from '../lifecycle/expiry.ts';
 import { clusterKey, eachRecord, isConflict } from '../lifecycle/objects.ts';
+import { isExpired } from '../lifecycle/runs/expiry.ts';
 import { patchStatus } from '../lifecycle/status.ts';
 import { type Host, placeNodes, serves } from './placement.ts';
 

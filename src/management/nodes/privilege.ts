@@ -6,9 +6,9 @@ import type { Attributes, RequestContext } from '../../apiserver/context/context
 import { CLUSTER_RESOURCE, type ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { LOCAL_HOST, NODES_ASKED_BY_ANNOTATION } from '../../apiserver/tenants/node-hosts.ts';
 import { forbidden } from '../../machinery/status/status.ts';
+import { mayEscalate } from '../lifecycle/guards/privileges.ts';
+import { differs } from '../lifecycle/guards/validation.ts';
 import { annotatedOwner } from '../lifecycle/objects.ts';
-import { mayEscalate } from '../lifecycle/privileges.ts';
-import { differs } from '../lifecycle/validation.ts';
 import { covers, grantsOf, isLeftTo, LOCAL_GRANT, localHostRemedy } from './placement.ts';
 
 /** Describes a change that starts nodes, or lets the writer run pods on them. */

@@ -15,7 +15,7 @@ import { traitsOf } from '../../protocol/cluster-traits.ts';
 import type { Members } from '../../protocol/groups/members.ts';
 import type { Placement } from '../../protocol/groups/placement.ts';
 import { firstLayout, type Layout } from '../../protocol/storage/layout.ts';
-import { publishUnlessSuperseded } from '../lifecycle/supersession.ts';
+import { publishUnlessSuperseded } from '../lifecycle/runs/supersession.ts';
 import type { ClusterRun, StepResult } from '../operations.ts';
 import { shardsStatus } from '../settings/status.ts';
 import { ifGivenUp, lostIn, withoutAbandoned } from '../shards/availability.ts';

@@ -15,10 +15,10 @@ import { forbidden, tooManyRequests } from '../../machinery/status/status.ts';
 import { traitsOfName } from '../../protocol/cluster-traits.ts';
 import { atRevision } from '../../protocol/storage/at-revision.ts';
 import { parseJson, putJson } from '../../protocol/storage/json-record.ts';
+import { ownerId } from '../lifecycle/guards/owners.ts';
+import { mayEscalate } from '../lifecycle/guards/privileges.ts';
+import { differs } from '../lifecycle/guards/validation.ts';
 import { readCluster } from '../lifecycle/objects.ts';
-import { ownerId } from '../lifecycle/owners.ts';
-import { mayEscalate } from '../lifecycle/privileges.ts';
-import { differs } from '../lifecycle/validation.ts';
 
 const ATTEMPTS = 64;
 

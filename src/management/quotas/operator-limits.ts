@@ -15,10 +15,10 @@ import { formatBytes, LIMIT_NAMES, limitsOf } from '../../apiserver/tenants/limi
 import { formatLimits, type OwnerQuota, QUOTAS_PREFIX } from '../../apiserver/tenants/owner-quota.ts';
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { isObject } from '../../machinery/api/object.ts';
+import { isServer } from '../lifecycle/guards/owners.ts';
+import { mayEscalate, requireEscalate } from '../lifecycle/guards/privileges.ts';
+import { differs } from '../lifecycle/guards/validation.ts';
 import { callSystem } from '../lifecycle/objects.ts';
-import { isServer } from '../lifecycle/owners.ts';
-import { mayEscalate, requireEscalate } from '../lifecycle/privileges.ts';
-import { differs } from '../lifecycle/validation.ts';
 import { exceeded, type LimitName, lowest, quotaTitle } from './ceilings.ts';
 import { ownedBy } from './records.ts';
 

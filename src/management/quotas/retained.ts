@@ -20,10 +20,10 @@ import {
 import type { Deployment } from '../../apiserver/tenants/tenant.ts';
 import { decodeStored } from '../../machinery/codec/stored.ts';
 import { forbidden, tooManyRequests } from '../../machinery/status/status.ts';
+import { isServer } from '../lifecycle/guards/owners.ts';
+import { mayEscalate } from '../lifecycle/guards/privileges.ts';
 import { installManagement } from '../lifecycle/install.ts';
 import { callSystem, isConflict, readCluster } from '../lifecycle/objects.ts';
-import { isServer } from '../lifecycle/owners.ts';
-import { mayEscalate } from '../lifecycle/privileges.ts';
 import type { SubresourceRequest } from '../operations.ts';
 import { lowest } from './ceilings.ts';
 import { haveSameOwner, imposeLimits, operatorLimits } from './operator-limits.ts';

@@ -8,7 +8,7 @@ import { shardsOf } from '../../apiserver/tenants/settings-source.ts';
 import type { Tenant } from '../../apiserver/tenants/tenant.ts';
 import { conflict, serviceUnavailable } from '../../machinery/status/status.ts';
 import { publishAuthentication } from '../authentication-config-map.ts';
-import { requireNoOperation } from '../lifecycle/unfinished.ts';
+import { requireNoOperation } from '../lifecycle/runs/unfinished.ts';
 import type { Subresource } from '../operations.ts';
 import { betweenOperations } from '../run.ts';
 import { withoutAbandoned } from '../shards/availability.ts';

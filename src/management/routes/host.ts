@@ -19,8 +19,8 @@ import { CONTAINER_NODE_GROUP, containerNodeName, isContainerNode } from '../../
 import { badRequest, conflict, forbidden, forbiddenPath, noSuchResource } from '../../machinery/status/status.ts';
 import { revokeCredentials } from '../credentials/store.ts';
 import { issueFor } from '../credentials/subresources.ts';
-import { isExpired } from '../lifecycle/expiry.ts';
 import { OPERATOR, publishedTenant, readCluster } from '../lifecycle/objects.ts';
+import { isExpired } from '../lifecycle/runs/expiry.ts';
 import { installAddons, registerNode } from '../nodes/addons.ts';
 import { OFFLINE_NODES } from '../nodes/conditions.ts';
 import { awaitChange, syncHost } from '../nodes/host-sync.ts';

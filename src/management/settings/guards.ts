@@ -5,7 +5,7 @@ import { CLUSTER_RESOURCE, type ClusterObject } from '../../apiserver/tenants/cl
 import { at, mapOf } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject } from '../../machinery/api/object.ts';
 import { conflict } from '../../machinery/status/status.ts';
-import { differs } from '../lifecycle/validation.ts';
+import { differs } from '../lifecycle/guards/validation.ts';
 
 /** With any authentication flag, the command of release 0.2.0 also sends the default of `--anonymous-auth`. */
 function opensByDefault(settings: JsonObject, before: JsonObject | undefined): boolean {

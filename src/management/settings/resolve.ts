@@ -8,7 +8,7 @@ import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts'
 import { protectionsOf, type StoredSettings } from '../../apiserver/tenants/settings.ts';
 import { type Release, releaseOf } from '../../machinery/api/releases.ts';
 import { traitsOfName } from '../../protocol/cluster-traits.ts';
-import { differs } from '../lifecycle/validation.ts';
+import { differs } from '../lifecycle/guards/validation.ts';
 import { withInherited } from './inherit.ts';
 
 type Settings = StoredSettings['settings'];

@@ -17,7 +17,7 @@ import {
 } from '../../protocol/storage/keyspace.ts';
 import { SupersededError } from '../../protocol/storage/operation-record.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
-import { restoreRejection } from '../lifecycle/restore-protection.ts';
+import { restoreRejection } from '../lifecycle/guards/restore-protection.ts';
 import { operationInProgress, RESTORE_KEY } from '../operation-state.ts';
 import type { ClusterRun, ManagedCluster, ReconcileStep, StepResult } from '../operations.ts';
 import { withProtections } from '../settings/resolve.ts';

@@ -11,7 +11,7 @@ import { traitsOfName } from '../../protocol/cluster-traits.ts';
 import { REGISTRY_PREFIX } from '../../protocol/storage/keyspace.ts';
 import { isFromFuture } from '../../util/elapsed.ts';
 import { scheduleRefusal } from '../jurisdiction.ts';
-import { requireLatestSpec } from '../lifecycle/supersession.ts';
+import { requireLatestSpec } from '../lifecycle/runs/supersession.ts';
 import type { ManagedCluster, StepResult } from '../operations.ts';
 import { ifGivenUp } from '../shards/availability.ts';
 import { type ScheduledSnapshot, SnapshotBucket, snapshotName } from './bucket.ts';

@@ -3,7 +3,7 @@
 import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import type { IsolateDeployment } from '../../../src/deployment/deployment.ts';
 import type { Router } from '../../../src/deployment/router.ts';
-import type { RunTarget } from '../../../src/management/lifecycle/run-target.ts';
+import type { RunTarget } from '../../../src/management/lifecycle/runs/target.ts';
 import type { RunResult } from '../../../src/management/operations.ts';
 import type { Bindings } from '../../../src/protocol/bindings.ts';
 import type { Outbox } from '../../../src/protocol/storage/keyspace.ts';

@@ -6,7 +6,7 @@ import { type RewrapPage, rewrap } from '../../../src/management/encryption/rewr
 import { rewritePage } from '../../../src/management/encryption/rewrite.ts';
 import { reconcileEncryption } from '../../../src/management/encryption/step.ts';
 import { initialRef } from '../../../src/management/lifecycle/objects.ts';
-import { startRun } from '../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../src/management/lifecycle/runs/supersession.ts';
 import type { StepResult } from '../../../src/management/operations.ts';
 import type { Keyspace } from '../../../src/protocol/storage/keyspace.ts';
 import { DeadlineExceededError } from '../../../src/protocol/storage/write-deadline.ts';

@@ -5,7 +5,7 @@ import { rewrap } from '../../../src/management/encryption/rewrap.ts';
 import { rewritePage } from '../../../src/management/encryption/rewrite.ts';
 import { reconcileEncryption } from '../../../src/management/encryption/step.ts';
 import { initialRef } from '../../../src/management/lifecycle/objects.ts';
-import { startRun } from '../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../src/management/lifecycle/runs/supersession.ts';
 import type { StepResult } from '../../../src/management/operations.ts';
 import { ENCRYPTED_PREFIXES } from '../../../src/protocol/storage/encrypted-value.ts';
 import { CompactedError } from '../../../src/protocol/storage/keyspace.ts';

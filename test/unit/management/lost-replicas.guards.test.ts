@@ -4,7 +4,7 @@ import { LOST_REPLICAS_ANNOTATION, lostReplicas } from '../../../src/apiserver/t
 import { ShardMembers } from '../../../src/keyspace/admin/members.ts';
 import { eraserOf } from '../../../src/management/encryption/erase.ts';
 import { clusterKey, readCluster } from '../../../src/management/lifecycle/objects.ts';
-import { startRun } from '../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../src/management/lifecycle/runs/supersession.ts';
 import { lostForDeletion } from '../../../src/management/placement/lost-replicas.ts';
 import { putJson } from '../../../src/protocol/storage/json-record.ts';
 import { run } from '../durable-objects/replica/support/objects.ts';

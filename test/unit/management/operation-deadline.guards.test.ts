@@ -4,7 +4,7 @@ import type { Tenant } from '../../../src/apiserver/tenants/tenant.ts';
 import { LayoutStore } from '../../../src/keyspace/admin/layout-store.ts';
 import { wrap } from '../../../src/keyspace/shared/view.ts';
 import { readCluster } from '../../../src/management/lifecycle/objects.ts';
-import { publishUnlessSuperseded } from '../../../src/management/lifecycle/supersession.ts';
+import { publishUnlessSuperseded } from '../../../src/management/lifecycle/runs/supersession.ts';
 import { reconcileNodes } from '../../../src/management/nodes/step.ts';
 import { beginningBy } from '../../../src/management/operation-deadline.ts';
 import { touch } from '../../../src/protocol/storage/json-record.ts';

@@ -4,7 +4,7 @@ import { ShardMove } from '../../../src/keyspace/admin/move.ts';
 import { shardRoute } from '../../../src/keyspace/routing/tenant-routes.ts';
 import { RUNTIME } from '../../../src/keyspace/shared/dependencies.ts';
 import { clusterKey } from '../../../src/management/lifecycle/objects.ts';
-import { startRun } from '../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../src/management/lifecycle/runs/supersession.ts';
 import type { StepResult } from '../../../src/management/operations.ts';
 import { reconcilePlacement } from '../../../src/management/placement/step.ts';
 import { reshard } from '../../../src/management/shards/reshard.ts';

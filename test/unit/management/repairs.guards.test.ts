@@ -2,8 +2,8 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { withState } from '../../../src/apiserver/tenants/settings.ts';
 import { readCluster } from '../../../src/management/lifecycle/objects.ts';
+import { startRun } from '../../../src/management/lifecycle/runs/supersession.ts';
 import { storageStep } from '../../../src/management/lifecycle/storage-loss.ts';
-import { startRun } from '../../../src/management/lifecycle/supersession.ts';
 import { reportMembers } from '../../../src/management/placement/members.ts';
 import { announceRecovery, storeMembers } from '../../../src/management/shards/members.ts';
 import { reshard } from '../../../src/management/shards/reshard.ts';

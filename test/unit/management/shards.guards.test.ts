@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { LOST_REPLICAS_ANNOTATION } from '../../../src/apiserver/tenants/cluster-resource.ts';
-import { startRun } from '../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../src/management/lifecycle/runs/supersession.ts';
 import { ifGivenUp } from '../../../src/management/shards/availability.ts';
 import { closeShard } from '../../../src/management/shards/copy.ts';
 import { nextShard, purgeAllShards } from '../../../src/management/shards/groups.ts';

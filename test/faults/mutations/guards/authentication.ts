@@ -218,7 +218,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a Cluster cannot give a front proxy without names a client CA',
-    file: 'src/management/lifecycle/validation.ts',
+    file: 'src/management/lifecycle/guards/validation.ts',
     find: 'frontProxyChangeError(settings, old?.spec.settings) ??',
     replace: '',
     test: `${SETTINGS} > a client CA cannot become the CA of an unnamed front proxy, but a stored one blocks no other change`,

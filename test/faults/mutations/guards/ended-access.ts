@@ -78,7 +78,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'deleting a cluster closes its streams',
-    file: 'src/management/lifecycle/teardown.ts',
+    file: 'src/management/lifecycle/runs/teardown.ts',
     find: "closeStreams(deployment, tenant, 'the cluster was deleted')",
     replace: 'Promise.resolve()',
     test: `${TUNNELS} > deleting a cluster closes its tunnels and its calls through the egress service`,

@@ -348,7 +348,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a successor is not provisioned',
-    file: 'src/management/lifecycle/reconcile.ts',
+    file: 'src/management/lifecycle/runs/reconcile.ts',
     find: 'if (isRecreated(cluster)) return awaitRestore',
     replace: 'if (false) return awaitRestore',
     test: `${REBUILD} > one cluster > returns after its deletion only into its own successor, which is not provisioned`,

@@ -6,21 +6,21 @@ const PROVISIONING = 'test/unit/management/lifecycle/guards/provisioning.guards.
 export const guards: Guard[] = [
   {
     guard: 'a cluster does not serve before it has its shards',
-    file: 'src/management/lifecycle/provision.ts',
+    file: 'src/management/lifecycle/runs/provision.ts',
     find: '  if (shards.pending !== undefined) return shards;\n',
     replace: '',
     test: `${PROVISIONING} > provisioning waits for its shards`,
   },
   {
     guard: 'a cluster does not serve before it has its version',
-    file: 'src/management/lifecycle/provision.ts',
+    file: 'src/management/lifecycle/runs/provision.ts',
     find: '    if (pending !== undefined) return { managed, pending };\n',
     replace: '',
     test: `${PROVISIONING} > provisioning waits for the check of a new version`,
   },
   {
     guard: 'provisioning waits for another operation',
-    file: 'src/management/lifecycle/provision.ts',
+    file: 'src/management/lifecycle/runs/provision.ts',
     find: '    if (blocked !== undefined) return blocked;\n',
     replace: '',
     test: `${PROVISIONING} > provisioning waits for a restore from a backup that has begun meanwhile`,

@@ -5,7 +5,7 @@ const PRIVILEGE = 'test/unit/management/nodes/privilege.guards.test.ts';
 export const guards: Guard[] = [
   {
     guard: 'admission decides who may ask for nodes',
-    file: 'src/management/lifecycle/admission.ts',
+    file: 'src/management/lifecycle/guards/admission.ts',
     find: '    await admitNodes(attributes);\n',
     replace: '',
     test: `${PRIVILEGE} > no kind of write gets nodes on the server's machine without escalate`,
@@ -82,14 +82,14 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a clone inherits nodes only from the same owner',
-    file: 'src/management/lifecycle/clone-source.ts',
+    file: 'src/management/lifecycle/clone/source.ts',
     find: 'isOwn && ',
     replace: '',
     test: `${PRIVILEGE} > a clone of another owner's cluster gets nodes only if it asks`,
   },
   {
     guard: 'a clone inherits no nodes from a marked cluster',
-    file: 'src/management/lifecycle/clone-source.ts',
+    file: 'src/management/lifecycle/clone/source.ts',
     find: 'nodesAskedBy(source) === undefined',
     replace: 'true',
     test: `${PRIVILEGE} > nodes that were allowed for another host never fall back to the server`,

@@ -201,7 +201,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'the retries of a publication have a bound',
-    file: 'src/management/lifecycle/supersession.ts',
+    file: 'src/management/lifecycle/runs/supersession.ts',
     find: 'if (attempt === PUBLISH_ATTEMPTS)',
     replace: 'if (false)',
     test: `${OPERATIONS} > the publication of a Cluster that keeps changing ends`,

@@ -6,7 +6,7 @@ import type { TenantRuntime } from '../../../../src/deployment/runtime.ts';
 import { purgeShard } from '../../../../src/keyspace/routing/purge.ts';
 import { MAIN } from '../../../../src/keyspace/shared/shards.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
-import { startRun } from '../../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../../src/management/lifecycle/runs/supersession.ts';
 import { PermanentError, type StepResult, type SubresourceRequest } from '../../../../src/management/operations.ts';
 import { initialReadState, joinLines, verifiedLines } from '../../../../src/management/snapshots/format.ts';
 import { restoreMarker } from '../../../../src/management/snapshots/marker.ts';

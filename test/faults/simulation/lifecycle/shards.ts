@@ -4,7 +4,7 @@ import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import { purgeShard } from '../../../../src/keyspace/routing/purge.ts';
 import { isShardedBy } from '../../../../src/keyspace/shared/shards.ts';
 import type { TenantUid } from '../../../../src/machinery/api/identity.ts';
-import { startRun } from '../../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../../src/management/lifecycle/runs/supersession.ts';
 import { purgeAllShards } from '../../../../src/management/shards/groups.ts';
 import { reshard } from '../../../../src/management/shards/reshard.ts';
 import { firstMembers, tenantUidOf } from '../../../../src/protocol/groups/placement.ts';

@@ -4,7 +4,7 @@ import { forgetPolicy } from '../../../../src/apiserver/policy/bundle.ts';
 import type { CredentialFields } from '../../../../src/apiserver/policy/issued-credentials.ts';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
 import { addCredential, listCredentials, validity } from '../../../../src/management/credentials/store.ts';
-import { storeSuspension } from '../../../../src/management/lifecycle/suspension.ts';
+import { storeSuspension } from '../../../../src/management/lifecycle/runs/suspension.ts';
 import { OutcomeUnknownError, POLICY_FLOOR_KEY, UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { MemoryDeployment } from '../../../support/memory-deployment.ts';
 import { CLUSTERS, Management } from '../../management/lifecycle/support.ts';

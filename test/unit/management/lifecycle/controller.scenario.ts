@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { makeAuthority } from '../../../../src/apiserver/tenants/pki.ts';
+import { replaceTimers } from '../../../../src/management/lifecycle/runs/timers.ts';
 import { reportSize } from '../../../../src/management/lifecycle/status.ts';
-import { replaceTimers } from '../../../../src/management/lifecycle/timers.ts';
 import { adminToken, CLUSTERS, Management, manifest, reconcileCluster } from './support.ts';
 
 const HOUR = 3_600_000;

@@ -6,7 +6,7 @@ import { OWNER_ANNOTATION } from '../../../../src/apiserver/tenants/cluster-reso
 import { progressOf } from '../../../../src/apiserver/tenants/conditions.ts';
 import { QUOTAS_PATH } from '../../../../src/apiserver/tenants/owner-quota.ts';
 import { projectFile } from '../../../../src/local/project.ts';
-import { ownerId } from '../../../../src/management/lifecycle/owners.ts';
+import { ownerId } from '../../../../src/management/lifecycle/guards/owners.ts';
 import { CLUSTERS, Management, manifest } from './support.ts';
 
 const QUOTAS = `/clusters/system${QUOTAS_PATH}`;

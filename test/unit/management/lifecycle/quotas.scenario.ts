@@ -1,7 +1,7 @@
 import { beforeEach, expect, test, vi } from 'vitest';
 import { OWNER_ANNOTATION, TENANCY_VERSION } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import { type OwnerQuotaSpec, QUOTAS_PATH } from '../../../../src/apiserver/tenants/owner-quota.ts';
-import { ownerId } from '../../../../src/management/lifecycle/owners.ts';
+import { ownerId } from '../../../../src/management/lifecycle/guards/owners.ts';
 import { recordCreation } from '../../../../src/management/quotas/creations.ts';
 import { PLAIN_META } from '../../../../src/protocol/storage/keyspace.ts';
 import type { Answer } from '../../../support/app.ts';

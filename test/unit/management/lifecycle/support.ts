@@ -6,9 +6,9 @@ import {
 } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import type { Deployment } from '../../../../src/apiserver/tenants/tenant.ts';
 import { readCluster } from '../../../../src/management/lifecycle/objects.ts';
-import { reconcileHere } from '../../../../src/management/lifecycle/reconcile.ts';
-import { isStopOnly } from '../../../../src/management/lifecycle/run-target.ts';
-import { ClusterScheduler } from '../../../../src/management/lifecycle/scheduler.ts';
+import { reconcileHere } from '../../../../src/management/lifecycle/runs/reconcile.ts';
+import { ClusterScheduler } from '../../../../src/management/lifecycle/runs/scheduler.ts';
+import { isStopOnly } from '../../../../src/management/lifecycle/runs/target.ts';
 import type { ReconcileStep, RunResult } from '../../../../src/management/operations.ts';
 import type { Answer } from '../../../support/app.ts';
 import { type MemoryDeployment, memoryDeployment } from '../../../support/memory-deployment.ts';

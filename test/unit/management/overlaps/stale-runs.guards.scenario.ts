@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { readCluster } from '../../../../src/management/lifecycle/objects.ts';
-import { reconcileHere } from '../../../../src/management/lifecycle/reconcile.ts';
+import { reconcileHere } from '../../../../src/management/lifecycle/runs/reconcile.ts';
 import { UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { adminToken, CLUSTERS, manifest } from '../lifecycle/support.ts';

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { signLegacyToken } from '../../../../src/apiserver/authn/legacy-token.ts';
-import { storeSuspension } from '../../../../src/management/lifecycle/suspension.ts';
+import { storeSuspension } from '../../../../src/management/lifecycle/runs/suspension.ts';
 import { partKey } from '../../../../src/management/snapshots/restore-record.ts';
 import { UPLOAD_IDLE_MS } from '../../../../src/management/snapshots/upload.ts';
 import { isEncrypted } from '../../../../src/protocol/storage/encrypted-value.ts';

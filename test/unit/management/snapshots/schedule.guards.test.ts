@@ -5,7 +5,7 @@ import {
   ORIGINAL_UID_ANNOTATION,
   OWNER_LABEL,
 } from '../../../../src/apiserver/tenants/cluster-resource.ts';
-import { startRun } from '../../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../../src/management/lifecycle/runs/supersession.ts';
 import { snapshotName } from '../../../../src/management/snapshots/bucket.ts';
 import { retireSnapshots } from '../../../../src/management/snapshots/leftovers.ts';
 import { scheduledSnapshots } from '../../../../src/management/snapshots/schedule.ts';

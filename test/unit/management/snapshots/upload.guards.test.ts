@@ -5,7 +5,7 @@ import {
   SUSPENDED_BY_ANNOTATION,
 } from '../../../../src/apiserver/tenants/cluster-resource.ts';
 import { MAX_TYPED_DEPTH } from '../../../../src/machinery/codec/decoder.ts';
-import { startRun } from '../../../../src/management/lifecycle/supersession.ts';
+import { startRun } from '../../../../src/management/lifecycle/runs/supersession.ts';
 import { ENCRYPTION_KEY } from '../../../../src/management/operation-state.ts';
 import { type Entry, lineOf } from '../../../../src/management/snapshots/entries.ts';
 import { formatFor, MAX_LINE_BYTES } from '../../../../src/management/snapshots/format.ts';

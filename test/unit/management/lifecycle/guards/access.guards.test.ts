@@ -13,8 +13,8 @@ import {
   SOURCE_ANNOTATION,
   TENANCY_GROUP,
 } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
+import { limitToOwned, ownerId } from '../../../../../src/management/lifecycle/guards/owners.ts';
 import { callSystem, clusterKey } from '../../../../../src/management/lifecycle/objects.ts';
-import { limitToOwned, ownerId } from '../../../../../src/management/lifecycle/owners.ts';
 import { ledgerClient } from '../../../../../src/protocol/services/usage.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
 import { MemoryTelemetry } from '../../usage/support.ts';

@@ -1,7 +1,7 @@
 /** What a webhook authorizer in `system` decides about owners and their clones. The webhook is a mock. */
 import { afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { AuthorizerError } from '../../../../../src/apiserver/authz/index.ts';
-import { requireCopyAllowed } from '../../../../../src/management/lifecycle/clone-permission.ts';
+import { requireCopyAllowed } from '../../../../../src/management/lifecycle/clone/permission.ts';
 import { CLUSTERS, Management, manifest } from '../support.ts';
 import { rejected } from './support.ts';
 

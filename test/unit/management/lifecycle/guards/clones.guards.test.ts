@@ -2,10 +2,10 @@
 import { describe, expect, test } from 'vitest';
 import { currentPolicy } from '../../../../../src/apiserver/policy/bundle.ts';
 import { SOURCE_ANNOTATION } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
-import { findSource } from '../../../../../src/management/lifecycle/clone-limits.ts';
-import { requireCopyAllowed } from '../../../../../src/management/lifecycle/clone-permission.ts';
-import { REQUEST_ANNOTATION } from '../../../../../src/management/lifecycle/clone-request.ts';
-import { signatureOf } from '../../../../../src/management/lifecycle/signature.ts';
+import { findSource } from '../../../../../src/management/lifecycle/clone/limits.ts';
+import { requireCopyAllowed } from '../../../../../src/management/lifecycle/clone/permission.ts';
+import { REQUEST_ANNOTATION } from '../../../../../src/management/lifecycle/clone/request.ts';
+import { signatureOf } from '../../../../../src/management/lifecycle/guards/signature.ts';
 import { PermanentError } from '../../../../../src/management/operations.ts';
 import { OPERATOR_LIMITS } from '../../../../../src/management/quotas/operator-limits.ts';
 import { steps } from '../../../../../src/management/steps.ts';

@@ -4,11 +4,11 @@ import { CLUSTERS_PREFIX } from '../../../../../src/apiserver/tenants/cluster-re
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { installManagement } from '../../../../../src/management/lifecycle/install.ts';
 import { initialRef } from '../../../../../src/management/lifecycle/objects.ts';
-import { runRemotely } from '../../../../../src/management/lifecycle/remote-run.ts';
-import { admitRuns, type Slot } from '../../../../../src/management/lifecycle/run-slots.ts';
-import { readTargets } from '../../../../../src/management/lifecycle/run-target.ts';
-import { ClusterScheduler } from '../../../../../src/management/lifecycle/scheduler.ts';
-import { storeSuspension } from '../../../../../src/management/lifecycle/suspension.ts';
+import { runRemotely } from '../../../../../src/management/lifecycle/runs/remote.ts';
+import { ClusterScheduler } from '../../../../../src/management/lifecycle/runs/scheduler.ts';
+import { admitRuns, type Slot } from '../../../../../src/management/lifecycle/runs/slots.ts';
+import { storeSuspension } from '../../../../../src/management/lifecycle/runs/suspension.ts';
+import { readTargets } from '../../../../../src/management/lifecycle/runs/target.ts';
 import { restoreMarker } from '../../../../../src/management/snapshots/marker.ts';
 import { steps } from '../../../../../src/management/steps.ts';
 import { closeAccount } from '../../../../../src/management/usage/accounts.ts';

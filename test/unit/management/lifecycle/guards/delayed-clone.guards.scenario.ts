@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { OWNER_ANNOTATION, TENANCY_GROUP } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
-import { REQUEST_ANNOTATION } from '../../../../../src/management/lifecycle/clone-request.ts';
+import { REQUEST_ANNOTATION } from '../../../../../src/management/lifecycle/clone/request.ts';
 import { OPERATOR_LIMITS } from '../../../../../src/management/quotas/operator-limits.ts';
 import { steps } from '../../../../../src/management/steps.ts';
 import { adminToken, CLUSTERS, type Management, manifest } from '../support.ts';

@@ -4,12 +4,12 @@ import { CLUSTERS_PATH, ORIGINAL_UID_ANNOTATION } from '../../../../../src/apise
 import { WORK_SET_ASIDE } from '../../../../../src/apiserver/tenants/conditions.ts';
 import type { StoredSettings } from '../../../../../src/apiserver/tenants/settings.ts';
 import { publishAuthentication } from '../../../../../src/management/authentication-config-map.ts';
+import { restoreRejection } from '../../../../../src/management/lifecycle/guards/restore-protection.ts';
 import { reportLoopHealth } from '../../../../../src/management/lifecycle/loop-health.ts';
 import { eachRecord } from '../../../../../src/management/lifecycle/objects.ts';
-import { reconcileHere } from '../../../../../src/management/lifecycle/reconcile.ts';
-import { runRemotely, runResponse } from '../../../../../src/management/lifecycle/remote-run.ts';
-import { restoreRejection } from '../../../../../src/management/lifecycle/restore-protection.ts';
-import { readTargets } from '../../../../../src/management/lifecycle/run-target.ts';
+import { reconcileHere } from '../../../../../src/management/lifecycle/runs/reconcile.ts';
+import { runRemotely, runResponse } from '../../../../../src/management/lifecycle/runs/remote.ts';
+import { readTargets } from '../../../../../src/management/lifecycle/runs/target.ts';
 import { READY, reportSize, unmet, updateStatus } from '../../../../../src/management/lifecycle/status.ts';
 import { admitOperation } from '../../../../../src/management/quotas/operations.ts';
 import { settingsStatus } from '../../../../../src/management/settings/status.ts';

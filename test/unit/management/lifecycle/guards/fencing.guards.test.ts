@@ -3,9 +3,14 @@ import { describe, expect, test, vi } from 'vitest';
 import { CLUSTERS_PATH } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
 import { GuardedRecord } from '../../../../../src/management/guarded-record.ts';
-import { releaseFinalizers } from '../../../../../src/management/lifecycle/finalizers.ts';
+import { releaseFinalizers } from '../../../../../src/management/lifecycle/guards/finalizers.ts';
 import { callSystem, initialRef, retryOnConflict } from '../../../../../src/management/lifecycle/objects.ts';
-import { reconcileHere, reportFailure } from '../../../../../src/management/lifecycle/reconcile.ts';
+import { reconcileHere, reportFailure } from '../../../../../src/management/lifecycle/runs/reconcile.ts';
+import {
+  publishUnlessSuperseded,
+  requireLatestSpec,
+  startRun,
+} from '../../../../../src/management/lifecycle/runs/supersession.ts';
 import {
   RECONCILED,
   reportRun,
@@ -13,11 +18,6 @@ import {
   unmet,
   updateStatus,
 } from '../../../../../src/management/lifecycle/status.ts';
-import {
-  publishUnlessSuperseded,
-  requireLatestSpec,
-  startRun,
-} from '../../../../../src/management/lifecycle/supersession.ts';
 import {
   ENCRYPTION_KEY,
   operationConflict,

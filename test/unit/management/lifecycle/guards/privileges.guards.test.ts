@@ -13,8 +13,8 @@ import {
   forgetRequest,
   REQUEST_ANNOTATION,
   storedRequest,
-} from '../../../../../src/management/lifecycle/clone-request.ts';
-import { costlyChange, privilegedChange } from '../../../../../src/management/lifecycle/privileges.ts';
+} from '../../../../../src/management/lifecycle/clone/request.ts';
+import { costlyChange, privilegedChange } from '../../../../../src/management/lifecycle/guards/privileges.ts';
 import { CLUSTERS, type Management, manifest } from '../support.ts';
 import { RBAC, rejected, storeUnchecked, withOwners } from './support.ts';
 

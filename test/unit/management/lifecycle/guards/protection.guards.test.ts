@@ -6,9 +6,9 @@ import {
   SUSPENDED_BY_ANNOTATION,
 } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import type { StoredSettings } from '../../../../../src/apiserver/tenants/settings.ts';
+import { restoreRejection } from '../../../../../src/management/lifecycle/guards/restore-protection.ts';
 import { callSystem } from '../../../../../src/management/lifecycle/objects.ts';
-import { restoreRejection } from '../../../../../src/management/lifecycle/restore-protection.ts';
-import { withSpec } from '../../../../../src/management/lifecycle/spec-settings.ts';
+import { withSpec } from '../../../../../src/management/lifecycle/runs/spec-settings.ts';
 import { requireProtections } from '../../../../../src/management/settings/guards.ts';
 import { settingsStatus } from '../../../../../src/management/settings/status.ts';
 import { steps } from '../../../../../src/management/steps.ts';

@@ -2,8 +2,8 @@
 import { describe, expect, test } from 'vitest';
 import { OWNER_LABEL } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import type { OwnerQuota } from '../../../../../src/apiserver/tenants/owner-quota.ts';
+import { ownerId } from '../../../../../src/management/lifecycle/guards/owners.ts';
 import { clusterKey } from '../../../../../src/management/lifecycle/objects.ts';
-import { ownerId } from '../../../../../src/management/lifecycle/owners.ts';
 import { NOTHING } from '../../../../../src/management/quotas/amounts.ts';
 import { admitOperation } from '../../../../../src/management/quotas/operations.ts';
 import { OPERATOR_LIMITS } from '../../../../../src/management/quotas/operator-limits.ts';

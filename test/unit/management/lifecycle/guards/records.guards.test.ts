@@ -1,6 +1,11 @@
 /** The timers of the controller, and what quotas are decided from. */
 import { expect, test, vi } from 'vitest';
-import { replaceTimers, type Timer, timersAfter, timersOf } from '../../../../../src/management/lifecycle/timers.ts';
+import {
+  replaceTimers,
+  type Timer,
+  timersAfter,
+  timersOf,
+} from '../../../../../src/management/lifecycle/runs/timers.ts';
 import { lowest } from '../../../../../src/management/quotas/ceilings.ts';
 import { countCreations, recordCreation } from '../../../../../src/management/quotas/creations.ts';
 import { memoryKeyspace } from '../../../../support/memory-keyspace.ts';

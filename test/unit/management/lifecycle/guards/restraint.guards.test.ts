@@ -7,7 +7,7 @@ import {
   TENANCY_GROUP,
 } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { callSystem } from '../../../../../src/management/lifecycle/objects.ts';
-import { reconcileHere } from '../../../../../src/management/lifecycle/reconcile.ts';
+import { reconcileHere } from '../../../../../src/management/lifecycle/runs/reconcile.ts';
 import { CLUSTERS } from '../support.ts';
 import { ownedBy, SharedDeployment, skipPauses } from './shared-deployment.ts';
 import { HOUR } from './support.ts';

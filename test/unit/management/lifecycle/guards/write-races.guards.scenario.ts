@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { OWNER_ANNOTATION } from '../../../../../src/apiserver/tenants/cluster-resource.ts';
 import { clusterKey, readCluster } from '../../../../../src/management/lifecycle/objects.ts';
-import { reconcileHere } from '../../../../../src/management/lifecycle/reconcile.ts';
+import { reconcileHere } from '../../../../../src/management/lifecycle/runs/reconcile.ts';
 import type { Batch } from '../../../../../src/protocol/storage/keyspace.ts';
 import type { Answer } from '../../../../support/app.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import type { Tenant } from '../../../../../src/apiserver/tenants/tenant.ts';
-import { ClusterScheduler } from '../../../../../src/management/lifecycle/scheduler.ts';
+import { ClusterScheduler } from '../../../../../src/management/lifecycle/runs/scheduler.ts';
 import { steps } from '../../../../../src/management/steps.ts';
 import type { Store } from '../../../../../src/protocol/storage/keyspace.ts';
 import type { Answer } from '../../../../support/app.ts';
