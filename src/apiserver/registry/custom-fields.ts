@@ -21,8 +21,8 @@ import {
 import { holds } from '../../protocol/storage/selector-match.ts';
 import type { RequestContext } from '../context/context.ts';
 import { fieldValue, META_FIELDS } from '../resources/meta.ts';
-import { whileUnchanged } from './definition-watch.ts';
 import { toObject } from './present.ts';
+import { whileUnchanged } from './watch/definition-watch.ts';
 
 /** Records to read at a time for a list with a smaller limit. */
 const MIN_SCAN = 500;

@@ -11,7 +11,7 @@ import type { RequestContext } from '../context/context.ts';
 import { currentPolicy } from '../policy/bundle.ts';
 import { managed } from '../resources/managers.ts';
 import { readConfirmed, type Scope } from '../resources/scope.ts';
-import { deleteRecords, unlessGone } from './delete.ts';
+import { deleteRecords, unlessGone } from './delete/delete.ts';
 import { toObject } from './present.ts';
 import { updateObject } from './update.ts';
 

@@ -40,7 +40,7 @@ import { assessCharge, proposeCharged } from './charged.ts';
 import { dryRunResult } from './conversion/dry-run.ts';
 import { isInStorageVersion } from './conversion/keyspace.ts';
 import { commitNew, prepareNew, wipeSystemMetadata } from './create.ts';
-import { deleteEndpointsOf } from './delete.ts';
+import { deleteEndpointsOf } from './delete/delete.ts';
 import { conditionsOf, type NamespaceCheck, namespaceCheck } from './live-namespace.ts';
 import { dedupOwnerReferences } from './owner-references.ts';
 import { toObject } from './present.ts';

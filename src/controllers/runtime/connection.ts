@@ -2,7 +2,7 @@ import { CONTROLLER_HEADER } from '../../apiserver/authn/loopback.ts';
 import type { Config } from '../../apiserver/config/index.ts';
 import type { LoopMetrics } from '../../apiserver/metrics/loop-metrics.ts';
 import type { Outbound } from '../../apiserver/outbound/index.ts';
-import { DELETE_CURSOR } from '../../apiserver/registry/delete-cursor.ts';
+import { DELETE_CURSOR } from '../../apiserver/registry/delete/cursor.ts';
 import { DirectRequest, DirectResponse, type ServerRequest } from '../../apiserver/request/direct.ts';
 import { DirectBody } from '../../apiserver/request/direct-body.ts';
 import type { LoopHealth } from '../../apiserver/tenants/conditions.ts';

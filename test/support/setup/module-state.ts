@@ -15,7 +15,7 @@ export const STATE: Readonly<Record<string, readonly string[]>> = {
   'src/apiserver/policy/bundle.ts': ['cache', 'loading'],
   'src/apiserver/policy/default-rbac.ts': ['pool', 'characters'],
   'src/apiserver/policy/group-commit.ts': ['queues'],
-  'src/apiserver/registry/encoded-events.ts': ['recent', 'held'],
+  'src/apiserver/registry/watch/encoded-events.ts': ['recent', 'held'],
   'src/apiserver/routes/confirmation.ts': ['refreshed'],
   'src/apiserver/routes/health-probes.ts': ['passed'],
   'src/keyspace/shared/bounded-get.ts': ['slotsTakenUntil'],

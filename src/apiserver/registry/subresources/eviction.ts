@@ -24,7 +24,7 @@ import { expectedOf } from '../../resources/endpoint.ts';
 import { keyOf } from '../../resources/keys.ts';
 import { managed } from '../../resources/managers.ts';
 import { ensureNamespace, readConfirmed, type Scope, subject } from '../../resources/scope.ts';
-import { deleteObject } from '../delete.ts';
+import { deleteObject } from '../delete/delete.ts';
 import { formOf, respondObject, toObject } from '../present.ts';
 import { updateObject } from '../update.ts';
 import { admitCall } from './admitted.ts';

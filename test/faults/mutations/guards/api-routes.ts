@@ -66,14 +66,14 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a watch of one custom object sends no others',
-    file: 'src/apiserver/registry/watch.ts',
+    file: 'src/apiserver/registry/watch/watch.ts',
     find: '? byName : options.fields;\n  const name = singleName(fields);',
     replace: '? [] : options.fields;\n  const name = singleName(fields) || info.name;',
     test: `${ROUTE} > a watch of one custom object sends no others`,
   },
   {
     guard: "a watch's selector cannot replace the name that was authorized",
-    file: 'src/apiserver/registry/watch.ts',
+    file: 'src/apiserver/registry/watch/watch.ts',
     find: "info.name !== '' && name !== info.name",
     replace: 'false',
     test: `${ROUTE} > a selector cannot name another object than the path of a watch`,

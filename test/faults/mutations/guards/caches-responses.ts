@@ -68,28 +68,28 @@ const FORM = 'mediaType, pretty, as, includeObject]';
 const lists: Guard[] = [
   ...['mediaType', 'pretty', 'as', 'includeObject'].map((part) => ({
     guard: `lists share a body by ${part}`,
-    file: 'src/apiserver/registry/list.ts',
+    file: 'src/apiserver/registry/list/list.ts',
     find: FORM,
     replace: FORM.replace(part, 'null'),
     test: `${LISTS} > each form of a list has its own body`,
   })),
   {
     guard: 'lists share a body only of the same records',
-    file: 'src/apiserver/registry/list.ts',
+    file: 'src/apiserver/registry/list/list.ts',
     find: 'objectId(records), ',
     replace: '',
     test: `${LISTS} > a list shows what its own call of the conversion webhook gave`,
   },
   {
     guard: 'lists share a body only of the same definition',
-    file: 'src/apiserver/registry/list.ts',
+    file: 'src/apiserver/registry/list/list.ts',
     find: 'objectId(this.#resource)',
     replace: 'this.#resource.custom?.generation',
     test: `${LISTS} > a request that outlasts its definition leaves no body for the next definition of that name`,
   },
   {
     guard: 'tables share a body only within a second',
-    file: 'src/apiserver/registry/list.ts',
+    file: 'src/apiserver/registry/list/list.ts',
     find: 'metadata, second]',
     replace: 'metadata]',
     test: `${LISTS} > the ages in a table follow the clock`,

@@ -50,7 +50,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'revocation ends a watch',
-    file: 'src/apiserver/registry/watch.ts',
+    file: 'src/apiserver/registry/watch/watch.ts',
     find: 'if (endsWith) pump.endOn(',
     replace: 'if (false) pump.endOn(',
     test: `${REVOCATION} > revocation ends a watch`,

@@ -6,7 +6,7 @@ const test = 'test/unit/harness/watch-checker.test.ts > finds every watch and li
 export const guards: Guard[] = [
   {
     guard: 'encoded events are not identified by their first record, last revision and count, as in 0.4.0',
-    file: 'src/apiserver/registry/encoded-events.ts',
+    file: 'src/apiserver/registry/watch/encoded-events.ts',
     find: '[events, ',
     replace: '[objectId(changes[0]!.record), changes.at(-1)!.record.modRevision, events.length, ',
     test,
@@ -34,7 +34,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a bookmark is not ahead of the events',
-    file: 'src/apiserver/registry/watch-encoder.ts',
+    file: 'src/apiserver/registry/watch/encoder.ts',
     find: 'resourceVersion: String(revision),',
     replace: 'resourceVersion: String(revision + 5),',
     test,

@@ -4,7 +4,7 @@ const TESTS = 'test/unit/apiserver/registry/own-events.guards.test.ts';
 const SELECTORS = `${TESTS} > watches with different field selectors on a changed definition`;
 const EVERY_INPUT = `${TESTS} > encoded events > are shared only if every input is the same`;
 const ONE_NAME = `${TESTS} > gives a watch of one name only that object from the stream of its collection, also when it reads late`;
-const ENCODED = 'src/apiserver/registry/encoded-events.ts';
+const ENCODED = 'src/apiserver/registry/watch/encoded-events.ts';
 const FEEDS = 'src/keyspace/layers/feeds.ts';
 
 export const guards: Guard[] = [
@@ -101,21 +101,21 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a watch sends no event from after the change of its definition',
-    file: 'src/apiserver/registry/watch-pump.ts',
+    file: 'src/apiserver/registry/watch/pump.ts',
     find: 'this.#upToLast(events)',
     replace: 'events',
     test: `${TESTS} > sends a slow reader nothing that was written after its definition changed`,
   },
   {
     guard: 'a watch ends when the watch of its definition is lost',
-    file: 'src/apiserver/registry/watch-pump.ts',
+    file: 'src/apiserver/registry/watch/pump.ts',
     find: 'if (revision === undefined) this.#stop();',
     replace: 'if (revision === undefined) return;',
     test: `${TESTS} > ends a watch that can no longer learn of a change of its definition`,
   },
   {
     guard: 'a WebSocket message holds one protobuf event',
-    file: 'src/apiserver/registry/watch-transports.ts',
+    file: 'src/apiserver/registry/watch/transports.ts',
     find: ': protobufEvents(bytes)',
     replace: ': [bytes]',
     test: `${TESTS} > encoded events > go over a WebSocket as one message each, which in protobuf has no length before it`,
@@ -129,21 +129,21 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a deletion does not prove that the definition is unchanged',
-    file: 'src/apiserver/registry/definition-watch.ts',
+    file: 'src/apiserver/registry/watch/definition-watch.ts',
     find: " && event.type !== 'deleted'",
     replace: '',
     test: `${TESTS} > ends a watch by a field before it sends what a changed definition has indexed`,
   },
   {
     guard: 'an object of another generation does not prove that the definition is unchanged',
-    file: 'src/apiserver/registry/definition-watch.ts',
+    file: 'src/apiserver/registry/watch/definition-watch.ts',
     find: ' && event.record.meta.tag.schema === generation',
     replace: '',
     test: `${TESTS} > ends a watch by a field before it sends what a changed definition has indexed`,
   },
   {
     guard: 'a watch by a field gets the deletions of a definition that is gone',
-    file: 'src/apiserver/registry/definition-watch.ts',
+    file: 'src/apiserver/registry/watch/definition-watch.ts',
     find: ' && compiled.has(definitionKey(resource))',
     replace: '',
     test: `${TESTS} > sends a slow watch by a field the deletions that its definition took along`,

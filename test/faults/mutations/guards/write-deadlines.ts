@@ -82,7 +82,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'the deletion of a Service is completed after the deadline',
-    file: 'src/apiserver/registry/delete.ts',
+    file: 'src/apiserver/registry/delete/delete.ts',
     find: '{ ...batch, deadlines: [NO_DEADLINE] }',
     replace: 'batch',
     test: `${WRITES} > the Endpoints of a deleted Service are deleted after the deadline too`,

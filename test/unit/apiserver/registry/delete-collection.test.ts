@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
-import { DELETE_CURSOR } from '../../../../src/apiserver/registry/delete-cursor.ts';
+import { DELETE_CURSOR } from '../../../../src/apiserver/registry/delete/cursor.ts';
 import type { KubeObject } from '../../../../src/machinery/api/object.ts';
 import { isolateMemory } from '../../../../src/util/memory-budget.ts';
 import { type TestApp, testApp } from '../../../support/app.ts';

@@ -1,9 +1,9 @@
 /** Watches of one isolate share streams and encoded bytes. Each must still get exactly its own events. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { encodedOnce } from '../../../../src/apiserver/registry/encoded-events.ts';
-import { type Change, type EventFormat, encodeChanges } from '../../../../src/apiserver/registry/watch-format.ts';
-import { WebSocketTransport } from '../../../../src/apiserver/registry/watch-transports.ts';
+import { encodedOnce } from '../../../../src/apiserver/registry/watch/encoded-events.ts';
+import { type Change, type EventFormat, encodeChanges } from '../../../../src/apiserver/registry/watch/format.ts';
+import { WebSocketTransport } from '../../../../src/apiserver/registry/watch/transports.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';
 import { sharingApp } from '../../../faults/watches/memory.ts';
 import { decodeProtobufEvent } from '../../../faults/watches/protobuf.ts';

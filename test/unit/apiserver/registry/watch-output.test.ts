@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { Encoded } from '../../../../src/apiserver/registry/encoded-events.ts';
-import { WatchOutput } from '../../../../src/apiserver/registry/watch-output.ts';
-import { HttpTransport } from '../../../../src/apiserver/registry/watch-transports.ts';
+import { Encoded } from '../../../../src/apiserver/registry/watch/encoded-events.ts';
+import { WatchOutput } from '../../../../src/apiserver/registry/watch/output.ts';
+import { HttpTransport } from '../../../../src/apiserver/registry/watch/transports.ts';
 import { isolateMemory, MemoryExhaustedError } from '../../../../src/util/memory-budget.ts';
 
 it('drops a write that waits for its client after 2 s when memory is short', async () => {

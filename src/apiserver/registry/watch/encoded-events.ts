@@ -1,10 +1,10 @@
 /** Many watches of an isolate get the same events. Each batch is encoded once per format and counted once in the budget. */
 
-import type { Resource } from '../../machinery/api/resource.ts';
-import { BudgetedCache } from '../../util/budgeted-cache.ts';
-import { isolateMemory, type Reservation } from '../../util/memory-budget.ts';
-import { objectId } from '../../util/object-id.ts';
-import { type Change, type EventFormat, encodeChanges } from './watch-format.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { BudgetedCache } from '../../../util/budgeted-cache.ts';
+import { isolateMemory, type Reservation } from '../../../util/memory-budget.ts';
+import { objectId } from '../../../util/object-id.ts';
+import { type Change, type EventFormat, encodeChanges } from './format.ts';
 
 const RECENT_BYTES = 512 << 10;
 const ENTRY_BYTES = 1 << 10;

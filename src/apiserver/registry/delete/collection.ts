@@ -1,18 +1,23 @@
-import { pagesOf, requestAfter } from '../../keyspace/shared/pages.ts';
-import { visitPage } from '../../keyspace/shared/single-page.ts';
-import type { Resource } from '../../machinery/api/resource.ts';
-import { expired, StatusError } from '../../machinery/status/status.ts';
-import { CompactedError, type ListRequest, type Revision, type StoredRecord } from '../../protocol/storage/keyspace.ts';
-import { readDeleteOptions } from '../context/body.ts';
-import type { RequestContext } from '../context/context.ts';
-import { type ListOptions, parseListOptions } from '../request/list-options.ts';
-import { withCustomFields } from './custom-fields.ts';
+import { pagesOf, requestAfter } from '../../../keyspace/shared/pages.ts';
+import { visitPage } from '../../../keyspace/shared/single-page.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { expired, StatusError } from '../../../machinery/status/status.ts';
+import {
+  CompactedError,
+  type ListRequest,
+  type Revision,
+  type StoredRecord,
+} from '../../../protocol/storage/keyspace.ts';
+import { readDeleteOptions } from '../../context/body.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { type ListOptions, parseListOptions } from '../../request/list-options.ts';
+import { withCustomFields } from '../custom-fields.ts';
+import { listError, listRequestOf, respondList, respondPage } from '../list/list.ts';
+import { formOf, presenterOf } from '../present.ts';
+import { deleteCursorOf, respondWithCursor } from './cursor.ts';
 import { deleteRecords } from './delete.ts';
-import { deleteCursorOf, respondWithCursor } from './delete-cursor.ts';
 import { warnOfOrphans } from './deletes.ts';
-import { listError, listRequestOf, respondList, respondPage } from './list.ts';
-import { formOf, presenterOf } from './present.ts';
-import { requireSafeDelete } from './unsafe-delete.ts';
+import { requireSafeDelete } from './unsafe.ts';
 
 const NOT_LISTED =
   'The objects were deleted, unless this was a dry run, but cannot be listed: their history was compacted meanwhile.';

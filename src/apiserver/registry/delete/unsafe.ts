@@ -1,11 +1,11 @@
 /** Deletes that ask to ignore storage read errors. Upstream allows them only for objects that it cannot read. */
-import { causes, forbidden, internalError, invalid, notFound } from '../../machinery/status/status.ts';
-import { attributesOf } from '../authz/attributes.ts';
-import { authorize } from '../authz/index.ts';
-import { type DeleteOptions, UNSAFE_DELETE } from '../request/options.ts';
-import { keyOf } from '../resources/keys.ts';
-import { readConfirmed, type Scope, subject } from '../resources/scope.ts';
-import { storageConflict } from './storage-conflict.ts';
+import { causes, forbidden, internalError, invalid, notFound } from '../../../machinery/status/status.ts';
+import { attributesOf } from '../../authz/attributes.ts';
+import { authorize } from '../../authz/index.ts';
+import { type DeleteOptions, UNSAFE_DELETE } from '../../request/options.ts';
+import { keyOf } from '../../resources/keys.ts';
+import { readConfirmed, type Scope, subject } from '../../resources/scope.ts';
+import { storageConflict } from '../storage-conflict.ts';
 
 const VERB = 'unsafe-delete-ignore-read-errors';
 

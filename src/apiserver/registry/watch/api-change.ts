@@ -1,9 +1,9 @@
 /** Ends the watches of a resource that an upgrade, a rollback or other settings take away. */
-import { RELEASES } from '../../machinery/api/releases.ts';
-import type { Resource } from '../../machinery/api/resource.ts';
-import type { Keyspace } from '../../protocol/storage/keyspace.ts';
-import { apisDigest, apisDigestIn, MARKER } from '../config/bootstrap-marker.ts';
-import { type ApiSettings, defaultApis } from '../config/served-apis.ts';
+import { RELEASES } from '../../../machinery/api/releases.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import type { Keyspace } from '../../../protocol/storage/keyspace.ts';
+import { apisDigest, apisDigestIn, MARKER } from '../../config/bootstrap-marker.ts';
+import { type ApiSettings, defaultApis } from '../../config/served-apis.ts';
 
 /** Whether some release does not serve a built-in resource by default. */
 export const isOptional = ({ groupVersion, resource, custom }: Resource): boolean =>

@@ -1,14 +1,14 @@
 /** Encodes watch events. Watches share the results, so these functions read nothing but their arguments. */
 
-import type { KubeObject } from '../../machinery/api/object.ts';
-import type { Resource } from '../../machinery/api/resource.ts';
-import { recordEncoder } from '../../machinery/codec/protobuf/stored.ts';
-import { watchEventJson } from '../../machinery/codec/stored.ts';
-import type { IncludeObject } from '../../machinery/printers/table.ts';
-import type { WatchEvent } from '../../protocol/storage/keyspace.ts';
-import { concatBytes } from '../../util/bytes.ts';
-import { JSON_TYPE, type MediaType, PROTOBUF_TYPE, type Transform } from '../request/negotiate.ts';
-import { canSplice, type Presenter, presenterOf, toObject } from './present.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { recordEncoder } from '../../../machinery/codec/protobuf/stored.ts';
+import { watchEventJson } from '../../../machinery/codec/stored.ts';
+import type { IncludeObject } from '../../../machinery/printers/table.ts';
+import type { WatchEvent } from '../../../protocol/storage/keyspace.ts';
+import { concatBytes } from '../../../util/bytes.ts';
+import { JSON_TYPE, type MediaType, PROTOBUF_TYPE, type Transform } from '../../request/negotiate.ts';
+import { canSplice, type Presenter, presenterOf, toObject } from '../present.ts';
 
 export type Change = Extract<WatchEvent, { record: unknown }>;
 

@@ -1,15 +1,15 @@
 /** Turns keyspace events into the bytes of a watch response. */
 
-import type { JsonObject } from '../../machinery/api/object.ts';
-import type { Resource } from '../../machinery/api/resource.ts';
-import { type IncludeObject, parseIncludeObject } from '../../machinery/printers/table.ts';
-import { expired, resourceVersionTooLarge } from '../../machinery/status/status.ts';
-import type { WatchEvent } from '../../protocol/storage/keyspace.ts';
-import type { RequestContext } from '../context/context.ts';
-import type { ListOptions } from '../request/list-options.ts';
-import type { Negotiated } from '../request/negotiate.ts';
+import type { JsonObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { type IncludeObject, parseIncludeObject } from '../../../machinery/printers/table.ts';
+import { expired, resourceVersionTooLarge } from '../../../machinery/status/status.ts';
+import type { WatchEvent } from '../../../protocol/storage/keyspace.ts';
+import type { RequestContext } from '../../context/context.ts';
+import type { ListOptions } from '../../request/list-options.ts';
+import type { Negotiated } from '../../request/negotiate.ts';
 import { Encoded, encodedOnce } from './encoded-events.ts';
-import { type Change, type EventFormat, encodeEvent } from './watch-format.ts';
+import { type Change, type EventFormat, encodeEvent } from './format.ts';
 
 const INITIAL_EVENTS_END = 'k8s.io/initial-events-end';
 

@@ -1,27 +1,33 @@
-import { isEnabled } from '../../machinery/api/features.ts';
-import type { Resource } from '../../machinery/api/resource.ts';
-import { badRequest } from '../../machinery/status/status.ts';
-import type { WatchRequest, WatchStream } from '../../protocol/storage/keyspace.ts';
-import { isolateMemory } from '../../util/memory-budget.ts';
-import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
-import { revocationOf } from '../authn/revocation.ts';
-import { offeredProtocols } from '../authn/websocket-protocol.ts';
-import type { RequestContext } from '../context/context.ts';
-import { leaseWatch } from '../flowcontrol/limits/watches.ts';
-import { remainingMs } from '../policy/issued-credentials.ts';
-import { isWebSocket } from '../request/client-request.ts';
-import { acceptsGzip, allowsGzip } from '../request/compression.ts';
-import { endsOnce } from '../request/ends-once.ts';
-import { type ListOptions, parseListOptions } from '../request/list-options.ts';
-import { type Endpoint, endpoints, type Negotiated, negotiateJsonWatch, negotiateWatch } from '../request/negotiate.ts';
-import { needsPadding } from '../request/padding.ts';
-import { collectionPrefix, selectorOf, singleName } from '../resources/keys.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { badRequest } from '../../../machinery/status/status.ts';
+import type { WatchRequest, WatchStream } from '../../../protocol/storage/keyspace.ts';
+import { isolateMemory } from '../../../util/memory-budget.ts';
+import { type WatchLease, watchQuota } from '../../../util/watch-quota.ts';
+import { revocationOf } from '../../authn/revocation.ts';
+import { offeredProtocols } from '../../authn/websocket-protocol.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { leaseWatch } from '../../flowcontrol/limits/watches.ts';
+import { remainingMs } from '../../policy/issued-credentials.ts';
+import { isWebSocket } from '../../request/client-request.ts';
+import { acceptsGzip, allowsGzip } from '../../request/compression.ts';
+import { endsOnce } from '../../request/ends-once.ts';
+import { type ListOptions, parseListOptions } from '../../request/list-options.ts';
+import {
+  type Endpoint,
+  endpoints,
+  type Negotiated,
+  negotiateJsonWatch,
+  negotiateWatch,
+} from '../../request/negotiate.ts';
+import { needsPadding } from '../../request/padding.ts';
+import { collectionPrefix, selectorOf, singleName } from '../../resources/keys.ts';
+import { withCustomFields } from '../custom-fields.ts';
 import { apiChange, isOptional } from './api-change.ts';
 import { openAwaited, openTelling } from './awaited-watch.ts';
-import { withCustomFields } from './custom-fields.ts';
 import { definitionChange } from './definition-watch.ts';
-import { WatchEncoder } from './watch-encoder.ts';
-import { type StreamOptions, WatchPump } from './watch-pump.ts';
+import { WatchEncoder } from './encoder.ts';
+import { type StreamOptions, WatchPump } from './pump.ts';
 
 /**
  * Heap of an idle watch with a socket of its own, rounded up so that a full quota stays under 96 MB with the 8 KiB that the

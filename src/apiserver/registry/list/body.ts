@@ -1,9 +1,9 @@
 /** The body of a list that spans several pages. */
 import { crc32 } from 'node:zlib';
-import type { RecordCursor } from '../../keyspace/shared/record-cursor.ts';
-import type { ListFrame } from '../../machinery/codec/protobuf/list.ts';
-import type { BodySource } from '../request/streamed-response.ts';
-import type { ListEncoding } from './list-encoding.ts';
+import type { RecordCursor } from '../../../keyspace/shared/record-cursor.ts';
+import type { ListFrame } from '../../../machinery/codec/protobuf/list.ts';
+import type { BodySource } from '../../request/streamed-response.ts';
+import type { ListEncoding } from './encoding.ts';
 
 /** The runtime holds a chunk until the client takes it, and it cannot be reclaimed. */
 const CHUNK_BYTES = 64 << 10;

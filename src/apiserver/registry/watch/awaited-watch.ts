@@ -1,4 +1,4 @@
-import { FutureRevisionError, type WatchEvent, type WatchStream } from '../../protocol/storage/keyspace.ts';
+import { FutureRevisionError, type WatchEvent, type WatchStream } from '../../../protocol/storage/keyspace.ts';
 
 /** Milliseconds that a watch may take to open before its answer begins without it. */
 const PROMPT_MS = 500;

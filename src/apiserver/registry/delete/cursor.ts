@@ -3,8 +3,8 @@
  * the URI-encoded key to start after. The response has no body, and the same header if there is another page.
  */
 
-import { badRequest } from '../../machinery/status/status.ts';
-import type { RequestContext } from '../context/context.ts';
+import { badRequest } from '../../../machinery/status/status.ts';
+import type { RequestContext } from '../../context/context.ts';
 
 export const DELETE_CURSOR = 'Gunwale-Delete-After';
 

@@ -1,8 +1,8 @@
 /** The connections over which a watch reaches its client: chunked HTTP or a WebSocket. */
 
-import { sleep } from '../../util/delay.ts';
-import { isolateMemory } from '../../util/memory-budget.ts';
-import { gzipMember, StoredGzip } from '../request/gzip-source.ts';
+import { sleep } from '../../../util/delay.ts';
+import { isolateMemory } from '../../../util/memory-budget.ts';
+import { gzipMember, StoredGzip } from '../../request/gzip-source.ts';
 
 /** The runtime copies each write, so this is what a client that stops reading holds of its own. */
 export const SLICE_BYTES = 64 << 10;

@@ -1,22 +1,22 @@
 /** Moves events from a keyspace stream to the client, with backpressure, bookmarks and a time limit. */
 
-import { PADDING_MS } from '../../protocol/edge.ts';
-import type { WatchEvent, WatchStream } from '../../protocol/storage/keyspace.ts';
-import { settledElsewhere } from '../../util/settled-elsewhere.ts';
-import { shutdown } from '../../util/shutdown.ts';
-import { type WatchLease, watchQuota } from '../../util/watch-quota.ts';
-import { gzipInit } from '../request/compression.ts';
-import { FILLER, type Padding } from '../request/padding.ts';
+import { PADDING_MS } from '../../../protocol/edge.ts';
+import type { WatchEvent, WatchStream } from '../../../protocol/storage/keyspace.ts';
+import { settledElsewhere } from '../../../util/settled-elsewhere.ts';
+import { shutdown } from '../../../util/shutdown.ts';
+import { type WatchLease, watchQuota } from '../../../util/watch-quota.ts';
+import { gzipInit } from '../../request/compression.ts';
+import { FILLER, type Padding } from '../../request/padding.ts';
 import { Encoded } from './encoded-events.ts';
-import type { WatchEncoder } from './watch-encoder.ts';
-import { WatchOutput } from './watch-output.ts';
+import type { WatchEncoder } from './encoder.ts';
+import { WatchOutput } from './output.ts';
 import {
   GzipTransport,
   HttpTransport,
   StoredGzipTransport,
   type WatchTransport,
   WebSocketTransport,
-} from './watch-transports.ts';
+} from './transports.ts';
 
 /** Milliseconds between bookmarks of a watch that asked for them, as upstream's watch cache sends them. */
 const BOOKMARK_MS = 60_000;

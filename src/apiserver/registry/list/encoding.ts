@@ -1,18 +1,18 @@
 /** Encodes the records of a list in the negotiated form, whole or in parts. */
 
-import { convert } from '../../machinery/api/conversion.ts';
-import type { JsonObject, JsonValue, KubeObject } from '../../machinery/api/object.ts';
-import type { Resource } from '../../machinery/api/resource.ts';
-import { RawManagedFields } from '../../machinery/codec/json/raw-managed-fields.ts';
-import { encodeListFrame, encodeListItems, type ListFrame } from '../../machinery/codec/protobuf/list.ts';
-import { type RecordEncoder, recordEncoder } from '../../machinery/codec/protobuf/stored.ts';
-import { itemsJson, type ListMetadata, listJson, objectText, parseStored } from '../../machinery/codec/stored.ts';
-import { isMetadataAsStored } from '../../machinery/printers/partial.ts';
-import type { StoredRecord } from '../../protocol/storage/keyspace.ts';
-import { concatBytes } from '../../util/bytes.ts';
-import { encoder, encodeText } from '../request/encode.ts';
-import type { Negotiated } from '../request/negotiate.ts';
-import { canSplice, type Presenter, toObject } from './present.ts';
+import { convert } from '../../../machinery/api/conversion.ts';
+import type { JsonObject, JsonValue, KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { RawManagedFields } from '../../../machinery/codec/json/raw-managed-fields.ts';
+import { encodeListFrame, encodeListItems, type ListFrame } from '../../../machinery/codec/protobuf/list.ts';
+import { type RecordEncoder, recordEncoder } from '../../../machinery/codec/protobuf/stored.ts';
+import { itemsJson, type ListMetadata, listJson, objectText, parseStored } from '../../../machinery/codec/stored.ts';
+import { isMetadataAsStored } from '../../../machinery/printers/partial.ts';
+import type { StoredRecord } from '../../../protocol/storage/keyspace.ts';
+import { concatBytes } from '../../../util/bytes.ts';
+import { encoder, encodeText } from '../../request/encode.ts';
+import type { Negotiated } from '../../request/negotiate.ts';
+import { canSplice, type Presenter, toObject } from '../present.ts';
 
 /** For a list with items, head, items and tail concatenate to what {@link whole} gives. */
 export interface ListEncoding {

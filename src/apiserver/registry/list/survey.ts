@@ -1,12 +1,12 @@
 /** Finds what the head of a list must state before its items are read: where a limit ends it, and their length in protobuf. */
 
-import { KEY_PAGE_BYTES, pagesOf, requestAfter, yieldToOthers } from '../../keyspace/shared/pages.ts';
-import type { RecordCursor } from '../../keyspace/shared/record-cursor.ts';
-import type { ListMetadata } from '../../machinery/codec/stored.ts';
-import type { ListPage, ListRequest } from '../../protocol/storage/keyspace.ts';
-import type { RequestContext } from '../context/context.ts';
-import { encodeContinue } from '../request/continue.ts';
-import type { ListEncoding } from './list-encoding.ts';
+import { KEY_PAGE_BYTES, pagesOf, requestAfter, yieldToOthers } from '../../../keyspace/shared/pages.ts';
+import type { RecordCursor } from '../../../keyspace/shared/record-cursor.ts';
+import type { ListMetadata } from '../../../machinery/codec/stored.ts';
+import type { ListPage, ListRequest } from '../../../protocol/storage/keyspace.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { encodeContinue } from '../../request/continue.ts';
+import type { ListEncoding } from './encoding.ts';
 
 /** The metadata of a list that ends with this page. */
 export function metadataOf({ prefix, selector }: ListRequest, page: ListPage, tenant: string): ListMetadata {

@@ -1,9 +1,9 @@
-import { pagesOf, requestAfter } from '../../keyspace/shared/pages.ts';
-import { RecordCursor } from '../../keyspace/shared/record-cursor.ts';
-import type { Resource } from '../../machinery/api/resource.ts';
-import type { ListMetadata } from '../../machinery/codec/stored.ts';
-import { sortsRows } from '../../machinery/printers/table.ts';
-import { badRequest, expired } from '../../machinery/status/status.ts';
+import { pagesOf, requestAfter } from '../../../keyspace/shared/pages.ts';
+import { RecordCursor } from '../../../keyspace/shared/record-cursor.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import type { ListMetadata } from '../../../machinery/codec/stored.ts';
+import { sortsRows } from '../../../machinery/printers/table.ts';
+import { badRequest, expired } from '../../../machinery/status/status.ts';
 import {
   CompactedError,
   type Consistency,
@@ -11,18 +11,18 @@ import {
   type ListPage,
   type ListRequest,
   type Revision,
-} from '../../protocol/storage/keyspace.ts';
-import { objectId } from '../../util/object-id.ts';
-import type { RequestContext } from '../context/context.ts';
-import { type ContinueToken, decodeContinue, encodeContinue } from '../request/continue.ts';
-import { type ListOptions, listConsistency, parseListOptions } from '../request/list-options.ts';
-import type { Negotiated } from '../request/negotiate.ts';
-import { collectionPrefix, selectorOf } from '../resources/keys.ts';
-import { withCustomFields } from './custom-fields.ts';
-import { ListBody } from './list-body.ts';
-import { type ListEncoding, listEncoding } from './list-encoding.ts';
-import { ListSurvey, metadataOf } from './list-survey.ts';
-import { formOf, presenterOf, respondEncoded, respondStreamed } from './present.ts';
+} from '../../../protocol/storage/keyspace.ts';
+import { objectId } from '../../../util/object-id.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { type ContinueToken, decodeContinue, encodeContinue } from '../../request/continue.ts';
+import { type ListOptions, listConsistency, parseListOptions } from '../../request/list-options.ts';
+import type { Negotiated } from '../../request/negotiate.ts';
+import { collectionPrefix, selectorOf } from '../../resources/keys.ts';
+import { withCustomFields } from '../custom-fields.ts';
+import { formOf, presenterOf, respondEncoded, respondStreamed } from '../present.ts';
+import { ListBody } from './body.ts';
+import { type ListEncoding, listEncoding } from './encoding.ts';
+import { ListSurvey, metadataOf } from './survey.ts';
 
 /** The keyspace request for a list's options. Throws 400 for a bad continue token. */
 export function listRequestOf(ctx: RequestContext, resource: Resource, options: ListOptions): ListRequest {

@@ -1,16 +1,16 @@
-import type { KubeObject } from '../../machinery/api/object.ts';
-import type { Resource } from '../../machinery/api/resource.ts';
-import { forbidden } from '../../machinery/status/status.ts';
-import { readDeleteOptions } from '../context/body.ts';
-import type { RequestContext } from '../context/context.ts';
-import { type DeleteOptions, UNSAFE_DELETE } from '../request/options.ts';
-import { isDefinition } from '../resources/deletion.ts';
-import { type Scope, subject } from '../resources/scope.ts';
-import { emptyDefinition, finishDefinition } from './definitions.ts';
+import type { KubeObject } from '../../../machinery/api/object.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { forbidden } from '../../../machinery/status/status.ts';
+import { readDeleteOptions } from '../../context/body.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { type DeleteOptions, UNSAFE_DELETE } from '../../request/options.ts';
+import { isDefinition } from '../../resources/deletion.ts';
+import { type Scope, subject } from '../../resources/scope.ts';
+import { emptyDefinition, finishDefinition } from '../definitions.ts';
+import { formOf, presenterOf, respond } from '../present.ts';
+import { deleteCursorOf, respondWithCursor } from './cursor.ts';
 import { type Deleted, deletedStatus, deleteObject } from './delete.ts';
-import { deleteCursorOf, respondWithCursor } from './delete-cursor.ts';
-import { formOf, presenterOf, respond } from './present.ts';
-import { rejectUnsafeDelete } from './unsafe-delete.ts';
+import { rejectUnsafeDelete } from './unsafe.ts';
 
 /** Whether this delete leaves dependents behind that the client may not expect to stay. */
 export function warnOfOrphans(ctx: RequestContext, resource: Resource, options: DeleteOptions): void {

@@ -1,11 +1,11 @@
-import type { Resource } from '../../machinery/api/resource.ts';
-import { decodeStored } from '../../machinery/codec/stored.ts';
-import type { StoredRecord, WatchEvent, WatchStream } from '../../protocol/storage/keyspace.ts';
-import { builtinRow } from '../admission/lookup.ts';
-import type { RequestContext } from '../context/context.ts';
-import { currentPolicy } from '../policy/bundle.ts';
-import { isCurrentDefinition } from '../resources/custom.ts';
-import { keyOf } from '../resources/keys.ts';
+import type { Resource } from '../../../machinery/api/resource.ts';
+import { decodeStored } from '../../../machinery/codec/stored.ts';
+import type { StoredRecord, WatchEvent, WatchStream } from '../../../protocol/storage/keyspace.ts';
+import { builtinRow } from '../../admission/lookup.ts';
+import type { RequestContext } from '../../context/context.ts';
+import { currentPolicy } from '../../policy/bundle.ts';
+import { isCurrentDefinition } from '../../resources/custom.ts';
+import { keyOf } from '../../resources/keys.ts';
 
 const definitions = builtinRow('apiextensions.k8s.io/v1', 'customresourcedefinitions');
 

@@ -1,8 +1,8 @@
 /** Writes a watch's bytes in order. If the client stops reading and the memory is needed, they are dropped. */
-import { isolateMemory, MemoryExhaustedError, type Reservation } from '../../util/memory-budget.ts';
-import { settledElsewhere } from '../../util/settled-elsewhere.ts';
+import { isolateMemory, MemoryExhaustedError, type Reservation } from '../../../util/memory-budget.ts';
+import { settledElsewhere } from '../../../util/settled-elsewhere.ts';
 import type { Encoded } from './encoded-events.ts';
-import { SLICE_BYTES, type WatchTransport } from './watch-transports.ts';
+import { SLICE_BYTES, type WatchTransport } from './transports.ts';
 
 /** One run of writes. An idle watch has none. */
 export class WatchOutput {

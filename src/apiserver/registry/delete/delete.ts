@@ -1,15 +1,15 @@
-import { wrap } from '../../keyspace/shared/view.ts';
-import { isEnabled } from '../../machinery/api/features.ts';
-import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../machinery/api/object.ts';
-import { formatTime } from '../../machinery/api/time.ts';
-import { conflict, notFound, StatusError } from '../../machinery/status/status.ts';
-import { logLimited } from '../../protocol/platform-errors.ts';
-import type { Batch, Keyspace, Operation, StoredRecord } from '../../protocol/storage/keyspace.ts';
-import { NO_DEADLINE } from '../../protocol/storage/write-deadline.ts';
-import { runWrites } from '../../util/write-pool.ts';
-import { admit, validate } from '../admission/chain.ts';
-import { builtinRow } from '../admission/lookup.ts';
-import type { DeleteOptions } from '../request/options.ts';
+import { wrap } from '../../../keyspace/shared/view.ts';
+import { isEnabled } from '../../../machinery/api/features.ts';
+import { deepCopy, isObject, type JsonObject, type KubeObject } from '../../../machinery/api/object.ts';
+import { formatTime } from '../../../machinery/api/time.ts';
+import { conflict, notFound, StatusError } from '../../../machinery/status/status.ts';
+import { logLimited } from '../../../protocol/platform-errors.ts';
+import type { Batch, Keyspace, Operation, StoredRecord } from '../../../protocol/storage/keyspace.ts';
+import { NO_DEADLINE } from '../../../protocol/storage/write-deadline.ts';
+import { runWrites } from '../../../util/write-pool.ts';
+import { admit, validate } from '../../admission/chain.ts';
+import { builtinRow } from '../../admission/lookup.ts';
+import type { DeleteOptions } from '../../request/options.ts';
 import {
   deletionFinalizers,
   gracefulDeletion,
@@ -17,8 +17,8 @@ import {
   markAsDeleting,
   markDefinition,
   type Period,
-} from '../resources/deletion.ts';
-import { keyOf } from '../resources/keys.ts';
+} from '../../resources/deletion.ts';
+import { keyOf } from '../../resources/keys.ts';
 import {
   attributesOf,
   deleteOf,
@@ -29,10 +29,10 @@ import {
   type Scope,
   sameBytes,
   subject,
-} from '../resources/scope.ts';
-import { releasesOf } from './allocation.ts';
-import { toObject } from './present.ts';
-import { decideOnRecord, type Outdated, retryWith } from './record-write.ts';
+} from '../../resources/scope.ts';
+import { releasesOf } from '../allocation.ts';
+import { toObject } from '../present.ts';
+import { decideOnRecord, type Outdated, retryWith } from '../record-write.ts';
 
 /** What a delete did. */
 export interface Deleted {
