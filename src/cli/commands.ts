@@ -22,15 +22,15 @@ import { declareConsole } from './console.ts';
 import { declareCredential } from './credential/command.ts';
 import { declareDoctor } from './doctor/command.ts';
 import { declareHostKubeconfig, declareImageBuild, declareImageLoad, declareNodeHost } from './host/commands.ts';
-import { clusterName } from './management.ts';
 import { declareAddons } from './node/addons.ts';
 import { declareNodeList, declareNodeRevoke, declareNodeUpdate } from './node/commands.ts';
 import { declareNodeToken } from './node/token.ts';
-import { outputOption } from './output.ts';
 import { declareQuota } from './quota.ts';
 import { declareRollbackCheck } from './rollback.ts';
+import { clusterName } from './shared/management.ts';
+import { outputOption } from './shared/output.ts';
+import { withTargetFlags } from './shared/target.ts';
 import { declareRestore, declareSave, declareSnapshotList, declareVerify } from './snapshot/commands.ts';
-import { withTargetFlags } from './target.ts';
 import { declareUsage } from './usage.ts';
 import { declareVersion } from './version.ts';
 
@@ -109,7 +109,7 @@ function addReplicas(command: Command): void {
     .option('--yes', 'recover without asking for confirmation')
     .option('--dry-run', 'with recover: say what would be lost; nothing is changed')
     .action(async () => {
-      process.exitCode = await (await import('./replicas.ts')).replicas(command.args, command.opts());
+      process.exitCode = await (await import('./replicas/replicas.ts')).replicas(command.args, command.opts());
     });
 }
 

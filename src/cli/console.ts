@@ -11,10 +11,10 @@ import {
 import { duration } from '../local/options.ts';
 import { openBrowser } from '../local/platform/desktop.ts';
 import { UsageError } from '../local/usage.ts';
-import { Client, hasStatus, isLoopback } from './client.ts';
-import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from './management.ts';
-import { say, withoutFraction } from './output.ts';
-import { clusterAt, clusterUrl, findTarget, type TargetFlags } from './target.ts';
+import { Client, hasStatus, isLoopback } from './shared/client.ts';
+import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from './shared/management.ts';
+import { say, withoutFraction } from './shared/output.ts';
+import { clusterAt, clusterUrl, findTarget, type TargetFlags } from './shared/target.ts';
 
 interface Flags extends TargetFlags {
   cluster?: string;

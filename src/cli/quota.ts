@@ -14,10 +14,10 @@ import {
 import { names as commaList, UsageError } from '../local/usage.ts';
 import { daysAsHours } from '../util/days.ts';
 import { shellWord } from '../util/shell.ts';
-import type { Client } from './client.ts';
-import { managementCommand, ownerName, systemClient } from './management.ts';
-import { outputOption, printJson, printTable, say } from './output.ts';
-import type { TargetFlags } from './target.ts';
+import type { Client } from './shared/client.ts';
+import { managementCommand, ownerName, systemClient } from './shared/management.ts';
+import { outputOption, printJson, printTable, say } from './shared/output.ts';
+import type { TargetFlags } from './shared/target.ts';
 
 type SelectFlags = TargetFlags & { owner?: string; default?: boolean; retained?: boolean };
 type SetFlags = SelectFlags & {

@@ -3,10 +3,10 @@ import type { Command } from 'commander';
 import { ROLLBACK_PATH, type RollbackIssue, type RollbackPage } from '../apiserver/tenants/rollback.ts';
 import { oneLine } from '../local/terminal.ts';
 import { UsageError } from '../local/usage.ts';
-import { type Client, hasStatus } from './client.ts';
-import { managementCommand, systemClient } from './management.ts';
-import { outputOption, printJson } from './output.ts';
-import { clusterUrl, type TargetFlags } from './target.ts';
+import { type Client, hasStatus } from './shared/client.ts';
+import { managementCommand, systemClient } from './shared/management.ts';
+import { outputOption, printJson } from './shared/output.ts';
+import { clusterUrl, type TargetFlags } from './shared/target.ts';
 
 /** A page waits for its slowest cluster, which may have no quorum. */
 const PAGE_MS = 90_000;

@@ -1,10 +1,10 @@
 /** `gunwale usage`: a month's usage by cluster and by owner. */
 import type { Command } from 'commander';
 import { type ClusterUsage, USAGE_PATH, type UsageFigures, type UsageList } from '../apiserver/tenants/usage.ts';
-import type { Client } from './client.ts';
-import { managementCommand, ownerName, systemClient } from './management.ts';
-import { outputOption, printJson, printTable, say, withoutFraction } from './output.ts';
-import type { TargetFlags } from './target.ts';
+import type { Client } from './shared/client.ts';
+import { managementCommand, ownerName, systemClient } from './shared/management.ts';
+import { outputOption, printJson, printTable, say, withoutFraction } from './shared/output.ts';
+import type { TargetFlags } from './shared/target.ts';
 
 type UsageFlags = TargetFlags & { month?: string; owner?: string; output?: 'json' };
 type Sum = UsageFigures & { clusters: number };

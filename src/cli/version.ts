@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import manifest from '../../package.json' with { type: 'json' };
 import { DEFAULT_RELEASE, PATCH_VERSIONS, RELEASES } from '../machinery/api/releases.ts';
-import { outputOption, printJson } from './output.ts';
+import { outputOption, printJson } from './shared/output.ts';
 
 export function declareVersion(program: Command): void {
   program

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { printTable, say } from '../../src/cli/output.ts';
+import { printTable, say } from '../../src/cli/shared/output.ts';
 import { integer } from '../edge/flags.ts';
 import { provideKubectl } from '../runner/kubectl.ts';
 import { isolated, networkNamespace } from '../runner/requirements.ts';

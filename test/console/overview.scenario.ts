@@ -1,6 +1,6 @@
 import type { Page } from 'playwright-core';
 import { expect, test } from 'vitest';
-import type { Client } from '../../src/cli/client.ts';
+import type { Client } from '../../src/cli/shared/client.ts';
 import { gunwale } from '../support/agents.ts';
 import { audit, button, link, row, sees, visit } from './browser.ts';
 import { startServer } from './server.ts';

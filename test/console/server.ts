@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterAll } from 'vitest';
 import { CLUSTERS_PATH, type ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { CredentialRequest, NewCredential } from '../../src/apiserver/tenants/credentials.ts';
-import { Client } from '../../src/cli/client.ts';
+import { Client } from '../../src/cli/shared/client.ts';
 import { connectionOf } from '../../src/local/kubeconfig/webhook.ts';
 import { gunwale } from '../support/agents.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, expect, test } from 'vitest';
 import type { AgentSettings } from '../../src/apiserver/tenants/nodes.ts';
-import { Client } from '../../src/cli/client.ts';
+import { Client } from '../../src/cli/shared/client.ts';
 import { connectionOf } from '../../src/local/kubeconfig/webhook.ts';
 import { AGENT_PATH } from '../../src/protocol/services/tunnel.ts';
 import { gunwale, mockServer, register, startAgent, throughAgent } from '../support/agents.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { Client } from '../../src/cli/client.ts';
+import { Client } from '../../src/cli/shared/client.ts';
 import { connectionOf } from '../../src/local/kubeconfig/webhook.ts';
 import { gunwale } from '../support/agents.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';

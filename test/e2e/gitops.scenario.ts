@@ -3,7 +3,7 @@
 import { symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Client } from '../../src/cli/client.ts';
+import { Client } from '../../src/cli/shared/client.ts';
 import { projectFile } from '../../src/local/project.ts';
 import { shellWord } from '../../src/util/shell.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';

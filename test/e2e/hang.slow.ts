@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { Client } from '../../src/cli/client.ts';
+import { Client } from '../../src/cli/shared/client.ts';
 import { connectionOf } from '../../src/local/kubeconfig/webhook.ts';
 import { editedCheckout } from '../faults/edits/index.ts';
 import { buildCommand, gunwale } from '../support/agents.ts';

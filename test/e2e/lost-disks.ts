@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import type { ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { phaseOf } from '../../src/apiserver/tenants/conditions.ts';
-import type { Client } from '../../src/cli/client.ts';
-import { clusterPath, systemClient } from '../../src/cli/management.ts';
-import { clusterUrl } from '../../src/cli/target.ts';
+import type { Client } from '../../src/cli/shared/client.ts';
+import { clusterPath, systemClient } from '../../src/cli/shared/management.ts';
+import { clusterUrl } from '../../src/cli/shared/target.ts';
 import { gunwale } from '../support/agents.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { phaseOf } from '../../src/apiserver/tenants/conditions.ts';
-import { clusterPath } from '../../src/cli/management.ts';
+import { clusterPath } from '../../src/cli/shared/management.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../src/local/data/object-files.ts';
 import { tenantUidOf } from '../../src/protocol/groups/placement.ts';
 import {

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { Client } from '../../src/cli/client.ts';
+import { Client } from '../../src/cli/shared/client.ts';
 import { type StartedCluster, startLocalCluster } from '../support/local-cluster.ts';
 import { kubectlIn } from './cli/checkout.ts';
 import { gunwale, outputOf } from './cli/run.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { Duplex, Readable } from 'node:stream';
 import { afterAll, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { Client } from '../../src/cli/client.ts';
+import { Client } from '../../src/cli/shared/client.ts';
 import { gunwale, type MockServer, mockServer, register, startAgent } from '../support/agents.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { acceptSpdy } from '../support/mock-kubelet.ts';

@@ -1,7 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
-import { Client } from '../../src/cli/client.ts';
 import { consolePage } from '../../src/cli/doctor/console.ts';
 import { authentication, clientCertificatesIfEnabled } from '../../src/cli/doctor/identity.ts';
 import { readiness } from '../../src/cli/doctor/index.ts';
@@ -9,6 +8,7 @@ import { controlLoops, unbufferedWatch, writeAndRead } from '../../src/cli/docto
 import { replicaLocations } from '../../src/cli/doctor/replicas.ts';
 import type { Result } from '../../src/cli/doctor/result.ts';
 import { type Check, LABEL, Session } from '../../src/cli/doctor/session.ts';
+import { Client } from '../../src/cli/shared/client.ts';
 import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
 import { openZone, type Zone } from '../support/cloudflare/zone.ts';

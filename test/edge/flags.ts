@@ -1,6 +1,6 @@
 import { resolve } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
-import { declareSettingFlags } from '../../src/cli/setting-flags.ts';
+import { declareSettingFlags } from '../../src/cli/shared/setting-flags.ts';
 import { settingsOf } from '../../src/local/settings.ts';
 import { LOCATIONS, type Location } from '../../src/protocol/groups/placement.ts';
 import { DEFAULT_REGIONS } from './platform/index.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
-import { systemClient } from '../../src/cli/management.ts';
+import { systemClient } from '../../src/cli/shared/management.ts';
 import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CoreV1Api, KubeConfig, makeInformer } from '@kubernetes/client-node';
 import { afterAll, expect, it } from 'vitest';
-import { clusterPath, systemClient } from '../../src/cli/management.ts';
+import { clusterPath, systemClient } from '../../src/cli/shared/management.ts';
 import { fromReplica } from '../../src/cli/snapshot/from-replica.ts';
 import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';

@@ -4,7 +4,7 @@ import { afterAll, expect, test } from 'vitest';
 import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { QUOTAS_PATH } from '../../src/apiserver/tenants/owner-quota.ts';
 import { type ClusterUsage, USAGE_PATH, type UsageList } from '../../src/apiserver/tenants/usage.ts';
-import { systemClient } from '../../src/cli/management.ts';
+import { systemClient } from '../../src/cli/shared/management.ts';
 import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';

@@ -1,7 +1,7 @@
 /** A local server or the edge rig, with clusters that serve Ingresses through a real agent. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Client as ApiClient } from '../../src/cli/client.ts';
+import { Client as ApiClient } from '../../src/cli/shared/client.ts';
 import { connectionOf } from '../../src/local/kubeconfig/webhook.ts';
 import { startRig } from '../edge/rig.ts';
 import { buildCommand, gunwale, startAgent, stateFolder } from './agents.ts';

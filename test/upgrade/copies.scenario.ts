@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { CLUSTERS_PATH, type ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
-import { Client, type RequestError } from '../../src/cli/client.ts';
-import { readKubeconfig } from '../../src/cli/kubeconfig.ts';
-import { clusterUrl } from '../../src/cli/target.ts';
+import { Client, type RequestError } from '../../src/cli/shared/client.ts';
+import { readKubeconfig } from '../../src/cli/shared/kubeconfig.ts';
+import { clusterUrl } from '../../src/cli/shared/target.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
 import { command } from './support.ts';

@@ -4,7 +4,7 @@ import type { AgentSettings, NodeCredential } from '../../apiserver/tenants/node
 import { CA_LIFETIME_MS, type KeyPair, makeLeaf } from '../../apiserver/tenants/pki.ts';
 import { isIssuedBy, parseBundle } from '../../local/pki/x509.ts';
 import { AGENT_PATH, type AgentIdentity } from '../../protocol/services/tunnel.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import { clientOf } from './join.ts';
 import { KUBELET_SERVER_NAME, writeToken } from './kubelet-files.ts';
 import { type AgentState, writeState } from './state.ts';

@@ -8,8 +8,8 @@ import { UsageError } from '../../local/usage.ts';
 import { dnsSubdomainErrors } from '../../machinery/meta/names.ts';
 import { AGENT_PATH } from '../../protocol/services/tunnel.ts';
 import { trimRight } from '../../util/go-strings.ts';
-import { Client, hasStatus } from '../client.ts';
-import { say } from '../output.ts';
+import { Client, hasStatus } from '../shared/client.ts';
+import { say } from '../shared/output.ts';
 import type { AgentFlags } from './flags.ts';
 import { type AgentState, readState, writeState } from './state.ts';
 

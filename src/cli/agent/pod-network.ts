@@ -7,9 +7,9 @@ import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from '../client.ts';
-import { say } from '../output.ts';
-import { watchEvents } from '../watch.ts';
+import type { Client } from '../shared/client.ts';
+import { say } from '../shared/output.ts';
+import { watchEvents } from '../shared/watch.ts';
 import { backoffMs } from './backoff.ts';
 import { CNI_CONFIG_FILE, removeCniConfig, writeCniConfig } from './cni-config.ts';
 

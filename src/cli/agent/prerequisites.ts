@@ -6,7 +6,7 @@ import { IP_FORWARDING_FILE } from '../../local/platform/files.ts';
 import { UsageError } from '../../local/usage.ts';
 import { DEFAULT_RELEASE, PATCH_VERSIONS } from '../../machinery/api/releases.ts';
 import { shellWord } from '../../util/shell.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import { CNI_CONFIG_DIR, foreignConfigs } from './cni-config.ts';
 import type { AgentFlags } from './flags.ts';
 import { readState } from './state.ts';

@@ -10,7 +10,7 @@ import {
   SILENCE_MS,
 } from '../../protocol/services/tunnel.ts';
 import { Multiplexer, ProtocolError, type Stream } from '../../protocol/wire/multiplexer.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import { backoffMs } from './backoff.ts';
 
 /** A connection that lasted this long resets the backoff. */

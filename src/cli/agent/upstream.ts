@@ -4,7 +4,7 @@ import { Agent, request } from 'node:https';
 import type { Duplex } from 'node:stream';
 import { WebSocket } from 'ws';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../protocol/services/tunnel.ts';
-import { proxyOptions, trustOptions } from '../client.ts';
+import { proxyOptions, trustOptions } from '../shared/client.ts';
 import type { AgentState } from './state.ts';
 
 /** Below the idle timeouts of Cloudflare and of a local server, and above the kubelet's lease interval. */

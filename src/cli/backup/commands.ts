@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
-import { withConfirmFlags } from '../confirm.ts';
-import { clusterName, managementCommand } from '../management.ts';
-import { outputOption } from '../output.ts';
+import { withConfirmFlags } from '../shared/confirm.ts';
+import { clusterName, managementCommand } from '../shared/management.ts';
+import { outputOption } from '../shared/output.ts';
 import type { BackupFlags } from './keys.ts';
 
 const withKeyFile = (command: Command): Command =>

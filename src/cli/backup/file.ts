@@ -19,7 +19,7 @@ import { UsageError } from '../../local/usage.ts';
 import type { SectionHead } from '../../management/backup/protocol.ts';
 import { decrypted, encrypted } from '../../management/snapshots/envelope.ts';
 import { type Chunks, fieldsOf, joinLines, jsonLine, SnapshotError } from '../../management/snapshots/format.ts';
-import { fileVersion } from '../keep-file.ts';
+import { fileVersion } from '../shared/keep-file.ts';
 import type { RootKeys } from './keys.ts';
 
 const FORMAT = { format: 'gunwale-backup', version: 1 } as const;

@@ -5,8 +5,8 @@ import { fingerprintOf, rootKeysOf } from '../../apiserver/tenants/root-key.ts';
 import { DEPLOYMENT } from '../../local/data/data-folder.ts';
 import { readGiven } from '../../local/files/files.ts';
 import { checkedRootKey, ROOT_KEY_FILE } from '../../local/pki/root-key.ts';
-import type { ConfirmFlags } from '../confirm.ts';
-import type { TargetFlags } from '../target.ts';
+import type { ConfirmFlags } from '../shared/confirm.ts';
+import type { TargetFlags } from '../shared/target.ts';
 
 export interface BackupFlags extends TargetFlags, ConfirmFlags {
   keyFile?: string | undefined;

@@ -16,10 +16,10 @@ import {
   unseal,
 } from '../../management/backup/protocol.ts';
 import { chunksOf, SnapshotError, snapshotProtections } from '../../management/snapshots/format.ts';
-import { type Client, hasCause, hasStatus, RequestError } from '../client.ts';
-import type { ConfirmFlags } from '../confirm.ts';
-import { say } from '../output.ts';
-import { retry } from '../retry.ts';
+import { type Client, hasCause, hasStatus, RequestError } from '../shared/client.ts';
+import type { ConfirmFlags } from '../shared/confirm.ts';
+import { say } from '../shared/output.ts';
+import { retry } from '../shared/retry.ts';
 import { progressPrinter } from '../snapshot/source.ts';
 import { clusterObjects } from './contents.ts';
 import type { BackupFile } from './file.ts';

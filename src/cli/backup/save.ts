@@ -11,8 +11,8 @@ import {
 import { BACKUP_PATH, type ClusterNames } from '../../management/backup/protocol.ts';
 import { checkObject } from '../../management/snapshots/checks.ts';
 import { chunksOf } from '../../management/snapshots/format.ts';
-import { type Client, hasStatus } from '../client.ts';
-import { say } from '../output.ts';
+import { type Client, hasStatus } from '../shared/client.ts';
+import { say } from '../shared/output.ts';
 import { progressPrinter, warnOfOmissions } from '../snapshot/source.ts';
 import { clusterIn } from './contents.ts';
 import type { BackupEncoder } from './file.ts';

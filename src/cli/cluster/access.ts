@@ -1,8 +1,8 @@
 /** Lets a command use the API of any cluster that its user administers. */
 import type { NewCredential } from '../../apiserver/tenants/credentials.ts';
-import { Client } from '../client.ts';
-import { clusterPath, systemClient } from '../management.ts';
-import { clusterAt, findCluster, findTarget, type TargetFlags } from '../target.ts';
+import { Client } from '../shared/client.ts';
+import { clusterPath, systemClient } from '../shared/management.ts';
+import { clusterAt, findCluster, findTarget, type TargetFlags } from '../shared/target.ts';
 
 const CREDENTIAL_SECONDS = 1_800;
 

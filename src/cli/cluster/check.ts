@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { pathInNamespace } from '../../management/check/read.ts';
-import { type Client, hasStatus } from '../client.ts';
-import { clusterName, managementCommand } from '../management.ts';
-import { outputOption, printJson } from '../output.ts';
-import { retry } from '../retry.ts';
-import type { TargetFlags } from '../target.ts';
+import { type Client, hasStatus } from '../shared/client.ts';
+import { clusterName, managementCommand } from '../shared/management.ts';
+import { outputOption, printJson } from '../shared/output.ts';
+import { retry } from '../shared/retry.ts';
+import type { TargetFlags } from '../shared/target.ts';
 import { accessCluster } from './access.ts';
 
 const THROTTLED_MS = 60_000;

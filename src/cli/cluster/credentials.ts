@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { CredentialList } from '../../apiserver/tenants/credentials.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { outputOption, printJson, printTable, say, withoutFraction } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { outputOption, printJson, printTable, say, withoutFraction } from '../shared/output.ts';
+import type { TargetFlags } from '../shared/target.ts';
 
 export function declareCredentials(parent: Command): void {
   managementCommand(parent, 'credentials <name>', 'list the valid credentials issued for a cluster')

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { UsageError } from '../../local/usage.ts';
-import { ApiError, type Client, hasStatus } from '../client.ts';
-import { type ConfirmFlags, confirm, isInteractive, withConfirmFlags } from '../confirm.ts';
-import { clusterName, clusterPath, managementCommand, systemClient } from '../management.ts';
-import { say } from '../output.ts';
-import { clusterUrl, type TargetFlags } from '../target.ts';
+import { ApiError, type Client, hasStatus } from '../shared/client.ts';
+import { type ConfirmFlags, confirm, isInteractive, withConfirmFlags } from '../shared/confirm.ts';
+import { clusterName, clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import { clusterUrl, type TargetFlags } from '../shared/target.ts';
 import { interruptibly } from './interrupt.ts';
 import { untilGone, type WaitFlags, withWaitFlags } from './wait.ts';
 

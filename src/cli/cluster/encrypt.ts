@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
 import { FORMAT, updateRecord } from '../../local/data/data-folder.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { say } from '../output.ts';
-import { findTarget, type TargetFlags } from '../target.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import { findTarget, type TargetFlags } from '../shared/target.ts';
 import { untilSettled, type WaitFlags, withWaitFlags } from './wait.ts';
 
 export function declareEncrypt(parent: Command): void {

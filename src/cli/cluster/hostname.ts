@@ -3,8 +3,8 @@
 import type { Command } from 'commander';
 import { oneLine } from '../../local/terminal.ts';
 import { INGRESS_NAMES_PATH, type IngressNames } from '../../machinery/meta/ingress.ts';
-import { clusterName, managementCommand, repeatable } from '../management.ts';
-import type { TargetFlags } from '../target.ts';
+import { clusterName, managementCommand, repeatable } from '../shared/management.ts';
+import type { TargetFlags } from '../shared/target.ts';
 import { accessCluster } from './access.ts';
 
 interface Flags extends TargetFlags {

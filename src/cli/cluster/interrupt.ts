@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { STOP_SIGNALS } from '../../local/process/signals.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 
 /** For work that the server goes on with when the command is stopped. `note` says so. */
 export async function interruptibly<T>(note: string, work: () => Promise<T>): Promise<T> {

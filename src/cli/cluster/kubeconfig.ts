@@ -5,9 +5,9 @@ import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
 import { execUser } from '../credential/flags.ts';
 import { type ExecFlags, pluginFlags } from '../credential/settings.ts';
-import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from '../management.ts';
-import { say } from '../output.ts';
-import { clusterUrl, subdomainUrl, type TargetFlags } from '../target.ts';
+import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import { clusterUrl, subdomainUrl, type TargetFlags } from '../shared/target.ts';
 
 interface Flags extends TargetFlags, ExecFlags {
   expires: string;

@@ -13,9 +13,9 @@ import {
   LINK_PARAMETER,
   MAX_LINK_SECONDS,
 } from '../../machinery/meta/ingress.ts';
-import { clusterName, managementCommand } from '../management.ts';
-import { say } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { clusterName, managementCommand } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import type { TargetFlags } from '../shared/target.ts';
 import { accessCluster } from './access.ts';
 
 const MAX_HOURS = MAX_LINK_SECONDS / 3600;

@@ -1,8 +1,8 @@
 /** `spec.deletionProtection`. */
 import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
 import { UsageError } from '../../local/usage.ts';
-import { type Client, hasStatus } from '../client.ts';
-import { clusterPath, writeQuery } from '../management.ts';
+import { type Client, hasStatus } from '../shared/client.ts';
+import { clusterPath, writeQuery } from '../shared/management.ts';
 
 /** For the error of a strict write. An earlier release would otherwise drop the field. */
 export function explainUnknownProtection(error: unknown): never {

@@ -1,9 +1,9 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import type { Revocation } from '../../apiserver/tenants/credentials.ts';
 import { UsageError } from '../../local/usage.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { say } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import type { TargetFlags } from '../shared/target.ts';
 
 interface Flags extends TargetFlags {
   user?: string;

@@ -5,10 +5,10 @@ import {
   type RotationResult,
   type RotationStatus,
 } from '../../apiserver/tenants/credentials.ts';
-import { whenIdle, withTimeoutFlag } from '../busy.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { printTable, say } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { whenIdle, withTimeoutFlag } from '../shared/busy.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { printTable, say } from '../shared/output.ts';
+import type { TargetFlags } from '../shared/target.ts';
 
 interface Flags extends TargetFlags {
   only?: KeyKind;

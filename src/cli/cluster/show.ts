@@ -20,10 +20,10 @@ import {
 } from '../../apiserver/tenants/conditions.ts';
 import { isObject } from '../../machinery/api/object.ts';
 import { humanDuration } from '../../machinery/printers/format.ts';
-import type { Client } from '../client.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { outputOption, printJson, printTable } from '../output.ts';
-import { clusterUrl, type TargetFlags } from '../target.ts';
+import type { Client } from '../shared/client.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { outputOption, printJson, printTable } from '../shared/output.ts';
+import { clusterUrl, type TargetFlags } from '../shared/target.ts';
 
 type ShowFlags = TargetFlags & { output?: 'json'; selector?: string };
 type Fields = Record<string, (cluster: ClusterObject) => string | undefined>;

@@ -10,8 +10,8 @@ import { daysAsHours } from '../../util/days.ts';
 import { locationList, replicaCount, shardList } from '../deploy/flags.ts';
 import { locationWarning } from '../deploy/placement.ts';
 import { deploySettings } from '../deploy/settings.ts';
-import { say } from '../output.ts';
-import { declareSettingFlags } from '../setting-flags.ts';
+import { say } from '../shared/output.ts';
+import { declareSettingFlags } from '../shared/setting-flags.ts';
 import { requestedSettings } from './requested-settings.ts';
 
 /** `false` comes from a `--no-` flag and removes the field. */

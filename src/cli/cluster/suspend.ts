@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { outputOption, printJson } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { outputOption, printJson } from '../shared/output.ts';
+import type { TargetFlags } from '../shared/target.ts';
 import { untilNodesReady, untilSuspended, type WaitFlags, withWaitFlags } from './wait.ts';
 
 type Flags = TargetFlags & WaitFlags & { output?: 'json' };

@@ -4,7 +4,7 @@ import { keptProtections, protect } from '../../apiserver/config/protections.ts'
 import { type ClusterObject, type ClusterSpec, isDeletionProtected } from '../../apiserver/tenants/cluster-resource.ts';
 import { nodesWarning } from '../../apiserver/tenants/node-hosts.ts';
 import { expiryWarning } from '../../apiserver/tenants/ttl.ts';
-import { droppedPaths, droppedSettingsWarning } from '../dropped-settings.ts';
+import { droppedPaths, droppedSettingsWarning } from '../shared/dropped-settings.ts';
 
 export function updateWarnings(before: ClusterObject, spec: ClusterSpec, now: Date): string[] {
   return [

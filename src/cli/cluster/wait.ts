@@ -6,10 +6,10 @@ import { CLUSTERS_PATH, type ClusterObject, isReady } from '../../apiserver/tena
 import { conditionOf, failureOf, isSettled, nodesWait, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
-import { withTimeoutFlag } from '../busy.ts';
-import { BlockedError, type Client, hasStatus, RequestError } from '../client.ts';
-import { say } from '../output.ts';
-import { watchEvents } from '../watch.ts';
+import { withTimeoutFlag } from '../shared/busy.ts';
+import { BlockedError, type Client, hasStatus, RequestError } from '../shared/client.ts';
+import { say } from '../shared/output.ts';
+import { watchEvents } from '../shared/watch.ts';
 
 export interface WaitFlags {
   wait: boolean;

@@ -3,8 +3,8 @@ import type { Command } from 'commander';
 import { CLUSTER_NAME } from '../../apiserver/tenants/cluster-resource.ts';
 import { flagTable } from '../../local/flags/table.ts';
 import { listClusters } from '../cluster/show.ts';
-import { systemClient } from '../management.ts';
-import { findTarget, type TargetFlags } from '../target.ts';
+import { systemClient } from '../shared/management.ts';
+import { findTarget, type TargetFlags } from '../shared/target.ts';
 
 export type Candidate = [word: string, description: string];
 

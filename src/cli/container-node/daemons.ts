@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Rotation, rotatingFile } from '../../local/files/rotating-file.ts';
 import { UsageError } from '../../local/usage.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import { WARNING_PREFIX } from './protocol.ts';
 
 export const LOG_FOLDER = '/var/log/gunwale';

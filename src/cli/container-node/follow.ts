@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { backoffMs } from '../agent/backoff.ts';
-import type { Client } from '../client.ts';
-import { say } from '../output.ts';
-import { WatchError, watchEvents } from '../watch.ts';
+import type { Client } from '../shared/client.ts';
+import { say } from '../shared/output.ts';
+import { WatchError, watchEvents } from '../shared/watch.ts';
 
 const WATCH_SECONDS = 1_800;
 

@@ -15,8 +15,8 @@ import {
   volumeFor,
   volumeNameOf,
 } from '../../machinery/meta/local-volumes.ts';
-import { type Client, ignoreStatus } from '../client.ts';
-import { withoutFraction } from '../output.ts';
+import { type Client, ignoreStatus } from '../shared/client.ts';
+import { withoutFraction } from '../shared/output.ts';
 
 const VOLUMES = '/api/v1/persistentvolumes';
 

@@ -9,7 +9,7 @@ import { lockFolder } from '../../local/data/folder-lock.ts';
 import { writePrivately } from '../../local/files/files.ts';
 import { userCacheFolder } from '../../local/platform/system.mjs';
 import { UsageError } from '../../local/usage.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 
 const POLL_MS = 100;
 const QUIET_POLLS = 30;

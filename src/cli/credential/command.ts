@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { clusterName, repeatable } from '../management.ts';
+import { clusterName, repeatable } from '../shared/management.ts';
 import { FLOWS, type PluginFlags } from './flags.ts';
 
 export function declareCredential(parent: Command): void {

@@ -1,7 +1,7 @@
 /** The plugin's flags, and the kubeconfig user that passes them. */
 import { CONSOLE_PATH } from '../../apiserver/tenants/sign-in.ts';
 import { UsageError } from '../../local/usage.ts';
-import { EXEC_API_VERSION } from '../exec-plugin.ts';
+import { EXEC_API_VERSION } from '../shared/exec-plugin.ts';
 
 export const FLOWS = ['auto', 'browser', 'device', 'github-actions'] as const;
 

@@ -2,7 +2,7 @@
 
 import * as oidc from 'openid-client';
 import { hasBrowser, openBrowser } from '../../local/platform/desktop.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import type { Attempt } from './attempts.ts';
 import { awaitCallback } from './callback.ts';
 import { parseRedirectUrl } from './flags.ts';

@@ -2,8 +2,8 @@
 
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
-import { send, UnreachableError } from '../http.ts';
-import { retry } from '../retry.ts';
+import { send, UnreachableError } from '../shared/http.ts';
+import { retry } from '../shared/retry.ts';
 
 const RETRY_MS = 35_000;
 const responseSchema = v.pipe(v.string(), v.parseJson(), v.object({ value: v.string() }));

@@ -4,7 +4,7 @@ import * as oidc from 'openid-client';
 import { hasBrowser } from '../../local/platform/desktop.ts';
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import { type Attempt, attemptsFrom, USUAL_SCOPES } from './attempts.ts';
 import { type Hints, renewalTime, type Token, type TokenCache } from './cache.ts';
 import { type Session, type Tokens, withBrowser, withDeviceCode } from './flows.ts';

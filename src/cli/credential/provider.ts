@@ -2,7 +2,7 @@
 
 import * as oidc from 'openid-client';
 import { followRedirects } from '../../util/redirects.ts';
-import { type Options, send, sendWithRetries } from '../http.ts';
+import { type Options, send, sendWithRetries } from '../shared/http.ts';
 import type { PluginFlags } from './flags.ts';
 import { throwIfRefused } from './refusals.ts';
 

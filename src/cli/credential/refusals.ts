@@ -1,7 +1,7 @@
 /** Why an attempt to sign in has failed. */
 
 import * as oidc from 'openid-client';
-import { UnreachableError } from '../http.ts';
+import { UnreachableError } from '../shared/http.ts';
 
 /** An OAuth error code and its description. */
 class Refusal extends Error {

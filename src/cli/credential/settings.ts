@@ -2,8 +2,8 @@
 import { type LoginProviders, MAX_LOGIN_SECONDS } from '../../apiserver/tenants/credentials.ts';
 import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
-import type { Client } from '../client.ts';
-import { clusterPath } from '../management.ts';
+import type { Client } from '../shared/client.ts';
+import { clusterPath } from '../shared/management.ts';
 import { type PluginFlags, parseRedirectUrl } from './flags.ts';
 
 export interface ExecFlags extends Pick<PluginFlags, 'user' | 'group' | 'expires'> {

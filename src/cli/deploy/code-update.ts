@@ -1,8 +1,8 @@
 /** How an upload replaces running code, and the wait until it has. */
 import type { WranglerConfig } from '../../local/wrangler.ts';
 import { CODE_VERSION_PATH, type CodeVersionReport } from '../../protocol/code-version.ts';
-import { ApiError, BlockedError, type Client, hasStatus, RequestError } from '../client.ts';
-import { say } from '../output.ts';
+import { ApiError, BlockedError, type Client, hasStatus, RequestError } from '../shared/client.ts';
+import { say } from '../shared/output.ts';
 import { isRejection, untilLive, type WaitFlags } from './provision.ts';
 
 /** A replica that was just reset may miss a few requests. */

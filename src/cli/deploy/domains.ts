@@ -1,7 +1,7 @@
 /** Without a terminal, wrangler takes every custom domain that it is given, whoever has it. */
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
-import type { Account } from '../cloudflare-api.ts';
+import type { Account } from '../shared/cloudflare-api.ts';
 import { type Route, routesIn } from './dashboard.ts';
 import { domainOwner } from './look-up.ts';
 import { type Inputs, storedMetadata } from './plan.ts';

@@ -7,8 +7,8 @@ import { unshardable } from '../../keyspace/shared/shards.ts';
 import type { ParsedFlags } from '../../local/flags/group.ts';
 import { duration } from '../../local/options.ts';
 import { JURISDICTIONS, LOCATIONS, type Location, type Placement } from '../../protocol/groups/placement.ts';
-import { withYesFlag } from '../confirm.ts';
-import { declareSettingFlags } from '../setting-flags.ts';
+import { withYesFlag } from '../shared/confirm.ts';
+import { declareSettingFlags } from '../shared/setting-flags.ts';
 
 /** Absent fields keep what the deployment has. */
 export interface DeployFlags extends Partial<Placement> {

@@ -19,10 +19,10 @@ import {
 import { STOP_SIGNALS } from '../../local/process/signals.ts';
 import type { Settings } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
-import { Client } from '../client.ts';
-import { confirm } from '../confirm.ts';
-import { say } from '../output.ts';
-import { clusterUrl } from '../target.ts';
+import { Client } from '../shared/client.ts';
+import { confirm } from '../shared/confirm.ts';
+import { say } from '../shared/output.ts';
+import { clusterUrl } from '../shared/target.ts';
 import { clearTextEgressWarning } from './bindings.ts';
 import { ciVariable } from './ci.ts';
 import { awaitVersion, confirmVersion, defersUpdates } from './code-update.ts';

@@ -1,7 +1,7 @@
 /** Reads the deployed Worker. */
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
-import { type Account, LookupError } from '../cloudflare-api.ts';
+import { type Account, LookupError } from '../shared/cloudflare-api.ts';
 import { advice, PERMISSIONS, permissionAdvice } from './advice.ts';
 import { type Dashboard, pick, type Route, type WorkerSettings, type WorkerState } from './dashboard.ts';
 import type { Binding } from './wrangler.ts';

@@ -3,7 +3,7 @@ import { stateOf } from '../../apiserver/config/protections.ts';
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
 import { type Settings, sameGroup } from '../../local/settings.ts';
 import { UsageError } from '../../local/usage.ts';
-import { droppedPaths, droppedSettingsWarning } from '../dropped-settings.ts';
+import { droppedPaths, droppedSettingsWarning } from '../shared/dropped-settings.ts';
 import type { AddressInputs } from './addresses.ts';
 import type { DeployFlags } from './flags.ts';
 import { lookUpWorker } from './look-up.ts';

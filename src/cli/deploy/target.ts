@@ -2,8 +2,8 @@
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { environmentConfig, folderAccountId, loadDotEnv, type WranglerConfig } from '../../local/wrangler.ts';
-import { type Account, openAccount } from '../cloudflare-api.ts';
-import { say } from '../output.ts';
+import { type Account, openAccount } from '../shared/cloudflare-api.ts';
+import { say } from '../shared/output.ts';
 import { namedProfile } from './folder-login.ts';
 import type { DeploymentRecord } from './state.ts';
 

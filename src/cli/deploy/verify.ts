@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
-import { type Account, LookupError } from '../cloudflare-api.ts';
-import { say } from '../output.ts';
+import { type Account, LookupError } from '../shared/cloudflare-api.ts';
+import { say } from '../shared/output.ts';
 import type { Addresses } from './addresses.ts';
 import { pick, routesIn, type WorkerSettings, type WorkerState } from './dashboard.ts';
 import { readWorker, versionBindings } from './look-up.ts';

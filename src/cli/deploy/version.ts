@@ -6,9 +6,9 @@ import { changeBetween, changeText } from '../../local/data/version-report.ts';
 import { chosenRelease } from '../../local/flags/release.ts';
 import type { Settings } from '../../local/settings.ts';
 import { DEFAULT_RELEASE, type Release } from '../../machinery/api/releases.ts';
-import { whenIdle } from '../busy.ts';
-import { Client, RequestError } from '../client.ts';
-import { getCluster, putCluster } from '../cluster-api.ts';
+import { whenIdle } from '../shared/busy.ts';
+import { Client, RequestError } from '../shared/client.ts';
+import { getCluster, putCluster } from '../shared/cluster-api.ts';
 import type { DeployFlags } from './flags.ts';
 
 const TIMEOUT_MS = 15_000;

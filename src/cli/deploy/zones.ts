@@ -1,11 +1,11 @@
 /** Checks the zones of new addresses. wrangler would do so only after the upload, which has then stored the addresses. */
 import { UsageError } from '../../local/usage.ts';
 import type { WranglerConfig } from '../../local/wrangler.ts';
-import { BlockedError } from '../client.ts';
-import { type Account, LookupError, type Zone } from '../cloudflare-api.ts';
-import { IngressError, requireIngressPage, unknownHostPage } from '../ingress-probe.ts';
-import { say } from '../output.ts';
-import { retry } from '../retry.ts';
+import { BlockedError } from '../shared/client.ts';
+import { type Account, LookupError, type Zone } from '../shared/cloudflare-api.ts';
+import { IngressError, requireIngressPage, unknownHostPage } from '../shared/ingress-probe.ts';
+import { say } from '../shared/output.ts';
+import { retry } from '../shared/retry.ts';
 import { PERMISSIONS } from './advice.ts';
 import { routesIn } from './dashboard.ts';
 import { type Inputs, metadataOf } from './plan.ts';

@@ -7,10 +7,10 @@ import { UsageError } from '../../local/usage.ts';
 import { ownerOf } from '../../management/lifecycle/objects.ts';
 import { rootKeysByFingerprint } from '../backup/keys.ts';
 import { deploymentInfo } from '../backup/restore.ts';
-import { ApiError, BlockedError, Client } from '../client.ts';
 import { listClusters } from '../cluster/show.ts';
 import { nameFlag } from '../deploy/target.ts';
-import { clusterUrl } from '../target.ts';
+import { ApiError, BlockedError, Client } from '../shared/client.ts';
+import { clusterUrl } from '../shared/target.ts';
 import { bindingOf, type Worker } from './worker.ts';
 
 const REQUEST_MS = 20_000;

@@ -5,7 +5,7 @@ import { REQUEST_MS, writeBackup } from '../backup/actions.ts';
 import { BackupEncoder, BackupFile, isBackup } from '../backup/file.ts';
 import { rootKeysByFingerprint } from '../backup/keys.ts';
 import { verifyBackup } from '../backup/verify.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import { destinationOf } from '../snapshot/save.ts';
 import type { Access } from './access.ts';
 

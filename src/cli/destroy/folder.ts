@@ -5,7 +5,7 @@ import { parse } from 'yaml';
 import { DEPLOYMENT } from '../../local/data/data-folder.ts';
 import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../../local/kubeconfig/kubeconfig.ts';
 import { type DeploymentRecord, rootKeyFile, writeRecord } from '../deploy/state.ts';
-import { clusterUrl } from '../target.ts';
+import { clusterUrl } from '../shared/target.ts';
 import type { Row } from './listing.ts';
 
 /** The kubeconfigs that name only this deployment, and that a later deploy writes again. */

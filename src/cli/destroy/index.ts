@@ -9,7 +9,7 @@ import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import { type DeploymentRecord, readRecord, readRootKey } from '../deploy/state.ts';
 import { chooseWorker, nameFlag, openTarget, type WorkerTarget } from '../deploy/target.ts';
-import { ignoreClosedPipe, say } from '../output.ts';
+import { ignoreClosedPipe, say } from '../shared/output.ts';
 import {
   type Access,
   addressesOf,

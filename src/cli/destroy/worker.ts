@@ -1,11 +1,11 @@
 /** What Cloudflare knows of the Worker, and its deletion. */
 import * as v from 'valibot';
 import { UsageError } from '../../local/usage.ts';
-import { type Account, LookupError } from '../cloudflare-api.ts';
 import { PERMISSIONS, permissionAdvice } from '../deploy/advice.ts';
 import { deployedBindings, isNotFound } from '../deploy/look-up.ts';
 import type { Binding } from '../deploy/wrangler.ts';
-import { say } from '../output.ts';
+import { type Account, LookupError } from '../shared/cloudflare-api.ts';
+import { say } from '../shared/output.ts';
 
 /** Not every `GUNWALE_` name: a Worker that only calls a deployment may have its URL or a key. */
 const OWN_VARIABLES = ['GUNWALE_DEPLOYMENT', 'GUNWALE_PLACEMENT', 'GUNWALE_CONFIG'];

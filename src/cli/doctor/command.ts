@@ -1,8 +1,8 @@
 /** The flags of `gunwale doctor`. The checks are loaded when it runs. */
 import type { Command } from 'commander';
-import { clusterName } from '../management.ts';
-import { outputOption } from '../output.ts';
-import { withTargetFlags } from '../target.ts';
+import { clusterName } from '../shared/management.ts';
+import { outputOption } from '../shared/output.ts';
+import { withTargetFlags } from '../shared/target.ts';
 import { addCheckNames } from './selection.ts';
 
 export function declareDoctor(program: Command): void {

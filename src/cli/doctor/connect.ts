@@ -1,6 +1,6 @@
 /** Opens the doctor's session on the chosen cluster. */
 import { accessCluster } from '../cluster/access.ts';
-import type { TargetFlags } from '../target.ts';
+import type { TargetFlags } from '../shared/target.ts';
 import { Session } from './session.ts';
 
 export async function openSession(flags: TargetFlags & { cluster?: string }, timeoutMs: number): Promise<Session> {

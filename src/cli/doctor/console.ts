@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { text } from 'node:stream/consumers';
 import { CONSOLE_PATH } from '../../apiserver/tenants/sign-in.ts';
-import { ignoreStatus } from '../client.ts';
-import { clusterUrl } from '../target.ts';
+import { ignoreStatus } from '../shared/client.ts';
+import { clusterUrl } from '../shared/target.ts';
 import type { Check } from './session.ts';
 
 /** The page allows its script by hash, so a zone that rewrites HTML or drops the header breaks it or its protection. */

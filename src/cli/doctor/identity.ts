@@ -1,8 +1,8 @@
 /** Checks of authentication. */
 import { KeyObject, webcrypto } from 'node:crypto';
-import { type Client, ignoreStatus } from '../client.ts';
-import { retry } from '../retry.ts';
-import { clusterAt } from '../target.ts';
+import { type Client, ignoreStatus } from '../shared/client.ts';
+import { retry } from '../shared/retry.ts';
+import { clusterAt } from '../shared/target.ts';
 import type { Check, Session } from './session.ts';
 
 const REQUESTS = '/apis/certificates.k8s.io/v1/certificatesigningrequests';

@@ -1,7 +1,7 @@
 /** Checks that write, watch and delete ConfigMaps. */
 import { createInterface } from 'node:readline';
-import { hasStatus } from '../client.ts';
-import { retry } from '../retry.ts';
+import { hasStatus } from '../shared/client.ts';
+import { retry } from '../shared/retry.ts';
 import type { Check, Created } from './session.ts';
 
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';

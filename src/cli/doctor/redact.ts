@@ -1,5 +1,5 @@
 /** Keeps secrets out of the report, which quotes URLs and the responses of servers and proxies. */
-import type { Target } from '../client.ts';
+import type { Target } from '../shared/client.ts';
 
 const MASK = '[redacted]';
 /** Quoted responses are cut short, so a part of a secret that is this long is removed too. */

@@ -1,6 +1,6 @@
 /** Checks the Raft group. Cloudflare does not report where an object runs, so round trips are the evidence. */
 import { locationOf, type Placement } from '../../protocol/groups/placement.ts';
-import type { Members, MembersResponse } from '../cluster-api.ts';
+import type { Members, MembersResponse } from '../shared/cluster-api.ts';
 import type { Check } from './session.ts';
 
 /** Light in fiber needs this long for 200 km and back. */

@@ -3,10 +3,10 @@
 import { randomBytes } from 'node:crypto';
 import type { ClusterInfo } from '../../apiserver/tenants/management.ts';
 import { MAIN } from '../../keyspace/shared/shards.ts';
-import { type Client, hasStatus, ignoreStatus } from '../client.ts';
-import { getCluster, type MembersResponse, membersPath } from '../cluster-api.ts';
-import { retry } from '../retry.ts';
-import { clusterUrl } from '../target.ts';
+import { type Client, hasStatus, ignoreStatus } from '../shared/client.ts';
+import { getCluster, type MembersResponse, membersPath } from '../shared/cluster-api.ts';
+import { retry } from '../shared/retry.ts';
+import { clusterUrl } from '../shared/target.ts';
 import type { Outcome } from './result.ts';
 
 export const LABEL = 'gunwale.dev/doctor';

@@ -1,6 +1,6 @@
 /** Checks that the replicas run the Worker's code. After a deploy, an object in memory may keep its old code for minutes. */
 
-import type { MembersResponse } from '../cluster-api.ts';
+import type { MembersResponse } from '../shared/cluster-api.ts';
 import type { Outcome } from './result.ts';
 import type { Check } from './session.ts';
 

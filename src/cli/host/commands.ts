@@ -10,9 +10,9 @@ import { duration } from '../../local/options.ts';
 import { onStopSignal } from '../../local/process/signals.ts';
 import { UsageError } from '../../local/usage.ts';
 import { DEFAULT_RELEASE, RELEASES } from '../../machinery/api/releases.ts';
-import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from '../management.ts';
-import { say } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { clusterName, clusterPath, managementCommand, repeatable, systemClient } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import type { TargetFlags } from '../shared/target.ts';
 import type { BuildFlags, HostFlags, LoadFlags } from './flags.ts';
 
 const NO_BOUNDARY =

@@ -1,6 +1,6 @@
 import type { EngineName } from '../../local/flags/nodes.ts';
 import type { Release } from '../../machinery/api/releases.ts';
-import type { TargetFlags } from '../target.ts';
+import type { TargetFlags } from '../shared/target.ts';
 
 interface EngineFlags {
   nodeEngine?: EngineName;

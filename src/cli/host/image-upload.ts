@@ -6,8 +6,8 @@ import { json, text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
 import { UsageError } from '../../local/usage.ts';
-import type { Client } from '../client.ts';
 import { IMAGE_PORT } from '../container-node/protocol.ts';
+import type { Client } from '../shared/client.ts';
 import { type Engine, EngineError, linesOf } from './engine.ts';
 
 /** Well below the size of a request that Cloudflare accepts. */

@@ -7,7 +7,7 @@ import { at, text } from '../../machinery/api/fields.ts';
 import type { KubeObject } from '../../machinery/api/object.ts';
 import { CONTAINER_NODE_LABEL } from '../../machinery/meta/container-nodes.ts';
 import { accessCluster } from '../cluster/access.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import { type Engine, EngineError, findEngine, MACHINE_LABEL, tailOf } from './engine.ts';
 import type { LoadFlags } from './flags.ts';
 import { type Archive, uploadThroughApi, uploadThroughEngine } from './image-upload.ts';

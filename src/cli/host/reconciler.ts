@@ -14,7 +14,7 @@ import { containerNodeName } from '../../machinery/meta/container-nodes.ts';
 import { HOST_CHANGES_PATH, HOST_PATH, HOST_WAIT_MS } from '../../protocol/services/node-host.ts';
 import { backoff } from '../../util/delay.ts';
 import { backoffMs } from '../agent/backoff.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../shared/client.ts';
 
 /** In case a change has gone unnoticed. */
 const RESYNC_MS = 600_000;

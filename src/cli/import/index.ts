@@ -16,11 +16,11 @@ import {
   nextChecksum,
   type SnapshotHeader,
 } from '../../management/snapshots/format.ts';
-import { Client } from '../client.ts';
 import type { SpecChange } from '../cluster/spec-flags.ts';
 import { untilSettled, type WaitFlags } from '../cluster/wait.ts';
-import { readKubeconfig } from '../kubeconfig.ts';
-import { say, withoutFraction } from '../output.ts';
+import { Client } from '../shared/client.ts';
+import { readKubeconfig } from '../shared/kubeconfig.ts';
+import { say, withoutFraction } from '../shared/output.ts';
 import { restoreSnapshot } from '../snapshot/restore.ts';
 import { removeOmittedDevices } from './devices.ts';
 import type { ImportFlags } from './flags.ts';

@@ -7,13 +7,13 @@ import { constants } from 'node:os';
 import type { ClusterObject, ClusterSpec } from '../../apiserver/tenants/cluster-resource.ts';
 import { duration } from '../../local/options.ts';
 import { STOP_SIGNALS } from '../../local/process/signals.ts';
-import { type Client, hasStatus } from '../client.ts';
 import { deleteCluster } from '../cluster/delete.ts';
 import { patchSpec, unprotected } from '../cluster/protection.ts';
 import { untilSettled, type WaitFlags } from '../cluster/wait.ts';
-import { clusterPath } from '../management.ts';
-import { say } from '../output.ts';
-import { retry } from '../retry.ts';
+import { type Client, hasStatus } from '../shared/client.ts';
+import { clusterPath } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import { retry } from '../shared/retry.ts';
 import { isTransient } from '../snapshot/restore.ts';
 
 const GRACE_SECONDS = 60;

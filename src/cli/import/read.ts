@@ -5,7 +5,7 @@ import { UsageError } from '../../local/usage.ts';
 import { at, text } from '../../machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../machinery/api/object.ts';
 import type { ResourceList } from '../../machinery/api/resource-lists.ts';
-import { hasStatus, RequestError } from '../client.ts';
+import { hasStatus, RequestError } from '../shared/client.ts';
 import { progressPrinter } from '../snapshot/source.ts';
 import { exclusiveDevices, SLICES } from './devices.ts';
 import {

@@ -4,8 +4,8 @@ import { UsageError } from '../../local/usage.ts';
 import { at, objects, text } from '../../machinery/api/fields.ts';
 import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/object.ts';
 import { parseTree } from '../../machinery/codec/json/json.ts';
-import { type Client, hasStatus, RequestError } from '../client.ts';
-import { retry } from '../retry.ts';
+import { type Client, hasStatus, RequestError } from '../shared/client.ts';
+import { retry } from '../shared/retry.ts';
 
 const PAGE_OBJECTS = 250;
 const MAX_RESPONSE_MIB = 16;

@@ -2,10 +2,10 @@
 import type { Command } from 'commander';
 import { agentEndpoint } from '../../apiserver/config/agents.ts';
 import { hostPort } from '../../apiserver/config/fields/network.ts';
-import { type Client, ignoreStatus, isLoopback } from '../client.ts';
 import { accessCluster } from '../cluster/access.ts';
-import { clusterName, managementCommand } from '../management.ts';
-import { clusterAt, type TargetFlags } from '../target.ts';
+import { type Client, ignoreStatus, isLoopback } from '../shared/client.ts';
+import { clusterName, managementCommand } from '../shared/management.ts';
+import { clusterAt, type TargetFlags } from '../shared/target.ts';
 import { serviceNetwork } from './cluster-network.ts';
 import { exampleFile } from './example-files.ts';
 

@@ -1,7 +1,7 @@
 /** The addresses that the software on a cluster's nodes must be told. */
 import { clusterDnsAddress } from '../../apiserver/config/fields/network.ts';
 import { UsageError } from '../../local/usage.ts';
-import type { Client } from '../client.ts';
+import type { Client } from '../shared/client.ts';
 
 export interface ServiceNetwork {
   /** One or two, separated by a comma. */

@@ -3,9 +3,9 @@ import { type Command, InvalidArgumentError } from 'commander';
 import type { Revocation } from '../../apiserver/tenants/credentials.ts';
 import type { NodeInfo, NodeList } from '../../apiserver/tenants/nodes.ts';
 import { UsageError } from '../../local/usage.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { outputOption, printJson, printTable, say, withoutFraction } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { outputOption, printJson, printTable, say, withoutFraction } from '../shared/output.ts';
+import type { TargetFlags } from '../shared/target.ts';
 
 const nodePath = (cluster: string, node: string): string =>
   `${clusterPath(cluster, 'nodes')}?${new URLSearchParams({ node })}`;

@@ -4,11 +4,11 @@ import { parseBundle } from '../../local/pki/x509.ts';
 import { UsageError } from '../../local/usage.ts';
 import { formatTime } from '../../machinery/api/time.ts';
 import { shellWord } from '../../util/shell.ts';
-import { Client, hasStatus, ignoreStatus, isLoopback, RequestError } from '../client.ts';
-import { getCluster } from '../cluster-api.ts';
-import { systemClient } from '../management.ts';
-import { retry } from '../retry.ts';
-import { clusterUrl, findTarget, type TargetFlags } from '../target.ts';
+import { Client, hasStatus, ignoreStatus, isLoopback, RequestError } from '../shared/client.ts';
+import { getCluster } from '../shared/cluster-api.ts';
+import { systemClient } from '../shared/management.ts';
+import { retry } from '../shared/retry.ts';
+import { clusterUrl, findTarget, type TargetFlags } from '../shared/target.ts';
 import { serviceNetwork } from './cluster-network.ts';
 import { BOOTSTRAP_GROUP, kubeadmObjects } from './kubeadm-objects.ts';
 

@@ -8,7 +8,7 @@ import { CNI_CONFIG_DIR } from '../agent/cni-config.ts';
 import type { AgentFlags } from '../agent/flags.ts';
 import { checkPrerequisites, findProgram } from '../agent/prerequisites.ts';
 import type { AgentState } from '../agent/state.ts';
-import { say } from '../output.ts';
+import { say } from '../shared/output.ts';
 import { exampleFile } from './example-files.ts';
 
 const UNITS = '/etc/systemd/system';

@@ -6,10 +6,10 @@ import { duration } from '../../local/options.ts';
 import { UsageError } from '../../local/usage.ts';
 import { CLIENT_CHECKSUM_PATH, installCommand, parseChecksum } from '../../util/client-download.ts';
 import { shellWord } from '../../util/shell.ts';
-import { type Client, hasStatus, isLoopback, type Target } from '../client.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { say } from '../output.ts';
-import { clusterUrl, type TargetFlags } from '../target.ts';
+import { type Client, hasStatus, isLoopback, type Target } from '../shared/client.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import { clusterUrl, type TargetFlags } from '../shared/target.ts';
 
 interface Flags extends TargetFlags {
   node?: string;

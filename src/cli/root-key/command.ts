@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { duration } from '../../local/options.ts';
-import { managementCommand } from '../management.ts';
-import type { TargetFlags } from '../target.ts';
+import { managementCommand } from '../shared/management.ts';
+import type { TargetFlags } from '../shared/target.ts';
 
 export function declareRootKeyRotate(parent: Command): void {
   managementCommand(parent, 'rotate', 'replace the root key of a running deployment; run it again to resume')

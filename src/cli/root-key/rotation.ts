@@ -8,10 +8,10 @@ import { fingerprintOf, generateRootKey, rootKeysOf } from '../../apiserver/tena
 import { checkedRootKey, createKeyFile, readKeyFile } from '../../local/pki/root-key.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { RewrapPage } from '../../management/encryption/rewrap.ts';
-import { hasStatus, RequestError } from '../client.ts';
 import { lostKeyError } from '../deploy/ci.ts';
-import { say } from '../output.ts';
-import { retry } from '../retry.ts';
+import { hasStatus, RequestError } from '../shared/client.ts';
+import { say } from '../shared/output.ts';
+import { retry } from '../shared/retry.ts';
 
 const GRADUAL_OVERLAP_MS = 300_000;
 const NEW_KEY = 'GUNWALE_NEW_ROOT_KEY';

@@ -1,11 +1,11 @@
 import { type Command, Option } from 'commander';
 import { UsageError } from '../../local/usage.ts';
 import type { ScheduledSnapshot } from '../../management/snapshots/bucket.ts';
-import { withTimeoutFlag } from '../busy.ts';
-import { type ConfirmFlags, withConfirmFlags } from '../confirm.ts';
-import { clusterPath, managementCommand, systemClient } from '../management.ts';
-import { outputOption, printJson, printTable } from '../output.ts';
-import type { TargetFlags } from '../target.ts';
+import { withTimeoutFlag } from '../shared/busy.ts';
+import { type ConfirmFlags, withConfirmFlags } from '../shared/confirm.ts';
+import { clusterPath, managementCommand, systemClient } from '../shared/management.ts';
+import { outputOption, printJson, printTable } from '../shared/output.ts';
+import type { TargetFlags } from '../shared/target.ts';
 import type { KeyFlags } from './source.ts';
 
 type Flags = TargetFlags & KeyFlags & ConfirmFlags & { scheduled?: string; fromReplica?: string };

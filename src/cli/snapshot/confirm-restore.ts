@@ -4,9 +4,9 @@ import type { ClusterObject } from '../../apiserver/tenants/cluster-resource.ts'
 import { oneLine } from '../../local/terminal.ts';
 import { UsageError } from '../../local/usage.ts';
 import type { ScheduledSnapshot } from '../../management/snapshots/bucket.ts';
-import type { Client } from '../client.ts';
-import { type ConfirmFlags, confirm } from '../confirm.ts';
-import { clusterPath } from '../management.ts';
+import type { Client } from '../shared/client.ts';
+import { type ConfirmFlags, confirm } from '../shared/confirm.ts';
+import { clusterPath } from '../shared/management.ts';
 import { findClusterObject, foreignSnapshot, identityOf } from './origin.ts';
 import type { SnapshotFile } from './source.ts';
 

@@ -4,10 +4,10 @@ import { MAIN } from '../../keyspace/shared/shards.ts';
 import { UsageError } from '../../local/usage.ts';
 import { ORIGINS_HEADER } from '../../management/snapshots/format.ts';
 import type { ShardOrigin } from '../../protocol/storage/replica-view.ts';
-import type { Client } from '../client.ts';
-import { clusterName } from '../management.ts';
-import { say } from '../output.ts';
-import { clusterUrl } from '../target.ts';
+import type { Client } from '../shared/client.ts';
+import { clusterName } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import { clusterUrl } from '../shared/target.ts';
 import type { SnapshotSource } from './source.ts';
 
 export function describeOrigin({ shard, replica }: ShardOrigin): string {

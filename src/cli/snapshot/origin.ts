@@ -10,8 +10,8 @@ import {
   type SnapshotHeader,
   verifiedLines,
 } from '../../management/snapshots/format.ts';
-import { type Client, RequestError } from '../client.ts';
-import { clusterPath } from '../management.ts';
+import { type Client, RequestError } from '../shared/client.ts';
+import { clusterPath } from '../shared/management.ts';
 
 /** As much as is known of a cluster. */
 export type Identity = Pick<ClusterObject['metadata'], 'name' | 'uid' | 'creationTimestamp'> & {

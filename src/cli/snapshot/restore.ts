@@ -4,11 +4,11 @@ import { isSettled, progressOf } from '../../apiserver/tenants/conditions.ts';
 import { UsageError } from '../../local/usage.ts';
 import { initialReadState } from '../../management/snapshots/format.ts';
 import type { RestoreStatus } from '../../management/snapshots/restore-record.ts';
-import { DEFAULT_TIMEOUT_SECONDS, whenIdle } from '../busy.ts';
-import { type Client, hasStatus, RequestError } from '../client.ts';
-import { clusterPath } from '../management.ts';
-import { say } from '../output.ts';
-import { retry } from '../retry.ts';
+import { DEFAULT_TIMEOUT_SECONDS, whenIdle } from '../shared/busy.ts';
+import { type Client, hasStatus, RequestError } from '../shared/client.ts';
+import { clusterPath } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
+import { retry } from '../shared/retry.ts';
 import { partsOf, progressPrinter, type SnapshotSource } from './source.ts';
 
 const RETRY_MS = 60_000;

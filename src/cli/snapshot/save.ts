@@ -7,9 +7,9 @@ import { STOP_SIGNALS } from '../../local/process/signals.ts';
 import { UsageError } from '../../local/usage.ts';
 import { encrypted } from '../../management/snapshots/envelope.ts';
 import { initialReadState } from '../../management/snapshots/format.ts';
-import { type ConfirmFlags, confirm } from '../confirm.ts';
-import { fileVersion, keepFile } from '../keep-file.ts';
-import { say } from '../output.ts';
+import { type ConfirmFlags, confirm } from '../shared/confirm.ts';
+import { fileVersion, keepFile } from '../shared/keep-file.ts';
+import { say } from '../shared/output.ts';
 import { foreignFile, headerOf, type Identity, identityIn, reasonToKeep } from './origin.ts';
 import {
   type Findings,

@@ -11,9 +11,9 @@ import {
   type SnapshotHeader,
   verifiedLines,
 } from '../../management/snapshots/format.ts';
-import type { Client } from '../client.ts';
-import { clusterPath } from '../management.ts';
-import { say } from '../output.ts';
+import type { Client } from '../shared/client.ts';
+import { clusterPath } from '../shared/management.ts';
+import { say } from '../shared/output.ts';
 import { findClusterObject, type Identity, identityOf } from './origin.ts';
 
 const PART_BYTES = 1 << 20;

@@ -13,9 +13,9 @@ import {
   TENANCY_VERSION,
 } from '../../apiserver/tenants/cluster-resource.ts';
 import { portableSettings } from '../../apiserver/tenants/settings.ts';
-import { Client, hasStatus } from '../../cli/client.ts';
 import { deleteCluster } from '../../cli/cluster/delete.ts';
 import { untilNodesReady } from '../../cli/cluster/wait.ts';
+import { Client, hasStatus } from '../../cli/shared/client.ts';
 import type { LocalCluster } from '../../local/cluster.ts';
 import { writePrivately } from '../../local/files/files.ts';
 import { localUrl, OPERATOR_KUBECONFIG } from '../../local/kubeconfig/kubeconfig.ts';

@@ -1,6 +1,6 @@
 /** Live memory of one Worker isolate on the edge rig while every cluster has a watch, writes, lists and discovery. */
 
-import { say } from '../../../src/cli/output.ts';
+import { say } from '../../../src/cli/shared/output.ts';
 import { RELEASES } from '../../../src/machinery/api/releases.ts';
 import { MEMORY_BOUND, peakLiveMemory } from '../../edge/memory-support.ts';
 import { startRig } from '../../edge/rig.ts';

@@ -1,7 +1,7 @@
 /** Applying real manifests with kubectl, against cloning the result. */
 import { globSync } from 'node:fs';
 import { resolve } from 'node:path';
-import type { Client } from '../../../src/cli/client.ts';
+import type { Client } from '../../../src/cli/shared/client.ts';
 import { launch, outputOf } from '../../e2e/cli/run.ts';
 import { fetchManifests } from '../../upstream/manifests/cache.ts';
 import { type Figure, timed } from './figures.ts';

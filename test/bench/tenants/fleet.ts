@@ -1,11 +1,11 @@
 /** A deployment for the benchmark, driven by the CLI's own client code. */
 import { dirname, join } from 'node:path';
 import type { ClusterSpec } from '../../../src/apiserver/tenants/cluster-resource.ts';
-import { Client } from '../../../src/cli/client.ts';
 import { postCluster } from '../../../src/cli/cluster/create.ts';
 import { untilSettled } from '../../../src/cli/cluster/wait.ts';
-import { clusterPath, systemClient } from '../../../src/cli/management.ts';
-import { clusterUrl } from '../../../src/cli/target.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
+import { clusterPath, systemClient } from '../../../src/cli/shared/management.ts';
+import { clusterUrl } from '../../../src/cli/shared/target.ts';
 import { writePrivately } from '../../../src/local/files/files.ts';
 import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { startDeployed, startLocal } from '../workerd.ts';

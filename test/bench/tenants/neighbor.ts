@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
-import type { Client } from '../../../src/cli/client.ts';
+import type { Client } from '../../../src/cli/shared/client.ts';
 import type { Answers, Flood } from '../flood.ts';
 import { atMost, type Figure, percentile, timed } from './figures.ts';
 import { CONFIG_MAPS, type Fleet } from './fleet.ts';

@@ -3,8 +3,8 @@ import { copyFileSync, existsSync, globSync, readdirSync, readlinkSync, statSync
 import { join } from 'node:path';
 import { DatabaseSync } from 'node:sqlite';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Client } from '../../../src/cli/client.ts';
-import { say } from '../../../src/cli/output.ts';
+import type { Client } from '../../../src/cli/shared/client.ts';
+import { say } from '../../../src/cli/shared/output.ts';
 import { traitsOf } from '../../../src/protocol/cluster-traits.ts';
 import { cpuMs, residentMiB } from '../processes.ts';
 import { startReference } from '../reference.ts';

@@ -1,10 +1,10 @@
 /** The short TTL of a copy that is not yet filled, on the real clock. */
 import { expect, test, vi } from 'vitest';
 import { type ClusterObject, OWNER_ANNOTATION } from '../../../src/apiserver/tenants/cluster-resource.ts';
-import { Client } from '../../../src/cli/client.ts';
 import { postCluster } from '../../../src/cli/cluster/create.ts';
 import { createFilled, type PostCluster } from '../../../src/cli/import/provisional.ts';
-import { clusterPath } from '../../../src/cli/management.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
+import { clusterPath } from '../../../src/cli/shared/management.ts';
 import {
   clusterNamed,
   copy,

@@ -3,8 +3,8 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { Client } from '../../../src/cli/client.ts';
-import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
+import { readKubeconfig } from '../../../src/cli/shared/kubeconfig.ts';
 import { projectFile } from '../../../src/local/project.ts';
 import { findHelm } from '../../edge/acceptance/helm.ts';
 import { codeBlocksOf, readPage } from '../../support/markdown.ts';

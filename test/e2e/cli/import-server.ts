@@ -4,9 +4,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
 import { CLUSTERS_PATH, type ClusterObject } from '../../../src/apiserver/tenants/cluster-resource.ts';
-import { Client } from '../../../src/cli/client.ts';
-import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
-import { systemClient } from '../../../src/cli/management.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
+import { readKubeconfig } from '../../../src/cli/shared/kubeconfig.ts';
+import { systemClient } from '../../../src/cli/shared/management.ts';
 import type { Item, MockSource } from './import-source.ts';
 import { gunwale, type Outcome, outputOf, type Running } from './run.ts';
 

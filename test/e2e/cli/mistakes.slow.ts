@@ -2,8 +2,8 @@
 import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, onTestFinished, test } from 'vitest';
-import type { Client } from '../../../src/cli/client.ts';
-import { clusterPath } from '../../../src/cli/management.ts';
+import type { Client } from '../../../src/cli/shared/client.ts';
+import { clusterPath } from '../../../src/cli/shared/management.ts';
 import { projectFile } from '../../../src/local/project.ts';
 import { startLocalCluster } from '../../support/local-cluster.ts';
 import { RELEASE_0_3_0, releaseFolder } from '../../support/release.ts';

@@ -2,7 +2,7 @@
  * A seed's share of a cluster: a pool of nodes, a namespace, and another that takes room. Schedulers break ties at random,
  * so only one workload of a site has requests, and none competes with another for a place.
  */
-import { type Client, RequestError } from '../../../src/cli/client.ts';
+import { type Client, RequestError } from '../../../src/cli/shared/client.ts';
 import { Random } from '../../faults/random.ts';
 import type { Tree } from '../api.ts';
 

@@ -4,7 +4,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { Overview } from '../../../src/apiserver/tenants/overview.ts';
-import { Client } from '../../../src/cli/client.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
 import { readRecord } from '../../../src/local/data/data-folder.ts';
 import { objectFile, REPLICA_NAMESPACE_KEY } from '../../../src/local/data/object-files.ts';
 import { connectionOf } from '../../../src/local/kubeconfig/webhook.ts';

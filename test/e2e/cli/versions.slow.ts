@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Client } from '../../../src/cli/client.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
 import { connectionOf } from '../../../src/local/kubeconfig/webhook.ts';
 import { temporaryFolder } from '../../support/temporary.ts';
 import { gunwale, launch, outputOf, type Running } from './run.ts';

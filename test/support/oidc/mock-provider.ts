@@ -6,7 +6,7 @@ import { createServer } from 'node:https';
 import { text } from 'node:stream/consumers';
 import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { onTestFinished } from 'vitest';
-import { send } from '../../../src/cli/http.ts';
+import { send } from '../../../src/cli/shared/http.ts';
 import { listen } from '../../e2e/cli/run.ts';
 import { authority } from '../authority.ts';
 import { type Profile, refuse } from './profiles.ts';

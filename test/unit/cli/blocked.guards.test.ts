@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { BlockedError, Client } from '../../../src/cli/client.ts';
+import { BlockedError, Client } from '../../../src/cli/shared/client.ts';
 import { issue } from '../../support/tls.ts';
 
 const BODIES: Record<string, string> = {

@@ -1,7 +1,7 @@
 import { createServer, type Server } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
-import { type Account, LookupError, openAccount } from '../../../src/cli/cloudflare-api.ts';
+import { type Account, LookupError, openAccount } from '../../../src/cli/shared/cloudflare-api.ts';
 import type { WranglerConfig } from '../../../src/local/wrangler.ts';
 import { listen } from '../../e2e/cli/run.ts';
 

@@ -2,8 +2,8 @@ import { Command } from 'commander';
 import { expect, test } from 'vitest';
 import type { ClusterSpec } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { declareRemovalFlags, declareSpecFlags } from '../../../src/cli/cluster/spec-flags.ts';
-import { clusterPath } from '../../../src/cli/management.ts';
-import { clusterUrl } from '../../../src/cli/target.ts';
+import { clusterPath } from '../../../src/cli/shared/management.ts';
+import { clusterUrl } from '../../../src/cli/shared/target.ts';
 
 function specAfter(line: string, current: ClusterSpec = {}): ClusterSpec {
   const command = new Command().exitOverride().configureOutput({ writeErr: () => {} });

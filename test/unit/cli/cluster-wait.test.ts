@@ -4,8 +4,8 @@ import { createServer } from 'node:https';
 import { expect, onTestFinished, test } from 'vitest';
 import type { ClusterObject } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import { makeAuthority } from '../../../src/apiserver/tenants/pki.ts';
-import { Client } from '../../../src/cli/client.ts';
 import { untilGone, untilSettled } from '../../../src/cli/cluster/wait.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
 import { makeServer } from '../../../src/local/pki/certificates.ts';
 import { listen } from '../../e2e/cli/run.ts';
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import type { Members } from '../../../src/cli/cluster-api.ts';
 import { describeGroup } from '../../../src/cli/doctor/replicas.ts';
+import type { Members } from '../../../src/cli/shared/cluster-api.ts';
 import type { Placement } from '../../../src/protocol/groups/placement.ts';
 
 const trips = (ms: number): Members['roundTrips'] => [1, 2, 3].map((id) => ({ id, ms }));

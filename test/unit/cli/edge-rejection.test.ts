@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { anonymize } from '../../../src/cli/doctor/anonymize.ts';
-import { edgeRejection } from '../../../src/cli/edge-rejection.ts';
+import { edgeRejection } from '../../../src/cli/shared/edge-rejection.ts';
 
 test.each([
   [{ location: 'https://team.cloudflareaccess.com/login' }, '', /bypass policy/],

@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { Client } from '../../../src/cli/client.ts';
-import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
+import { readKubeconfig } from '../../../src/cli/shared/kubeconfig.ts';
 import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { serve } from '../../e2e/auth/peers.ts';
 import { authority } from '../../support/authority.ts';

@@ -1,9 +1,9 @@
 import { createServer } from 'node:https';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Client } from '../../../src/cli/client.ts';
-import { readKubeconfig } from '../../../src/cli/kubeconfig.ts';
-import { findCluster, findTarget } from '../../../src/cli/target.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
+import { readKubeconfig } from '../../../src/cli/shared/kubeconfig.ts';
+import { findCluster, findTarget } from '../../../src/cli/shared/target.ts';
 import { connectionOf, credentialsOf } from '../../../src/local/kubeconfig/webhook.ts';
 import { listen } from '../../e2e/cli/run.ts';
 import { authority } from '../../support/authority.ts';

@@ -2,10 +2,10 @@
 import { Readable } from 'node:stream';
 import { CLUSTER_PATH } from '../../../src/apiserver/tenants/management.ts';
 import { fingerprintOf, generateRootKey } from '../../../src/apiserver/tenants/root-key.ts';
-import { ApiError, type Transfer } from '../../../src/cli/client.ts';
 import { routesIn } from '../../../src/cli/deploy/dashboard.ts';
 import type { Binding, Upload } from '../../../src/cli/deploy/wrangler.ts';
-import type { Options } from '../../../src/cli/http.ts';
+import { ApiError, type Transfer } from '../../../src/cli/shared/client.ts';
+import type { Options } from '../../../src/cli/shared/http.ts';
 import type { WranglerConfig } from '../../../src/local/wrangler.ts';
 import { DEFAULT_RELEASE } from '../../../src/machinery/api/releases.ts';
 import { CODE_VERSION_PATH } from '../../../src/protocol/code-version.ts';

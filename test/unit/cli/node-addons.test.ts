@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
-import { type Client, RequestError } from '../../../src/cli/client.ts';
 import { addonManifests } from '../../../src/cli/node/addons.ts';
+import { type Client, RequestError } from '../../../src/cli/shared/client.ts';
 
 /** A cluster with these Service ranges, and this endpoint of the `kubernetes` Service. */
 function clusterWith(ranges: string, endpoint?: string): Client {

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, it } from 'vitest';
-import type { Client } from '../../../src/cli/client.ts';
+import type { Client } from '../../../src/cli/shared/client.ts';
 import type { Identity } from '../../../src/cli/snapshot/origin.ts';
 import { saveSnapshot } from '../../../src/cli/snapshot/save.ts';
 import { download, type SnapshotSource } from '../../../src/cli/snapshot/source.ts';

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { Client } from '../../../src/cli/client.ts';
-import { putCluster } from '../../../src/cli/cluster-api.ts';
+import { Client } from '../../../src/cli/shared/client.ts';
+import { putCluster } from '../../../src/cli/shared/cluster-api.ts';
 import { issue } from '../../support/tls.ts';
 
 const ORDINARY_TIMEOUT_MS = 200;

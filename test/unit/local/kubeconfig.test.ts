@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { subdomainUrl } from '../../../src/cli/target.ts';
+import { subdomainUrl } from '../../../src/cli/shared/target.ts';
 import { firstCommands, kubeconfig, localUrl } from '../../../src/local/kubeconfig/kubeconfig.ts';
 
 test.each(['/home/a/.gunwale/kubeconfig', '/tmp/it\'s $HOME `a` "b" \\ *;&/kubeconfig', '/tmp/é/kubeconfig'])(

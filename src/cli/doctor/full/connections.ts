@@ -3,7 +3,7 @@ import { EventEmitter, once } from 'node:events';
 import { Agent } from 'node:https';
 import { createInterface } from 'node:readline';
 import { WebSocket } from 'ws';
-import { Client, proxyOptions, trustOptions } from '../../client.ts';
+import { Client, proxyOptions, trustOptions } from '../../shared/client.ts';
 import type { Created } from '../session.ts';
 import { seconds, type TemporaryCluster } from './temporary-cluster.ts';
 

@@ -9,8 +9,8 @@ import {
   PROBED_STATUSES,
   probePage,
 } from '../../../protocol/edge.ts';
-import { BlockedError, type Client, ignoreStatus, RequestError, type TransferOptions } from '../../client.ts';
-import { clusterUrl } from '../../target.ts';
+import { BlockedError, type Client, ignoreStatus, RequestError, type TransferOptions } from '../../shared/client.ts';
+import { clusterUrl } from '../../shared/target.ts';
 import type { Outcome } from '../result.ts';
 import { CONFIG_MAPS, type FullCheck, type TemporaryCluster } from './temporary-cluster.ts';
 

@@ -1,5 +1,5 @@
 /** `gunwale doctor --full`: checks what Gunwale assumes of Cloudflare. See docs/deploy.md. */
-import { say } from '../../output.ts';
+import { say } from '../../shared/output.ts';
 import { interrupted, type Outcome, type Result, resultOf, skipped } from '../result.ts';
 import type { FullName } from '../selection.ts';
 import { alarmDelay } from './alarm.ts';

@@ -1,6 +1,6 @@
 /** Checks the zone of the ingress domain. The Worker serves these pages by itself, so they need no node. */
 import { PROBE_LABEL, PROBED_STATUSES, probePage } from '../../../protocol/edge.ts';
-import { IngressError, type IngressProbe, requireIngressPage, unknownHostPage } from '../../ingress-probe.ts';
+import { IngressError, type IngressProbe, requireIngressPage, unknownHostPage } from '../../shared/ingress-probe.ts';
 import type { Outcome } from '../result.ts';
 import { caught, onEdge, REPLACED_PAGE, USER_AGENTS } from './edge.ts';
 import type { FullCheck, TemporaryCluster } from './temporary-cluster.ts';

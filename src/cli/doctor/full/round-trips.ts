@@ -1,8 +1,8 @@
 /** Compares the time of each verb with the round trips that docs/performance.md states for it. */
-import { ignoreStatus } from '../../client.ts';
-import type { MembersResponse } from '../../cluster-api.ts';
-import { retry } from '../../retry.ts';
-import { clusterUrl } from '../../target.ts';
+import { ignoreStatus } from '../../shared/client.ts';
+import type { MembersResponse } from '../../shared/cluster-api.ts';
+import { retry } from '../../shared/retry.ts';
+import { clusterUrl } from '../../shared/target.ts';
 import { CONFIG_MAPS, type FullCheck, type TemporaryCluster } from './temporary-cluster.ts';
 
 /** Round trips in ms: from the Worker to the leader, from there to a majority, and from the Worker to the nearest replica. */

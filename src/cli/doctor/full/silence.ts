@@ -1,7 +1,7 @@
 /** Checks what the edge does to a response that has no padding. */
 import { finished } from 'node:stream/promises';
 import { EDGE_PROBE_PATH, IDLE_LIMIT_MS } from '../../../protocol/edge.ts';
-import { Client, type Transfer } from '../../client.ts';
+import { Client, type Transfer } from '../../shared/client.ts';
 import { Watch } from './connections.ts';
 import { onEdge, workerOf } from './edge.ts';
 import { CONFIG_MAPS, type FullCheck, type LongCheck, seconds, type TemporaryCluster } from './temporary-cluster.ts';

@@ -13,7 +13,7 @@ import { NodeIdentity } from '../../agent/identity.ts';
 import type { AgentState } from '../../agent/state.ts';
 import { keepTunnel, type TunnelOptions } from '../../agent/tunnel.ts';
 import { Upstream } from '../../agent/upstream.ts';
-import { clusterPath } from '../../management.ts';
+import { clusterPath } from '../../shared/management.ts';
 import type { TemporaryCluster } from './temporary-cluster.ts';
 
 const NODE = 'doctor';

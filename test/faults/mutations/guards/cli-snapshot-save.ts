@@ -26,7 +26,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a kept file is never replaced',
-    file: 'src/cli/keep-file.ts',
+    file: 'src/cli/shared/keep-file.ts',
     find: ', constants.COPYFILE_EXCL',
     replace: '',
     test: `${SAVE} > keeps a file that appears during the download, and never replaces a kept one`,

@@ -287,7 +287,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'no account is guessed',
-    file: 'src/cli/cloudflare-api.ts',
+    file: 'src/cli/shared/cloudflare-api.ts',
     find: 'accounts.length === 1',
     replace: 'accounts.length >= 1',
     test: `${TESTS} > the choice of Worker and account > never guesses among a login's accounts`,
@@ -476,7 +476,7 @@ export const guards: Guard[] = [
   },
   {
     guard: 'a command does not retry what Cloudflare blocks',
-    file: 'src/cli/retry.ts',
+    file: 'src/cli/shared/retry.ts',
     find: 'error instanceof BlockedError || ',
     replace: '',
     test: `${TESTS} > deploy > stops at once where Cloudflare blocks the deployment`,

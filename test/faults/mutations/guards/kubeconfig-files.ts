@@ -7,21 +7,21 @@ const SPARSE = 'test/unit/local/sparse-kubeconfig.test.ts';
 export const guards: Guard[] = [
   {
     guard: "a kubeconfig's impersonation fields are read",
-    file: 'src/cli/kubeconfig.ts',
+    file: 'src/cli/shared/kubeconfig.ts',
     find: ', ...(impersonation && { impersonation })',
     replace: '',
     test: `${KUBECONFIG} > the client of a kubeconfig sends its impersonation fields`,
   },
   {
     guard: 'the client sends the impersonation headers',
-    file: 'src/cli/client.ts',
+    file: 'src/cli/shared/client.ts',
     find: '        ...this.target.impersonation,\n',
     replace: '',
     test: `${KUBECONFIG} > the client of a kubeconfig sends its impersonation fields`,
   },
   {
     guard: 'other commands refuse a kubeconfig that impersonates',
-    file: 'src/cli/target.ts',
+    file: 'src/cli/shared/target.ts',
     find: 'if (connection.impersonation)',
     replace: 'if (false)',
     test: `${KUBECONFIG} > management commands and webhooks refuse as: ann`,

@@ -10,7 +10,7 @@ import {
   writeCniConfig,
 } from '../../../../src/cli/agent/cni-config.ts';
 import { PodNetwork, type RangeWatch, watchRanges } from '../../../../src/cli/agent/pod-network.ts';
-import { Client } from '../../../../src/cli/client.ts';
+import { Client } from '../../../../src/cli/shared/client.ts';
 import { mockServer } from '../../../support/agents.ts';
 
 const [FIRST, SECOND] = ['10.244.0.0/24', '10.244.7.0/24'];

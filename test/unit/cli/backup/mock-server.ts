@@ -7,7 +7,7 @@ import { writeBackup } from '../../../../src/cli/backup/actions.ts';
 import { BackupEncoder } from '../../../../src/cli/backup/file.ts';
 import { type RootKeys, rootKeysByFingerprint } from '../../../../src/cli/backup/keys.ts';
 import type { Operator } from '../../../../src/cli/backup/save.ts';
-import { ApiError } from '../../../../src/cli/client.ts';
+import { ApiError } from '../../../../src/cli/shared/client.ts';
 import { type ClusterSecrets, seal } from '../../../../src/management/backup/protocol.ts';
 import { FORMAT } from '../../../../src/management/snapshots/format.ts';
 import { fileOf } from '../../../support/snapshots.ts';

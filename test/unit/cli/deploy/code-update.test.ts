@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { summarize } from '../../../../src/apiserver/routes/code-version.ts';
-import { ApiError, Client, RequestError } from '../../../../src/cli/client.ts';
 import { awaitVersion, defersUpdates, withImmediateUpdate } from '../../../../src/cli/deploy/code-update.ts';
+import { ApiError, Client, RequestError } from '../../../../src/cli/shared/client.ts';
 import type { ReplicaReport } from '../../../../src/keyspace/admin/replica-stats.ts';
 import type { CodeVersionReport } from '../../../../src/protocol/code-version.ts';
 import type { ReplicaStats } from '../../../../src/protocol/services/stats.ts';

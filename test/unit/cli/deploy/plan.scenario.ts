@@ -4,7 +4,6 @@ import { Command } from 'commander';
 import * as v from 'valibot';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { generateRootKey } from '../../../../src/apiserver/tenants/root-key.ts';
-import { type Account, LookupError } from '../../../../src/cli/cloudflare-api.ts';
 import { declareSpecFlags } from '../../../../src/cli/cluster/spec-flags.ts';
 import { ciVariable } from '../../../../src/cli/deploy/ci.ts';
 import {
@@ -20,6 +19,7 @@ import { type Inputs, type Plan, planDeploy } from '../../../../src/cli/deploy/p
 import { deploySettings, edgeDefaults, warningsOf } from '../../../../src/cli/deploy/settings.ts';
 import { readRecord, readRootKey, saveRootKey } from '../../../../src/cli/deploy/state.ts';
 import type { Binding } from '../../../../src/cli/deploy/wrangler.ts';
+import { type Account, LookupError } from '../../../../src/cli/shared/cloudflare-api.ts';
 import { openDataFolder } from '../../../../src/local/data/data-folder.ts';
 import { parseOptions } from '../../../../src/local/options.ts';
 import { temporaryFolder } from '../../../support/temporary.ts';

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { absent, chosen } from '../../../../src/apiserver/config/admission/order.ts';
 import { parseConfig } from '../../../../src/apiserver/config/index.ts';
 import { tenantSettingsError } from '../../../../src/apiserver/tenants/settings.ts';
-import { declareSettingFlags } from '../../../../src/cli/setting-flags.ts';
+import { declareSettingFlags } from '../../../../src/cli/shared/setting-flags.ts';
 import { localNotices } from '../../../../src/local/flags/commands.ts';
 import { type Options, parseOptions, UsageError } from '../../../../src/local/options.ts';
 import { settingsOf, settingsWithDefaults } from '../../../../src/local/settings.ts';

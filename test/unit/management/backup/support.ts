@@ -6,7 +6,7 @@ import { generateRootKey, operatorToken } from '../../../../src/apiserver/tenant
 import { BackupEncoder, BackupFile } from '../../../../src/cli/backup/file.ts';
 import { rootKeysByFingerprint } from '../../../../src/cli/backup/keys.ts';
 import { backupChunks, type Operator } from '../../../../src/cli/backup/save.ts';
-import { ApiError } from '../../../../src/cli/client.ts';
+import { ApiError } from '../../../../src/cli/shared/client.ts';
 import { reconcileEncryption } from '../../../../src/management/encryption/step.ts';
 import type { Bindings } from '../../../../src/protocol/bindings.ts';
 import type { Answer } from '../../../support/app.ts';

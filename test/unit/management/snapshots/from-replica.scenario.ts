@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Tenant } from '../../../../src/apiserver/tenants/tenant.ts';
-import { Client } from '../../../../src/cli/client.ts';
+import { Client } from '../../../../src/cli/shared/client.ts';
 import { describeOrigin, fromReplica } from '../../../../src/cli/snapshot/from-replica.ts';
 import { ReplicaReader } from '../../../../src/keyspace/admin/replica-reader.ts';
 import { builtins } from '../../../../src/machinery/api/resource.ts';

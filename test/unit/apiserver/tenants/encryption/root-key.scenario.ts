@@ -8,8 +8,8 @@ import {
   operatorToken,
   rootKeysOf,
 } from '../../../../../src/apiserver/tenants/root-key.ts';
-import { RequestError } from '../../../../../src/cli/client.ts';
 import { type KeyHost, rotateRootKey } from '../../../../../src/cli/root-key/rotation.ts';
+import { RequestError } from '../../../../../src/cli/shared/client.ts';
 import { initialRef } from '../../../../../src/management/lifecycle/objects.ts';
 import { MemoryDeployment } from '../../../../support/memory-deployment.ts';
 import { CLUSTERS, Management, manifest } from '../../../management/lifecycle/support.ts';

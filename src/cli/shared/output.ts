@@ -1,7 +1,7 @@
 /** Data goes to stdout, progress to stderr. */
 import { Option } from 'commander';
-import { oneLine } from '../local/terminal.ts';
-import { trim } from '../util/go-strings.ts';
+import { oneLine } from '../../local/terminal.ts';
+import { trim } from '../../util/go-strings.ts';
 
 export const outputOption = (): Option => new Option('-o, --output <format>', 'output format').choices(['json']);
 

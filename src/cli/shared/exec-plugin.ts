@@ -2,10 +2,10 @@
 
 import { once } from 'node:events';
 import * as v from 'valibot';
-import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
-import { parseFields } from '../local/kubeconfig/reader.ts';
-import { spawnProgram } from '../local/platform/children.ts';
-import { UsageError } from '../local/usage.ts';
+import type { Connection, Credentials } from '../../apiserver/outbound/connection.ts';
+import { parseFields } from '../../local/kubeconfig/reader.ts';
+import { spawnProgram } from '../../local/platform/children.ts';
+import { UsageError } from '../../local/usage.ts';
 
 export const EXEC_API_VERSION = 'client.authentication.k8s.io/v1';
 const MAX_OUTPUT_BYTES = 1 << 20;

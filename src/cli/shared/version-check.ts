@@ -1,8 +1,8 @@
 /** Writes that may change a cluster's Kubernetes version, which the server checks first. */
 import { json } from 'node:stream/consumers';
-import { CHANGE_TIMEOUT_MS, refusalText, type VersionChange } from '../local/data/version-report.ts';
-import { UsageError } from '../local/usage.ts';
-import { warningTexts } from '../util/warning-header.ts';
+import { CHANGE_TIMEOUT_MS, refusalText, type VersionChange } from '../../local/data/version-report.ts';
+import { UsageError } from '../../local/usage.ts';
+import { warningTexts } from '../../util/warning-header.ts';
 import { ApiError, type Client, type TransferOptions } from './client.ts';
 import { say } from './output.ts';
 

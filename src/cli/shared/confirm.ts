@@ -1,8 +1,8 @@
 /** What a command does before it replaces or deletes something. */
 import { createInterface } from 'node:readline/promises';
 import type { Command } from 'commander';
-import { UsageError } from '../local/usage.ts';
-import { ciVariable } from './deploy/ci.ts';
+import { UsageError } from '../../local/usage.ts';
+import { ciVariable } from '../deploy/ci.ts';
 import { say } from './output.ts';
 
 export interface ConfirmFlags {

@@ -5,12 +5,12 @@ import { Agent, type AgentOptions, type RequestOptions, request } from 'node:htt
 import { pipeline, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
-import type { Connection, Credentials } from '../apiserver/outbound/connection.ts';
-import { type Status, statusOf } from '../local/data/version-report.ts';
-import { supportsProxies } from '../local/private-node.mjs';
-import { oneLine } from '../local/terminal.ts';
-import { UsageError } from '../local/usage.ts';
-import { type ServerCause, statusHasCause } from '../machinery/status/server-causes.ts';
+import type { Connection, Credentials } from '../../apiserver/outbound/connection.ts';
+import { type Status, statusOf } from '../../local/data/version-report.ts';
+import { supportsProxies } from '../../local/private-node.mjs';
+import { oneLine } from '../../local/terminal.ts';
+import { UsageError } from '../../local/usage.ts';
+import { type ServerCause, statusHasCause } from '../../machinery/status/server-causes.ts';
 import { edgeRejection } from './edge-rejection.ts';
 import type { ExecPlugin } from './exec-plugin.ts';
 

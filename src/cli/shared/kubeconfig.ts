@@ -3,9 +3,9 @@
 import { existsSync } from 'node:fs';
 import { delimiter, dirname, resolve, sep } from 'node:path';
 import * as v from 'valibot';
-import { decodedPart } from '../apiserver/authn/jwt/decoded.ts';
-import type { Connection } from '../apiserver/outbound/connection.ts';
-import { readGiven } from '../local/files/files.ts';
+import { decodedPart } from '../../apiserver/authn/jwt/decoded.ts';
+import type { Connection } from '../../apiserver/outbound/connection.ts';
+import { readGiven } from '../../local/files/files.ts';
 import {
   chooseContext,
   impersonationField,
@@ -13,9 +13,9 @@ import {
   parseFields,
   parseKubeconfig,
   warnIgnored,
-} from '../local/kubeconfig/reader.ts';
-import { UsageError } from '../local/usage.ts';
-import { utf8Bytes } from '../util/utf8-bytes.ts';
+} from '../../local/kubeconfig/reader.ts';
+import { UsageError } from '../../local/usage.ts';
+import { utf8Bytes } from '../../util/utf8-bytes.ts';
 import type { Target } from './client.ts';
 import { ExecPlugin, execSchema } from './exec-plugin.ts';
 

@@ -1,8 +1,8 @@
 /** Gunwale's own routes: the settings of cluster `default`, and the members of its shards. */
 
-import { CLUSTER_PATH, type ClusterInfo, type ClusterUpdate } from '../apiserver/tenants/management.ts';
-import type { VersionChange } from '../local/data/version-report.ts';
-import type { Layout } from '../protocol/storage/layout.ts';
+import { CLUSTER_PATH, type ClusterInfo, type ClusterUpdate } from '../../apiserver/tenants/management.ts';
+import type { VersionChange } from '../../local/data/version-report.ts';
+import type { Layout } from '../../protocol/storage/layout.ts';
 import { ApiError, type Client } from './client.ts';
 import { checkedWrite } from './version-check.ts';
 

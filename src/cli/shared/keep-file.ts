@@ -1,5 +1,5 @@
 import { closeSync, constants, copyFileSync, fsyncSync, linkSync, openSync, statSync } from 'node:fs';
-import { isWindows } from '../local/platform/system.mjs';
+import { isWindows } from '../../local/platform/system.mjs';
 import { say } from './output.ts';
 
 /** Changes when the file is replaced or written. Undefined if there is none. */

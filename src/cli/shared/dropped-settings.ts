@@ -1,7 +1,7 @@
 /** Finds the stored settings that a write would drop. */
-import { at, size } from '../machinery/api/fields.ts';
-import { isObject, type JsonValue } from '../machinery/api/object.ts';
-import { shellWord } from '../util/shell.ts';
+import { at, size } from '../../machinery/api/fields.ts';
+import { isObject, type JsonValue } from '../../machinery/api/object.ts';
+import { shellWord } from '../../util/shell.ts';
 
 const isEmpty = (value: JsonValue | undefined): boolean =>
   value === undefined || value === null || value === '' || (typeof value === 'object' && size(value) === 0);

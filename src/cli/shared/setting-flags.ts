@@ -1,9 +1,9 @@
 import { type Command, Option } from 'commander';
-import { storedFlags } from '../local/flags/commands.ts';
-import { helpOf } from '../local/flags/describe.ts';
-import type { ParsedFlags } from '../local/flags/group.ts';
-import { readFlags, splitArguments } from '../local/flags/parse.ts';
-import { flagTable, isSetting } from '../local/flags/table.ts';
+import { storedFlags } from '../../local/flags/commands.ts';
+import { helpOf } from '../../local/flags/describe.ts';
+import type { ParsedFlags } from '../../local/flags/group.ts';
+import { readFlags, splitArguments } from '../../local/flags/parse.ts';
+import { flagTable, isSetting } from '../../local/flags/table.ts';
 
 /**
  * Adds the cluster settings of `start` to a command. Commander only lists them, because its syntax differs from

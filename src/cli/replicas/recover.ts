@@ -1,10 +1,10 @@
 /** `gunwale replicas recover`: rebuilds a Raft group that has lost its quorum. */
 
-import type { RecoveryPlan, RecoveryProgress, ReplicaState } from '../keyspace/admin/recovery.ts';
-import { say, UsageError } from '../local/usage.ts';
-import { RECOVERY_GUIDE } from '../protocol/storage/keyspace.ts';
-import type { Client } from './client.ts';
-import { type ConfirmFlags, confirmByName } from './confirm.ts';
+import type { RecoveryPlan, RecoveryProgress, ReplicaState } from '../../keyspace/admin/recovery.ts';
+import { say, UsageError } from '../../local/usage.ts';
+import { RECOVERY_GUIDE } from '../../protocol/storage/keyspace.ts';
+import type { Client } from '../shared/client.ts';
+import { type ConfirmFlags, confirmByName } from '../shared/confirm.ts';
 
 /** The first request may apply a whole log. */
 export const RECOVER_TIMEOUT_MS = 120_000;

@@ -1,14 +1,14 @@
-import { MAIN } from '../keyspace/shared/shards.ts';
-import { oneLine } from '../local/terminal.ts';
-import { UsageError } from '../local/usage.ts';
-import type { Members as Membership } from '../protocol/groups/members.ts';
+import { MAIN } from '../../keyspace/shared/shards.ts';
+import { oneLine } from '../../local/terminal.ts';
+import { UsageError } from '../../local/usage.ts';
+import type { Members as Membership } from '../../protocol/groups/members.ts';
+import { Client } from '../shared/client.ts';
+import { type Members, type MembersResponse, membersPath } from '../shared/cluster-api.ts';
+import { systemClient } from '../shared/management.ts';
+import { printJson } from '../shared/output.ts';
+import { clusterUrl, findCluster, findTarget, type TargetFlags } from '../shared/target.ts';
 import { abandon } from './abandon.ts';
-import { Client } from './client.ts';
-import { type Members, type MembersResponse, membersPath } from './cluster-api.ts';
-import { systemClient } from './management.ts';
-import { printJson } from './output.ts';
 import { RECOVER_TIMEOUT_MS, recover } from './recover.ts';
-import { clusterUrl, findCluster, findTarget, type TargetFlags } from './target.ts';
 
 const USAGE =
   'Usage: gunwale replicas [--data DIR] [--cluster NAME] [--shard NAME] [list | replace ID | transfer ID | abandon ID | recover [--yes] [--dry-run]]';

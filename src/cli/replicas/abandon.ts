@@ -1,16 +1,16 @@
 /** `gunwale replicas abandon`: declares a replica lost, so that moves and deletions stop waiting for it. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ClusterObject, withLostReplicas } from '../apiserver/tenants/cluster-resource.ts';
-import { readRecord } from '../local/data/data-folder.ts';
-import { objectFile, REPLICA_NAMESPACE_KEY } from '../local/data/object-files.ts';
-import { planProcesses } from '../local/process/layout.ts';
-import { UsageError } from '../local/usage.ts';
-import { replicaName } from '../protocol/groups/address.ts';
-import type { Members } from '../protocol/groups/members.ts';
-import { firstMembers, type Placement, tenantUidOf } from '../protocol/groups/placement.ts';
-import { type Client, hasStatus } from './client.ts';
-import { clusterPath } from './management.ts';
+import { type ClusterObject, withLostReplicas } from '../../apiserver/tenants/cluster-resource.ts';
+import { readRecord } from '../../local/data/data-folder.ts';
+import { objectFile, REPLICA_NAMESPACE_KEY } from '../../local/data/object-files.ts';
+import { planProcesses } from '../../local/process/layout.ts';
+import { UsageError } from '../../local/usage.ts';
+import { replicaName } from '../../protocol/groups/address.ts';
+import type { Members } from '../../protocol/groups/members.ts';
+import { firstMembers, type Placement, tenantUidOf } from '../../protocol/groups/placement.ts';
+import { type Client, hasStatus } from '../shared/client.ts';
+import { clusterPath } from '../shared/management.ts';
 
 const ATTEMPTS = 5;
 

@@ -1,9 +1,9 @@
 /** Calls Cloudflare's API with wrangler's login. */
 import * as v from 'valibot';
-import { oneLine } from '../local/terminal.ts';
-import { UsageError } from '../local/usage.ts';
-import type { WranglerConfig } from '../local/wrangler.ts';
-import { query } from './deploy/wrangler.ts';
+import { oneLine } from '../../local/terminal.ts';
+import { UsageError } from '../../local/usage.ts';
+import type { WranglerConfig } from '../../local/wrangler.ts';
+import { query } from '../deploy/wrangler.ts';
 import { send } from './http.ts';
 
 const envelopeSchema = v.pipe(

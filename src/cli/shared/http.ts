@@ -5,7 +5,7 @@ import { type IncomingMessage, request as plainRequest } from 'node:http';
 import { Agent, request as secureRequest } from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { UsageError } from '../local/usage.ts';
+import { UsageError } from '../../local/usage.ts';
 import { proxyOptions } from './client.ts';
 
 const REQUEST_MS = 30_000;

@@ -1,6 +1,6 @@
 /** A cluster runs one operation at a time, and rejects a request that would start another. */
 import { type Command, Option } from 'commander';
-import { duration } from '../local/options.ts';
+import { duration } from '../../local/options.ts';
 import { type ApiError, hasCause } from './client.ts';
 import { say } from './output.ts';
 import { retry } from './retry.ts';

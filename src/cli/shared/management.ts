@@ -1,8 +1,8 @@
 /** What the clients of the management API share. */
 
 import type { Command } from 'commander';
-import { CLUSTER_NAME, CLUSTERS_PATH } from '../apiserver/tenants/cluster-resource.ts';
-import { UsageError } from '../local/usage.ts';
+import { CLUSTER_NAME, CLUSTERS_PATH } from '../../apiserver/tenants/cluster-resource.ts';
+import { UsageError } from '../../local/usage.ts';
 import { Client } from './client.ts';
 import { ignoreClosedPipe } from './output.ts';
 import { clusterAt, clusterUrl, findTarget, type TargetFlags, withTargetFlags } from './target.ts';

@@ -1,6 +1,6 @@
 /** Requests a name below the ingress domain as a visitor would, and tells at which step that fails. */
 import { randomBytes } from 'node:crypto';
-import { UNKNOWN_HOST_PAGE } from '../protocol/edge.ts';
+import { UNKNOWN_HOST_PAGE } from '../../protocol/edge.ts';
 import { BlockedError, Client, RequestError, type Target } from './client.ts';
 
 const TLS_FAILURE = /CERT|SSL|TLS|SIGNATURE|EPROTO/;

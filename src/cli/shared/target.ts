@@ -4,10 +4,10 @@ import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { DEPLOYMENT, DEVELOPMENT } from '../local/data/data-folder.ts';
-import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../local/kubeconfig/kubeconfig.ts';
-import { localShellWord } from '../local/platform/desktop.ts';
-import { UsageError } from '../local/usage.ts';
+import { DEPLOYMENT, DEVELOPMENT } from '../../local/data/data-folder.ts';
+import { KUBECONFIG, OPERATOR_KUBECONFIG } from '../../local/kubeconfig/kubeconfig.ts';
+import { localShellWord } from '../../local/platform/desktop.ts';
+import { UsageError } from '../../local/usage.ts';
 import type { Target } from './client.ts';
 import { type KubeconfigTarget, loadKubeconfig, readKubeconfig } from './kubeconfig.ts';
 
