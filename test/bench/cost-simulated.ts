@@ -4,7 +4,7 @@ import { firstRow } from '../../durable-objects/replica/sql/sql.ts';
 import type { Condition } from '../../src/protocol/storage/keyspace.ts';
 import { alignedLifetime } from '../../src/protocol/storage/lifetime.ts';
 import { MemoryBudget } from '../../src/util/memory-budget.ts';
-import type { Workload } from '../edge/steady-load.ts';
+import type { Workload } from '../edge/rig/support/steady-load.ts';
 import { Group } from '../support/replica-group.ts';
 import { seededRandom } from '../support/seeded-random.ts';
 

@@ -1,8 +1,8 @@
 // What Cloudflare would bill for a cluster's background traffic, counted on the edge rig.
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { type Bill, billOf, OBJECT_GIGABYTES, PRICES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
-import { buildBundle } from '../edge/bundle.ts';
-import { IDLE_CLUSTER, measureCost, type PerMinute, type Workload } from '../edge/steady-load.ts';
+import { buildBundle } from '../edge/rig/bundle.ts';
+import { IDLE_CLUSTER, measureCost, type PerMinute, type Workload } from '../edge/rig/support/steady-load.ts';
 import { simulatedRowsPerWrite } from './cost-simulated.ts';
 
 const WORKLOADS: Record<string, Workload> = {

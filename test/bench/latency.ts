@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command, Option } from 'commander';
 import { integer } from '../edge/flags.ts';
-import { DEFAULT_REGIONS } from '../edge/platform/index.ts';
+import { DEFAULT_REGIONS } from '../edge/rig/platform/index.ts';
 import { referenceSite, rigSite, type Site } from './latency/sites.ts';
 import { TASKS, type Task, Tools } from './latency/tasks.ts';
 import { buildReferenceWithNodes } from './preview-servers.ts';

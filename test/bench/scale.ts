@@ -3,7 +3,7 @@
 import { resolve } from 'node:path';
 import { Command, Option } from 'commander';
 import { integer } from '../edge/flags.ts';
-import { startRig } from '../edge/rig.ts';
+import { startRig } from '../edge/rig/rig.ts';
 import { positive } from './arguments.ts';
 import { type ApiOptions, measureApi } from './scale/api-only.ts';
 import { failures } from './scale/report.ts';

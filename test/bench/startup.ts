@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Bundle, buildBundle } from '../edge/bundle.ts';
+import { type Bundle, buildBundle } from '../edge/rig/bundle.ts';
 import { median } from '../support/median.ts';
 import { releaseFolder } from '../support/release.ts';
 import { WORKERD, writeModules } from './workerd.ts';

@@ -9,7 +9,7 @@ import { kubeconfig, OPERATOR_KUBECONFIG, operatorKubeconfig } from '../../src/l
 import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import type { Placement } from '../../src/protocol/groups/placement.ts';
 import { Api } from '../e2e/api.ts';
-import { type Bundle, buildBundle } from '../edge/bundle.ts';
+import { type Bundle, buildBundle } from '../edge/rig/bundle.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { freePort } from '../support/ports.ts';
 import { bearer, Processes, type Server } from './processes.ts';

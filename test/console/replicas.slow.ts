@@ -1,7 +1,7 @@
 import type { Page } from 'playwright-core';
 import { expect, onTestFinished, test } from 'vitest';
 import { tenantUidOf } from '../../src/protocol/groups/placement.ts';
-import { startRig } from '../edge/rig.ts';
+import { startRig } from '../edge/rig/rig.ts';
 import { audit, go, link, row, sees, visit } from './browser.ts';
 import { Deployment, startServer } from './server.ts';
 

@@ -11,7 +11,7 @@ import { startDeployed } from '../bench/workerd.ts';
 import { Api, connectionOf } from '../e2e/api.ts';
 import { startLocalCluster } from '../support/local-cluster.ts';
 import { temporaryFolder } from '../support/temporary.ts';
-import { CORE, named, RBAC } from './api-support.ts';
+import { CORE, named, RBAC } from './rig/support/api.ts';
 
 const MAPS = `${CORE}/configmaps`;
 /** Of 1 MB each: more than the sockets buffer. */

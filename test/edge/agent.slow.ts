@@ -32,8 +32,8 @@ import {
   throughAgent,
 } from '../support/agents.ts';
 import { authority } from '../support/authority.ts';
-import { type Rig, startRig } from './rig.ts';
-import { type ClusterClient, createCluster, type RigCluster, systemOf } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { type ClusterClient, createCluster, type RigCluster, systemOf } from './rig/support/tenants.ts';
 
 const MB = 1 << 20;
 /** The most that Linux buffers for one TCP connection by default. A WebSocket crosses five here, and an HTTP response three. */

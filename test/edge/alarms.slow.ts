@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { OBJECT_GIGABYTES, PRICES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 
 const NAMESPACES = '/api/v1/namespaces';
 const JOBS = '/apis/batch/v1/namespaces/default/jobs';

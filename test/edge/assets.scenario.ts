@@ -1,7 +1,7 @@
 /** The console and the client on a Worker without a cluster. */
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { buildBundle } from './bundle.ts';
-import { type Rig, startRig } from './rig.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 
 const PATHS = ['/console/', '/console/?query', '/client/gunwale.cjs', '/client/gunwale.cjs.sha256'];
 

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Api } from '../e2e/api.ts';
 import { expectBookmarksToAdvance } from '../e2e/bookmarks.ts';
 import { gizmosOf } from '../e2e/fixtures.ts';
-import { startRig } from './rig.ts';
+import { startRig } from './rig/rig.ts';
 
 test('a quiet watch ends with a bookmark that outlasts compaction, and keeps no replica awake', async () => {
   const rig = await startRig({ settings: { controlLoops: 'none', compactionIntervalSeconds: 1 } });

@@ -5,10 +5,10 @@ import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { settingsKeys } from '../../src/apiserver/tenants/root-key.ts';
 import { PAGE_HEADERS } from '../faults/edits/cluster-isolates.ts';
 import { editedCheckout } from '../faults/edits/index.ts';
-import { CORE, named } from './api-support.ts';
-import { type Bundle, buildBundle } from './bundle.ts';
-import { type Rig, startRig } from './rig.ts';
-import { type ClusterClient, createCluster, type RigCluster, systemOf } from './tenant-support.ts';
+import { type Bundle, buildBundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named } from './rig/support/api.ts';
+import { type ClusterClient, createCluster, type RigCluster, systemOf } from './rig/support/tenants.ts';
 
 let copy: string;
 let bundles: { shared: Bundle; isolated: Bundle };

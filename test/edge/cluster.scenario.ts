@@ -6,8 +6,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { authority } from '../support/authority.ts';
 import { releaseFolder } from '../support/release.ts';
-import { buildBundle } from './bundle.ts';
-import { type Rig, startRig } from './rig.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 
 const SECRETS = '/api/v1/namespaces/default/secrets';
 

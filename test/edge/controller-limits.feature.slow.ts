@@ -6,9 +6,9 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { authority } from '../support/authority.ts';
-import { CORE, deploy, named } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { createCluster, deleteCluster, type RigCluster, updateCluster } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, deploy, named } from './rig/support/api.ts';
+import { createCluster, deleteCluster, type RigCluster, updateCluster } from './rig/support/tenants.ts';
 
 const ca = await authority('webhook');
 /** Denials by path, which is their status code. `/silent` never responds. */

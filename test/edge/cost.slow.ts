@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { IDLE_CLUSTER, measureCost } from './steady-load.ts';
+import { IDLE_CLUSTER, measureCost } from './rig/support/steady-load.ts';
 
 // Default history takes minutes to reach its steady state: test/unit/durable-objects/replica/cost.scenario.ts covers it on a simulated clock.
 test('an idle cluster writes at most 1.3 rows per replica and renewal, and is billed at most 200 requests a minute', async () => {

@@ -8,9 +8,9 @@ import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { CredentialRequest, NewCredential, Revocation } from '../../src/apiserver/tenants/credentials.ts';
 import { gunwale, listen, outputOf } from '../e2e/cli/run.ts';
 import { authority } from '../support/authority.ts';
-import { CORE, callsDuring, named, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { createCluster, systemOf } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, callsDuring, named, statusOf } from './rig/support/api.ts';
+import { createCluster, systemOf } from './rig/support/tenants.ts';
 
 const MAPS = `${CORE}/configmaps`;
 const EXEC = `${CORE}/pods/app/exec?command=cat&stdin=true&stdout=true`;

@@ -6,8 +6,8 @@ import { INGRESS_LINKS_PATH, type IngressLinks } from '../../src/machinery/meta/
 import { buildCommand, gunwale, mockServer, register, startAgent } from '../support/agents.ts';
 import { backend, createIngress, startPod, Visitor } from '../support/ingress.ts';
 import { temporaryFolder } from '../support/temporary.ts';
-import { startRig } from './rig.ts';
-import { awaitCluster, createCluster, deleteCluster } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { awaitCluster, createCluster, deleteCluster } from './rig/support/tenants.ts';
 
 const SECRETS = '/api/v1/namespaces/default/secrets';
 const SOON = { timeout: 90_000, interval: 500 };

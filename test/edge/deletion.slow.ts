@@ -6,9 +6,9 @@ import type { JsonObject, KubeObject, OwnerReference } from '../../src/machinery
 import { podManifest } from '../bench/scale/cluster.ts';
 import { PROTOBUF } from '../bench/scale/lists.ts';
 import { TextSearch } from '../bench/scale/text-search.ts';
-import { bulkLoad } from './bulk-load.ts';
-import { MEMORY_BOUND, peakLiveMemory } from './memory-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { bulkLoad } from './rig/support/bulk-load.ts';
+import { MEMORY_BOUND, peakLiveMemory } from './rig/support/memory.ts';
 
 const MEGABYTE = 'x'.repeat(1e6);
 const COLLECTIONS: Record<string, { resource: string; count: number; content: JsonObject }> = {

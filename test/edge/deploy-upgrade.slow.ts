@@ -9,8 +9,8 @@ import { gunwale, outputOf, type Running } from '../e2e/cli/run.ts';
 import { MockCloudflare } from '../support/cloudflare/api.ts';
 import { CUSTOM_HOST, openZone, type Zone } from '../support/cloudflare/zone.ts';
 import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
-import { buildBundle } from './bundle.ts';
-import { type Rig, startRig } from './rig.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 
 describe.each([
   ['0.1.0', RELEASE_0_1_0],

@@ -21,8 +21,8 @@ import { COMPILE_CACHE } from '../runner/execute.ts';
 import { MockCloudflare } from '../support/cloudflare/api.ts';
 import { CUSTOM_HOST, openZone, WORKERS_HOST, type Zone } from '../support/cloudflare/zone.ts';
 import { releaseFolder } from '../support/release.ts';
-import { buildBundle } from './bundle.ts';
-import { startRig } from './rig.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { startRig } from './rig/rig.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'gunwale-'));
 const KEY = '.gunwale/cloudflare/root.key';

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Tree } from '../e2e/api.ts';
 import { allocatedTwice } from '../upstream/devices/checker.ts';
 import { claimsOf, DRA } from '../upstream/devices/site.ts';
-import { CORE, named } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { type ClusterClient, createCluster, type RigCluster } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named } from './rig/support/api.ts';
+import { type ClusterClient, createCluster, type RigCluster } from './rig/support/tenants.ts';
 
 const [NODES, DEVICES, PODS] = [4, 120, 130];
 const WAIT = { timeout: 150_000, interval: 200 };

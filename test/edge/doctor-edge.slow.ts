@@ -8,8 +8,8 @@ import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { gunwale } from '../e2e/cli/run.ts';
 import { accessRedirect, browserCheck } from '../support/cloudflare/gates.ts';
 import { CUSTOM_HOST, INGRESS_DOMAIN, openZone, type Rule, type Zone } from '../support/cloudflare/zone.ts';
-import { DEFAULT_RULES, type Rules } from './model.ts';
-import { type Rig, startRig } from './rig.ts';
+import { DEFAULT_RULES, type Rules } from './rig/model.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 
 const CHECKS =
   'first-byte,encodings,error-pages,user-agents,ingress-dns,ingress-certificate,ingress-pages,request-limits,idle-limit';

@@ -10,9 +10,9 @@ import { FULL_CHECKS, QUICK_CHECKS } from '../../src/cli/doctor/selection.ts';
 import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { gunwale, type Running } from '../e2e/cli/run.ts';
 import { openZone, type Zone } from '../support/cloudflare/zone.ts';
-import { DEFAULT_RULES } from './model.ts';
-import { type Rig, startRig } from './rig.ts';
-import { deleteCluster, systemOf } from './tenant-support.ts';
+import { DEFAULT_RULES } from './rig/model.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { deleteCluster, systemOf } from './rig/support/tenants.ts';
 
 const RULES = { ...DEFAULT_RULES, rtt: 20 };
 let rig: Rig;

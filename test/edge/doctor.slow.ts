@@ -12,7 +12,7 @@ import { Client } from '../../src/cli/shared/client.ts';
 import { kubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
 import { openZone, type Zone } from '../support/cloudflare/zone.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 
 const SETTINGS = { edgeClientCertificates: true };
 let rig: Rig;

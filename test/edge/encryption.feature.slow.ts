@@ -5,10 +5,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
 import { readLiveFiles } from '../support/live-files.ts';
-import { CORE, named } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { awaitCluster } from './tenant-support.ts';
-import { WatchClient } from './watch-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named } from './rig/support/api.ts';
+import { awaitCluster } from './rig/support/tenants.ts';
+import { WatchClient } from './rig/support/watches.ts';
 
 const SECRETS = `${CORE}/secrets`;
 /** A multiple of three bytes, so that its base64 repeats too. */

@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { CORE } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { type ClusterClient, createCluster, systemOf } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE } from './rig/support/api.ts';
+import { type ClusterClient, createCluster, systemOf } from './rig/support/tenants.ts';
 
 const RTT_MS = 800;
 

@@ -3,8 +3,8 @@ import { Command, InvalidArgumentError } from 'commander';
 import { declareSettingFlags } from '../../src/cli/shared/setting-flags.ts';
 import { settingsOf } from '../../src/local/settings.ts';
 import { LOCATIONS, type Location } from '../../src/protocol/groups/placement.ts';
-import { DEFAULT_REGIONS } from './platform/index.ts';
-import type { RigOptions } from './rig.ts';
+import { DEFAULT_REGIONS } from './rig/platform/index.ts';
+import type { RigOptions } from './rig/rig.ts';
 
 /** Reads the flags of `npm run edge`. Exits for `--help` and for an invalid rig flag; throws for an invalid setting. */
 export function parseRigFlags(args: string[]): RigOptions {

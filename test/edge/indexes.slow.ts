@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { releaseFolder } from '../support/release.ts';
-import { CORE, named } from './api-support.ts';
-import { buildBundle } from './bundle.ts';
-import { type Rig, startRig } from './rig.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named } from './rig/support/api.ts';
 
 const PODS = `${CORE}/pods`;
 const COUNT = 600;

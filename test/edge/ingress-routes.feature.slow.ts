@@ -25,9 +25,9 @@ import {
   urlsOf,
   Visitor,
 } from '../support/ingress.ts';
-import { MEMORY_BOUND, peakLiveMemory } from './memory-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { clusterClient, createCluster, type RigCluster } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { MEMORY_BOUND, peakLiveMemory } from './rig/support/memory.ts';
+import { clusterClient, createCluster, type RigCluster } from './rig/support/tenants.ts';
 
 const SOON = { timeout: 20_000, interval: 200 };
 const resources = new AsyncDisposableStack();

@@ -25,7 +25,7 @@ import {
   urlsOf,
   Visitor,
 } from '../support/ingress.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 import {
   clusterClient,
   createCluster,
@@ -33,7 +33,7 @@ import {
   type RigCluster,
   systemOf,
   updateCluster,
-} from './tenant-support.ts';
+} from './rig/support/tenants.ts';
 
 const MB = 1 << 20;
 /** The most that Linux buffers for one TCP connection by default. A response crosses four. */

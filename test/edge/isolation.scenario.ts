@@ -3,12 +3,12 @@ import { decodeJwt } from 'jose';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { CLUSTERS_PATH, type ClusterSpec } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { valuesOf } from '../e2e/monitoring/series.ts';
-import { CORE, named } from './api-support.ts';
 import { AGGREGATED, type Backend, settingsFor, startBackend } from './isolation/backend.ts';
 import { clientCertificate, marksIn, populate, Subject, serviceAccountToken, WIDGETS } from './isolation/subject.ts';
-import type { FetchOptions } from './platform/index.ts';
-import { type Rig, startRig } from './rig.ts';
-import { createCluster, deleteCluster, systemOf, updateCluster } from './tenant-support.ts';
+import type { FetchOptions } from './rig/platform/index.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named } from './rig/support/api.ts';
+import { createCluster, deleteCluster, systemOf, updateCluster } from './rig/support/tenants.ts';
 
 const CREDENTIALS = [
   'kubeconfig',

@@ -5,8 +5,8 @@ import { systemClient } from '../../src/cli/shared/management.ts';
 import { restoreSnapshot } from '../../src/cli/snapshot/restore.ts';
 import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';
-import { startRig } from './rig.ts';
-import { awaitCluster, createCluster, deleteCluster, systemOf, updateCluster } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { awaitCluster, createCluster, deleteCluster, systemOf, updateCluster } from './rig/support/tenants.ts';
 
 const SECRETS = '/api/v1/namespaces/default/secrets';
 const SECRET = { metadata: { name: 'kept' }, stringData: { text: 'private' } };

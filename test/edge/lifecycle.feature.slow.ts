@@ -6,7 +6,7 @@ import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../src/ap
 import { tenantUidOf } from '../../src/protocol/groups/placement.ts';
 import { serve } from '../e2e/auth/peers.ts';
 import { authority } from '../support/authority.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 import {
   awaitCluster,
   type ClusterClient,
@@ -14,7 +14,7 @@ import {
   createCluster,
   deleteCluster,
   systemOf,
-} from './tenant-support.ts';
+} from './rig/support/tenants.ts';
 
 const NAMESPACE = '/api/v1/namespaces/default';
 const EVENTUALLY = { timeout: 90_000, interval: 100 };

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
 import { listen } from '../e2e/cli/run.ts';
-import { DEFAULT_RULES } from './model.ts';
-import { FOREVER_MS, failure, probeBundle, proberOf } from './probe-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { DEFAULT_RULES } from './rig/model.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { FOREVER_MS, failure, probeBundle, proberOf } from './rig/support/probe.ts';
 
 const ALL_LOGS = { enabled: true, invocations: true, redactsQuery: false };
 const waiting: ServerResponse[] = [];

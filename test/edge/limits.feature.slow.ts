@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ClusterLimits } from '../../src/apiserver/tenants/cluster-resource.ts';
-import { CORE, named, RBAC, statusOf } from './api-support.ts';
 import { defineWidgets, Subject } from './isolation/subject.ts';
-import { type Rig, startRig } from './rig.ts';
-import { createCluster, updateCluster } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named, RBAC, statusOf } from './rig/support/api.ts';
+import { createCluster, updateCluster } from './rig/support/tenants.ts';
 
 let rig: Rig;
 let tenant: Subject;

@@ -1,8 +1,8 @@
 // LIST_SECRETS=1000 runs this at full size. The default is already more than an isolate could list in one piece.
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { CORE, callsDuring, named, statusOf } from './api-support.ts';
-import { MEMORY_BOUND, peakLiveMemory } from './memory-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, callsDuring, named, statusOf } from './rig/support/api.ts';
+import { MEMORY_BOUND, peakLiveMemory } from './rig/support/memory.ts';
 
 const COUNT = Number(process.env.LIST_SECRETS ?? 40);
 const STALLED_CLIENTS = Math.max(200, COUNT / 2);

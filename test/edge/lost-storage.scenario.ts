@@ -4,7 +4,7 @@ import { DatabaseSync } from 'node:sqlite';
 import { expect, it } from 'vitest';
 import { CLUSTER_PATH } from '../../src/apiserver/tenants/management.ts';
 import { temporaryFolder } from '../support/temporary.ts';
-import { startRig } from './rig.ts';
+import { startRig } from './rig/rig.ts';
 
 function isReplica(file: string): boolean {
   if (!file.endsWith('.sqlite')) return false;

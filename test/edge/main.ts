@@ -3,8 +3,8 @@ import { join } from 'node:path';
 import { writePrivately } from '../../src/local/files/files.ts';
 import { firstCommands } from '../../src/local/kubeconfig/kubeconfig.ts';
 import { parseRigFlags } from './flags.ts';
-import { Monitor } from './monitor.ts';
-import { startRig } from './rig.ts';
+import { Monitor } from './rig/monitor.ts';
+import { startRig } from './rig/rig.ts';
 
 // Miniflare ends workerd when this process exits. Acknowledged writes are already on disk.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(0));

@@ -12,10 +12,10 @@ import { COMPATIBILITY_FLAGS } from '../../src/protocol/compatibility.ts';
 import { DIAL_MS } from '../../src/protocol/groups/address.ts';
 import { listen } from '../e2e/cli/run.ts';
 import { authority } from '../support/authority.ts';
-import { CORE, named, statusOf } from './api-support.ts';
-import { buildBundle } from './bundle.ts';
 import { type Backend, startBackend } from './isolation/backend.ts';
-import { type Rig, startRig } from './rig.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named, statusOf } from './rig/support/api.ts';
 
 const CONFIGURATIONS = '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations';
 const ZONE_HOST = 'hook.localhost';

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { CLUSTERS_PATH, type ClusterSpec } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { Members } from '../../src/protocol/groups/members.ts';
-import { databasesWith } from './disk-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { databasesWith } from './rig/support/disk.ts';
 import {
   awaitCluster,
   type ClusterClient,
@@ -10,8 +10,8 @@ import {
   deleteCluster,
   systemOf,
   updateCluster,
-} from './tenant-support.ts';
-import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
+} from './rig/support/tenants.ts';
+import { CONFIG_MAPS, WriteLoad } from './rig/support/write-load.ts';
 
 const REPLICAS = '/gunwale/shards/main/replicas';
 const LOAD = `${CONFIG_MAPS}?labelSelector=load`;

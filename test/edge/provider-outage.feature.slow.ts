@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { MockProvider } from '../support/oidc/mock-provider.ts';
 import { PROFILES } from '../support/oidc/profiles.ts';
-import { startRig } from './rig.ts';
-import { createCluster } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { createCluster } from './rig/support/tenants.ts';
 
 test.each([false, true])(
   'a cold isolate accepts a token with 200 groups while its provider is down (isolated: %s)',

@@ -6,8 +6,8 @@ import { PADDING_MS } from '../../src/protocol/edge.ts';
 import { JAVA_LIBRARIES, PYTHON, QUIET_GO_CLIENT } from '../clients/programs.ts';
 import { launch, type Running } from '../e2e/cli/run.ts';
 import { findKubectl } from '../runner/kubectl.ts';
-import { CORE, named } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named } from './rig/support/api.ts';
 
 const IDLE_MS = PADDING_MS + 8_000;
 const MAPS = `${CORE}/configmaps`;

@@ -10,8 +10,8 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { PADDING_MS } from '../../src/protocol/edge.ts';
 import { mockServer } from '../support/agents.ts';
 import { authority } from '../support/authority.ts';
-import { CORE, named, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named, statusOf } from './rig/support/api.ts';
 
 const IDLE_MS = PADDING_MS + 8_000;
 const MAPS = `${CORE}/configmaps`;

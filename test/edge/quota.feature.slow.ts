@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 
 const QUOTA = 8 << 20;
 const NAMESPACE = '/api/v1/namespaces/full';

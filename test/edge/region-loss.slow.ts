@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { CLUSTERS_PATH, TENANCY_VERSION } from '../../src/apiserver/tenants/cluster-resource.ts';
-import { CORE, deploy, named, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, deploy, named, statusOf } from './rig/support/api.ts';
 import {
   awaitCluster,
   type ClusterClient,
@@ -12,7 +12,7 @@ import {
   type RigCluster,
   systemOf,
   updateCluster,
-} from './tenant-support.ts';
+} from './rig/support/tenants.ts';
 
 const settings = { simulatedNodes: 2 };
 const WAIT = { timeout: 90_000, interval: 500 };

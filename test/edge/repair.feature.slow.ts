@@ -2,9 +2,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import type { RecoveryPlan, RecoveryProgress } from '../../src/keyspace/admin/recovery.ts';
 import type { Members } from '../../src/protocol/groups/members.ts';
 import { decodeResponse } from '../../src/protocol/wire/messages.ts';
-import type { Fault } from './model.ts';
-import { type Rig, startRig } from './rig.ts';
-import { CONFIG_MAPS } from './write-load.ts';
+import type { Fault } from './rig/model.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CONFIG_MAPS } from './rig/support/write-load.ts';
 
 interface Item {
   metadata: { name: string; resourceVersion: string };

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { CORE, named, statusOf } from './api-support.ts';
-import { MEMORY_BOUND, peakLiveMemory } from './memory-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named, statusOf } from './rig/support/api.ts';
+import { MEMORY_BOUND, peakLiveMemory } from './rig/support/memory.ts';
 
 const IDS = [1, 2, 3];
 /** Escaping makes this ConfigMap almost 3 MiB of JSON. */

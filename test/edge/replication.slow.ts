@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { decodeResponse, encodeGet } from '../../src/protocol/wire/messages.ts';
-import { type Rig, startRig } from './rig.ts';
-import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CONFIG_MAPS, WriteLoad } from './rig/support/write-load.ts';
 
 const IDS = [1, 2, 3];
 const REPLICAS = /^default\/main\//;

@@ -3,9 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import type { NewCredential, Revocation } from '../../src/apiserver/tenants/credentials.ts';
-import { CORE, named, RBAC, statusOf } from './api-support.ts';
-import { startRig } from './rig.ts';
-import { createCluster, systemOf } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { CORE, named, RBAC, statusOf } from './rig/support/api.ts';
+import { createCluster, systemOf } from './rig/support/tenants.ts';
 
 const ISOLATES = [0, 1, 2];
 const LISTS = [`${CORE}/configmaps`, `${CORE}/events`, '/apis/coordination.k8s.io/v1/leases'];

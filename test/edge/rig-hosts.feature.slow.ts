@@ -7,10 +7,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { generateRootKey } from '../../src/apiserver/tenants/root-key.ts';
 import { clusterKeys } from '../../src/local/pki/certificates.ts';
 import { hasName } from '../../src/local/pki/x509.ts';
-import type { Bundle } from './bundle.ts';
 import { parseRigFlags } from './flags.ts';
-import { probeBundle } from './probe-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import type { Bundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { probeBundle } from './rig/support/probe.ts';
 
 const ECHO = `export class Probe {}
 export default {

@@ -7,11 +7,11 @@ import { WebSocket } from 'ws';
 import { gunwale, mockServer, register, startAgent, type TestAgent, throughAgent } from '../support/agents.ts';
 import { backend, createIngress, startPod, Visitor } from '../support/ingress.ts';
 import { RELEASE_0_2_0, releaseFolder } from '../support/release.ts';
-import { CORE } from './api-support.ts';
-import { buildBundle } from './bundle.ts';
-import { type Rig, startRig } from './rig.ts';
-import { switchObjects, versionsWith } from './rolling-support.ts';
-import { createCluster, type RigCluster, updateCluster } from './tenant-support.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE } from './rig/support/api.ts';
+import { switchObjects, versionsWith } from './rig/support/rolling.ts';
+import { createCluster, type RigCluster, updateCluster } from './rig/support/tenants.ts';
 
 const resources = new AsyncDisposableStack();
 let rig: Rig;

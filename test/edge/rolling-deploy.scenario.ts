@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { valuesOf } from '../e2e/monitoring/series.ts';
 import { FIRST_RELEASE } from '../support/release.ts';
-import { type Rig, startRig } from './rig.ts';
-import { expectNothingLost, lead, versionsWith, watchLoad } from './rolling-support.ts';
-import { WriteLoad } from './write-load.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { expectNothingLost, lead, versionsWith, watchLoad } from './rig/support/rolling.ts';
+import { WriteLoad } from './rig/support/write-load.ts';
 
 let rig: Rig;
 

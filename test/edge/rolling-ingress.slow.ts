@@ -5,10 +5,10 @@ import { INGRESS_LINKS_PATH, type IngressLinks } from '../../src/machinery/meta/
 import { gunwale, startAgent } from '../support/agents.ts';
 import { backend, createIngress, INGRESSES, sha256, startPod, urlsOf, Visitor } from '../support/ingress.ts';
 import { RELEASE_0_3_0, releaseFolder } from '../support/release.ts';
-import { buildBundle } from './bundle.ts';
-import { startRig } from './rig.ts';
-import { switchObjects, versionsWith } from './rolling-support.ts';
-import { createCluster } from './tenant-support.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { startRig } from './rig/rig.ts';
+import { switchObjects, versionsWith } from './rig/support/rolling.ts';
+import { createCluster } from './rig/support/tenants.ts';
 
 const resources = new AsyncDisposableStack();
 afterAll(() => resources.disposeAsync());

@@ -3,11 +3,11 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { RELEASE_0_2_0, RELEASE_0_3_0, RELEASE_0_4_0 } from '../support/release.ts';
-import { CORE, deploy, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { expectNothingLost, lead, switchObjects, versionsWith, watchLoad } from './rolling-support.ts';
-import { createCluster, deleteCluster, updateCluster } from './tenant-support.ts';
-import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, deploy, statusOf } from './rig/support/api.ts';
+import { expectNothingLost, lead, switchObjects, versionsWith, watchLoad } from './rig/support/rolling.ts';
+import { createCluster, deleteCluster, updateCluster } from './rig/support/tenants.ts';
+import { CONFIG_MAPS, WriteLoad } from './rig/support/write-load.ts';
 
 describe.each([
   ['0.2.0', RELEASE_0_2_0, false],

@@ -1,10 +1,10 @@
 /** A group in three regions that mixes a release with the current code, whose followers serve nearby Workers. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { RELEASE_0_1_0, RELEASE_0_2_0, RELEASE_0_3_0 } from '../support/release.ts';
-import { CORE, callsDuring, named } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { expectNothingLost, versionsWith, watchLoad } from './rolling-support.ts';
-import { WriteLoad } from './write-load.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, callsDuring, named } from './rig/support/api.ts';
+import { expectNothingLost, versionsWith, watchLoad } from './rig/support/rolling.ts';
+import { WriteLoad } from './rig/support/write-load.ts';
 
 let rig: Rig;
 

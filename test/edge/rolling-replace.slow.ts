@@ -5,10 +5,10 @@ import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { VERSION_PATH } from '../../src/apiserver/tenants/management.ts';
 import { decodeResponse } from '../../src/protocol/wire/messages.ts';
 import { RELEASE_0_1_0 } from '../support/release.ts';
-import { type Rig, startRig } from './rig.ts';
-import { expectNothingLost, lead, storedNames, versionsWith, watchLoad } from './rolling-support.ts';
-import { createCluster, systemOf } from './tenant-support.ts';
-import { CONFIG_MAPS, WriteLoad } from './write-load.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { expectNothingLost, lead, storedNames, versionsWith, watchLoad } from './rig/support/rolling.ts';
+import { createCluster, systemOf } from './rig/support/tenants.ts';
+import { CONFIG_MAPS, WriteLoad } from './rig/support/write-load.ts';
 
 type Version = 'released' | 'current';
 

@@ -1,10 +1,10 @@
 /** A cluster with shards, which mixes one of the last two releases with the current code. */
 import { expect, it, onTestFinished } from 'vitest';
 import { RELEASE_0_2_0, RELEASE_0_3_0 } from '../support/release.ts';
-import { grant, named, serviceAccountToken, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { expectNothingLost, switchObjects, versionsWith, watchLoad } from './rolling-support.ts';
-import { WriteLoad } from './write-load.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { grant, named, serviceAccountToken, statusOf } from './rig/support/api.ts';
+import { expectNothingLost, switchObjects, versionsWith, watchLoad } from './rig/support/rolling.ts';
+import { WriteLoad } from './rig/support/write-load.ts';
 
 interface Shard {
   name: string;

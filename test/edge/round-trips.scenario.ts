@@ -4,9 +4,9 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { CORE, callsDuring, grant, named, RBAC, serviceAccountToken, statusOf } from './api-support.ts';
-import type { FetchOptions } from './platform/index.ts';
-import { type Rig, startRig } from './rig.ts';
+import type { FetchOptions } from './rig/platform/index.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, callsDuring, grant, named, RBAC, serviceAccountToken, statusOf } from './rig/support/api.ts';
 
 const MAPS = `${CORE}/configmaps`;
 const ROLES = `${RBAC}/namespaces/default/roles`;

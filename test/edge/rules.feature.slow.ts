@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { WebSocket } from 'ws';
-import { DEFAULT_RULES } from './model.ts';
-import type { FetchOptions } from './platform/index.ts';
-import { FOREVER_MS, failure, probeBundle, proberOf } from './probe-support.ts';
-import type { Actions, Target } from './probe-worker.ts';
-import { type Rig, startRig } from './rig.ts';
+import { DEFAULT_RULES } from './rig/model.ts';
+import type { FetchOptions } from './rig/platform/index.ts';
+import type { Actions, Target } from './rig/probe-worker.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { FOREVER_MS, failure, probeBundle, proberOf } from './rig/support/probe.ts';
 
 let rig: Rig;
 

@@ -7,7 +7,7 @@ import { makeAuthority } from '../../src/apiserver/tenants/pki.ts';
 import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
 import { makeAdmin } from '../../src/local/pki/certificates.ts';
 import type { Placement } from '../../src/protocol/groups/placement.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
 
 const placement: Placement = { replicas: 3, locations: ['weur', 'eeur'], jurisdiction: 'eu' };
 const MAPS = '/api/v1/namespaces/default/configmaps';

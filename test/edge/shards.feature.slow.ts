@@ -3,10 +3,10 @@ import { afterAll, expect, it, onTestFinished } from 'vitest';
 import type { Overview } from '../../src/apiserver/tenants/overview.ts';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
-import { CORE, named } from './api-support.ts';
-import { databasesWith } from './disk-support.ts';
-import { startRig } from './rig.ts';
-import { type ClusterClient, createCluster, deleteCluster, openCluster, updateCluster } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { CORE, named } from './rig/support/api.ts';
+import { databasesWith } from './rig/support/disk.ts';
+import { type ClusterClient, createCluster, deleteCluster, openCluster, updateCluster } from './rig/support/tenants.ts';
 
 const EVENTS = `${CORE}/events`;
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/default/leases';

@@ -3,9 +3,9 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CLUSTERS_PATH, type ClusterObject } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { failingOf } from '../../src/apiserver/tenants/conditions.ts';
 import { readReport } from '../../src/management/check/report.ts';
-import { named } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { createCluster, type RigCluster, systemOf } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { named } from './rig/support/api.ts';
+import { createCluster, type RigCluster, systemOf } from './rig/support/tenants.ts';
 
 const DEPLOYMENTS = '/apis/apps/v1/namespaces/default/deployments';
 const JOBS = '/apis/batch/v1/namespaces/default/jobs';

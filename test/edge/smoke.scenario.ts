@@ -1,8 +1,8 @@
 // The quickest test of the deploy bundle. It dials nothing but the rig, so it needs no network namespace.
 import { expect, it, onTestFinished } from 'vitest';
 import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
-import { startRig } from './rig.ts';
-import { WatchClient } from './watch-support.ts';
+import { startRig } from './rig/rig.ts';
+import { WatchClient } from './rig/support/watches.ts';
 
 const NAMESPACE = '/api/v1/namespaces/smoke';
 const MAPS = `${NAMESPACE}/configmaps`;

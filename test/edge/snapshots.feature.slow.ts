@@ -9,8 +9,8 @@ import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';
 import type { KubeObject } from '../../src/machinery/api/object.ts';
 import type { ScheduledSnapshot } from '../../src/management/snapshots/bucket.ts';
-import { startRig } from './rig.ts';
-import { awaitCluster, type ClusterClient, createCluster, updateCluster } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { awaitCluster, type ClusterClient, createCluster, updateCluster } from './rig/support/tenants.ts';
 
 const SECRETS = '/api/v1/namespaces/default/secrets';
 const EVENTUALLY = { timeout: 90_000 };

@@ -1,9 +1,9 @@
 /** At the account's spending limit every call to an object fails. Clients must learn why, and nothing may be lost. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { gunwale } from '../e2e/cli/run.ts';
-import { CORE, named, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { createCluster, type RigCluster } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named, statusOf } from './rig/support/api.ts';
+import { createCluster, type RigCluster } from './rig/support/tenants.ts';
 
 const REMEDY = /spending limit for Durable Objects: the operator must raise it under Billing/;
 const MAPS = `${CORE}/configmaps`;

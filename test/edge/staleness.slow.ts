@@ -1,9 +1,9 @@
 /** A replica that is cut off while its group is idle is believed only for a while. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type TestContext, test } from 'vitest';
-import { CORE, grant, named, statusOf } from './api-support.ts';
-import type { Fault } from './model.ts';
-import { type Rig, startRig } from './rig.ts';
+import type { Fault } from './rig/model.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, grant, named, statusOf } from './rig/support/api.ts';
 
 const MAPS = `${CORE}/configmaps`;
 /** The promised bound, which timers decide. */

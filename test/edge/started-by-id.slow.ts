@@ -7,8 +7,8 @@ import type { JoinToken, NodeCredential, NodeList } from '../../src/apiserver/te
 import { ALL_CLUSTERS } from '../../src/apiserver/tenants/usage.ts';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/services/tunnel.ts';
 import { LEDGER_NAME } from '../../src/protocol/services/usage.ts';
-import { startRig } from './rig.ts';
-import { awaitCluster, createCluster, systemOf } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { awaitCluster, createCluster, systemOf } from './rig/support/tenants.ts';
 
 const EVENTUALLY = { timeout: 40_000 };
 

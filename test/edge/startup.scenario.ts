@@ -1,8 +1,8 @@
 // Start-up CPU time is measured by test/bench/startup.ts. This counts its cause: what an isolate has evaluated.
 
 import { expect, it, onTestFinished } from 'vitest';
-import { buildBundle } from './bundle.ts';
-import { startRig } from './rig.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { startRig } from './rig/rig.ts';
 
 const MIB = 1 << 20;
 

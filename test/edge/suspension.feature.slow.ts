@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { CORE } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { createCluster, updateCluster } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE } from './rig/support/api.ts';
+import { createCluster, updateCluster } from './rig/support/tenants.ts';
 
 let rig: Rig;
 beforeAll(async () => {

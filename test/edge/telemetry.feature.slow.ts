@@ -5,8 +5,8 @@ import { json } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { valuesOf } from '../e2e/monitoring/series.ts';
-import { CORE, named, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named, statusOf } from './rig/support/api.ts';
 
 const TELEMETRY = 'default/telemetry';
 const TEMPLATE = { spec: { containers: [{ name: 'a', image: 'a' }] } };

@@ -2,9 +2,9 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { RELEASES } from '../../src/machinery/api/releases.ts';
-import { MEMORY_BOUND } from './memory-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { createCluster, deleteCluster, type RigCluster } from './tenant-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { MEMORY_BOUND } from './rig/support/memory.ts';
+import { createCluster, deleteCluster, type RigCluster } from './rig/support/tenants.ts';
 
 const COUNT = Number(process.env.EDGE_TENANTS ?? 12);
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';

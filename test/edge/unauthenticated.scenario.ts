@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { CORE, grant, named, serviceAccountToken, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, grant, named, serviceAccountToken, statusOf } from './rig/support/api.ts';
 
 let rig: Rig;
 beforeAll(async () => {

@@ -3,9 +3,9 @@ import { afterAll, test } from 'vitest';
 import { billOf, OBJECT_GIGABYTES, SECONDS_PER_MONTH } from '../../src/apiserver/metrics/cost.ts';
 import type { Overview } from '../../src/apiserver/tenants/overview.ts';
 import { USAGE_PATH, type UsageList } from '../../src/apiserver/tenants/usage.ts';
-import { named } from './api-support.ts';
-import { startRig } from './rig.ts';
-import { createCluster, deleteCluster, type RigCluster, systemOf } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { named } from './rig/support/api.ts';
+import { createCluster, deleteCluster, type RigCluster, systemOf } from './rig/support/tenants.ts';
 
 const LEASES = '/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases';
 const ROUNDS = 18;

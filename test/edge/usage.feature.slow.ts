@@ -10,8 +10,8 @@ import { saveSnapshot } from '../../src/cli/snapshot/save.ts';
 import { download, openSnapshot } from '../../src/cli/snapshot/source.ts';
 import type { UsageSummary } from '../../src/cli/usage.ts';
 import { gunwale, outputOf } from '../e2e/cli/run.ts';
-import { startRig } from './rig.ts';
-import { createCluster, deleteCluster, systemOf, updateCluster } from './tenant-support.ts';
+import { startRig } from './rig/rig.ts';
+import { createCluster, deleteCluster, systemOf, updateCluster } from './rig/support/tenants.ts';
 
 const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
 

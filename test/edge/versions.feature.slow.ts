@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { VERSION_PATH } from '../../src/apiserver/tenants/management.ts';
-import { CORE, named, RBAC, statusOf } from './api-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { WatchClient } from './watch-support.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { CORE, named, RBAC, statusOf } from './rig/support/api.ts';
+import { WatchClient } from './rig/support/watches.ts';
 
 const MAPS = `${CORE}/configmaps`;
 const ISOLATES = [0, 1, 2];

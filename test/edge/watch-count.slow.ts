@@ -1,10 +1,10 @@
 /** One watch per node of the largest cluster, all through one Worker isolate. */
 import { expect, onTestFinished, test } from 'vitest';
-import { CORE, named } from './api-support.ts';
-import { MEMORY_BOUND } from './memory-support.ts';
-import { DEFAULT_LIMITS } from './model.ts';
-import { startRig } from './rig.ts';
-import { WatchClient } from './watch-support.ts';
+import { DEFAULT_LIMITS } from './rig/model.ts';
+import { startRig } from './rig/rig.ts';
+import { CORE, named } from './rig/support/api.ts';
+import { MEMORY_BOUND } from './rig/support/memory.ts';
+import { WatchClient } from './rig/support/watches.ts';
 
 const NODES = 5_000;
 /** What the rig keeps for each open request, to apply its limits. */

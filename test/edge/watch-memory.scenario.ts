@@ -10,7 +10,7 @@ import {
   SECRETS,
   unshared,
   WATCH_LIST,
-} from './watch-memory-support.ts';
+} from './rig/support/watch-memory.ts';
 
 test('20 concurrent watch-lists over Secrets of 1 MB', PATIENT, async () => {
   await expectBounded(async () => {

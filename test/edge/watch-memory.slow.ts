@@ -1,6 +1,6 @@
 /** Watches stay within an isolate's memory, whatever their clients' pace. */
 import { expect, test } from 'vitest';
-import { CORE, statusOf } from './api-support.ts';
+import { CORE, statusOf } from './rig/support/api.ts';
 import {
   added,
   client,
@@ -13,7 +13,7 @@ import {
   SECRETS,
   unshared,
   WATCH_LIST,
-} from './watch-memory-support.ts';
+} from './rig/support/watch-memory.ts';
 
 test('readers get every large event beside 200 clients that stopped reading', PATIENT, async () => {
   const query = (i: number) => `${FROM_NOW}&${i % 2 === 0 ? '' : unshared(i)}`;

@@ -6,9 +6,9 @@ import { BEARER_PROTOCOL } from '../../src/apiserver/authn/websocket-protocol.ts
 import { CLUSTERS_PATH } from '../../src/apiserver/tenants/cluster-resource.ts';
 import { LINKS_PATH, SESSION_PATH, type SignInLink } from '../../src/apiserver/tenants/sign-in.ts';
 import { AGENT_PATH, TUNNEL_PROTOCOL } from '../../src/protocol/services/tunnel.ts';
-import { buildBundle } from './bundle.ts';
-import { type Rig, startRig } from './rig.ts';
-import { systemOf } from './tenant-support.ts';
+import { buildBundle } from './rig/bundle.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { systemOf } from './rig/support/tenants.ts';
 
 const NAMESPACE = '/api/v1/namespaces/default';
 const EARLIER_SETTINGS = { enabled: true, invocations: true, redactsQuery: false };

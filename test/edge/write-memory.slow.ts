@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { request } from 'node:https';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { MEMORY_BOUND, peakLiveMemory } from './memory-support.ts';
-import { type Rig, startRig } from './rig.ts';
+import { type Rig, startRig } from './rig/rig.ts';
+import { MEMORY_BOUND, peakLiveMemory } from './rig/support/memory.ts';
 
 const MAPS = '/api/v1/namespaces/default/configmaps';
 const BODY_BYTES = 3 << 20;

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Client as ApiClient } from '../../src/cli/shared/client.ts';
 import { connectionOf } from '../../src/local/kubeconfig/webhook.ts';
-import { startRig } from '../edge/rig.ts';
+import { startRig } from '../edge/rig/rig.ts';
 import { buildCommand, gunwale, startAgent, stateFolder } from './agents.ts';
 import type { Client } from './ingress.ts';
 import { startLocalCluster } from './local-cluster.ts';

@@ -3,9 +3,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writePrivately } from '../../../src/local/files/files.ts';
 import { untilNodesReady } from '../../../src/local/node-readiness.ts';
-import { DEFAULT_REGIONS } from '../../edge/platform/index.ts';
-import { startRig } from '../../edge/rig.ts';
-import { systemOf } from '../../edge/tenant-support.ts';
+import { DEFAULT_REGIONS } from '../../edge/rig/platform/index.ts';
+import { startRig } from '../../edge/rig/rig.ts';
+import { systemOf } from '../../edge/rig/support/tenants.ts';
 import { referenceWithNodes } from '../preview-servers.ts';
 import { startRelay } from './relay.ts';
 

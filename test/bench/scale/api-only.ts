@@ -1,8 +1,8 @@
 /** Lists, reads and writes in Kubernetes' largest supported cluster, without controllers or kubelets. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { peakLiveMemory } from '../../edge/memory-support.ts';
-import type { Rig } from '../../edge/rig.ts';
+import type { Rig } from '../../edge/rig/rig.ts';
+import { peakLiveMemory } from '../../edge/rig/support/memory.ts';
 import { ensureFilled, fill, type Sizes } from './cluster.ts';
 import { type ListCase, listCases, readList } from './lists.ts';
 import { type Latencies, Load } from './load.ts';

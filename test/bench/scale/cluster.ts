@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { mapOf } from '../../../src/machinery/api/fields.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
-import type { Rig } from '../../edge/rig.ts';
+import type { Rig } from '../../edge/rig/rig.ts';
 
 export interface Sizes {
   pods: number;
@@ -75,12 +75,12 @@ function* objectsOf(templates: Templates, { pods, nodes, namespaces }: Sizes): G
 }
 
 /** The server imports its JSON tables without the attribute that Node.js requires. */
-export function importBulkLoad(): Promise<typeof import('../../edge/bulk-load.ts')> {
+export function importBulkLoad(): Promise<typeof import('../../edge/rig/support/bulk-load.ts')> {
   registerHooks({
     load: (url, context, next) =>
       next(url, url.endsWith('.json') ? { ...context, importAttributes: { type: 'json' } } : context),
   });
-  return import('../../edge/bulk-load.ts');
+  return import('../../edge/rig/support/bulk-load.ts');
 }
 
 export async function fill(rig: Rig, sizes: Sizes): Promise<void> {

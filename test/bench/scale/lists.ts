@@ -1,7 +1,7 @@
 /** The lists that the scale benchmark times. */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
-import type { Rig } from '../../edge/rig.ts';
+import type { Rig } from '../../edge/rig/rig.ts';
 import { APPS, type Sizes, UID_PREFIX } from './cluster.ts';
 import type { ListJob, ListResult } from './list-reader.ts';
 

@@ -3,8 +3,8 @@
 import { randomUUID } from 'node:crypto';
 import { at, mapOf } from '../../../src/machinery/api/fields.ts';
 import type { JsonObject, KubeObject } from '../../../src/machinery/api/object.ts';
-import type { Rig } from '../../edge/rig.ts';
-import type { RigCluster } from '../../edge/tenant-support.ts';
+import type { Rig } from '../../edge/rig/rig.ts';
+import type { RigCluster } from '../../edge/rig/support/tenants.ts';
 import { pollUntil } from '../../support/poll.ts';
 import { copy, importBulkLoad, NODE_STATUS, type Sizes } from './cluster.ts';
 import { Kubelet, nodeName, podAddress } from './kubelet.ts';

@@ -1,6 +1,6 @@
 /** What the scale benchmark prints. */
 
-import { MEMORY_BOUND } from '../../edge/memory-support.ts';
+import { MEMORY_BOUND } from '../../edge/rig/support/memory.ts';
 
 export const REQUEST_TARGET_MS = 1_000;
 

@@ -1,7 +1,7 @@
 /** What each part of a cluster uses on the rig, which runs them all on one thread. */
 
 import { readFileSync } from 'node:fs';
-import type { Rig } from '../../edge/rig.ts';
+import type { Rig } from '../../edge/rig/rig.ts';
 import { cpuMs } from '../processes.ts';
 
 function workerdPid(): number {

@@ -6,8 +6,8 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
-import { ISOLATE_HEADER } from '../../edge/platform/request.ts';
-import type { Rig } from '../../edge/rig.ts';
+import { ISOLATE_HEADER } from '../../edge/rig/platform/request.ts';
+import type { Rig } from '../../edge/rig/rig.ts';
 import { failures } from './report.ts';
 
 export interface Caller {

@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { at, condition, objects } from '../../../src/machinery/api/fields.ts';
 import type { KubeObject } from '../../../src/machinery/api/object.ts';
-import type { Rig } from '../../edge/rig.ts';
-import { createCluster, openCluster, type RigCluster, updateCluster } from '../../edge/tenant-support.ts';
+import type { Rig } from '../../edge/rig/rig.ts';
+import { createCluster, openCluster, type RigCluster, updateCluster } from '../../edge/rig/support/tenants.ts';
 import { ensureFilled } from './cluster.ts';
 import { Kubelet, nodeName, nodeToken } from './kubelet.ts';
 import { appCount, appOf, type Population, podSpec, populate, REPLICAS, until } from './population.ts';

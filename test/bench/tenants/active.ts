@@ -2,9 +2,9 @@
 
 import { say } from '../../../src/cli/shared/output.ts';
 import { RELEASES } from '../../../src/machinery/api/releases.ts';
-import { MEMORY_BOUND, peakLiveMemory } from '../../edge/memory-support.ts';
-import { startRig } from '../../edge/rig.ts';
-import { createCluster, type RigCluster } from '../../edge/tenant-support.ts';
+import { startRig } from '../../edge/rig/rig.ts';
+import { MEMORY_BOUND, peakLiveMemory } from '../../edge/rig/support/memory.ts';
+import { createCluster, type RigCluster } from '../../edge/rig/support/tenants.ts';
 import { atMost, type Figure } from './figures.ts';
 import { CONFIG_MAPS } from './fleet.ts';
 

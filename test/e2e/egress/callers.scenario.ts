@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { connect, createServer, type Server } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { CORE, named } from '../../edge/api-support.ts';
 import { AGGREGATED, type Backend, settingsFor, startBackend } from '../../edge/isolation/backend.ts';
 import { aggregate, defineWidgets, Subject, WIDGETS } from '../../edge/isolation/subject.ts';
-import { type Rig, startRig } from '../../edge/rig.ts';
-import { createCluster, updateCluster } from '../../edge/tenant-support.ts';
+import { type Rig, startRig } from '../../edge/rig/rig.ts';
+import { CORE, named } from '../../edge/rig/support/api.ts';
+import { createCluster, updateCluster } from '../../edge/rig/support/tenants.ts';
 
 /** The namespace's own address: pods and endpoints may not have a loopback one. */
 const ADDRESS = '198.18.0.1';

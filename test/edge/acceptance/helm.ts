@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { program, type Requirement } from '../../runner/requirements.ts';
-import { CACHE } from '../bundle.ts';
+import { CACHE } from '../rig/bundle.ts';
 
 /** The test that needs simulated nodes. */
 export const ROLLOUT = 'test/edge/acceptance/rollout.scenario.ts';

@@ -6,8 +6,8 @@ import { writePrivately } from '../../../src/local/files/files.ts';
 import { kubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
 import { execute } from '../../runner/execute.ts';
 import { parseRigFlags } from '../flags.ts';
-import { Monitor } from '../monitor.ts';
-import { startRig } from '../rig.ts';
+import { Monitor } from '../rig/monitor.ts';
+import { startRig } from '../rig/rig.ts';
 
 const separator = process.argv.indexOf('--');
 const [program, ...args] = process.argv.slice(separator + 1);

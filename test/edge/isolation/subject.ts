@@ -4,9 +4,9 @@ import { X509Certificate } from 'node:crypto';
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509';
 import { expect, vi } from 'vitest';
 import { cfBlob } from '../../../src/local/tls-proxy/request-head.ts';
-import { CORE, named, RBAC } from '../api-support.ts';
-import type { FetchOptions } from '../platform/index.ts';
-import type { Rig } from '../rig.ts';
+import type { FetchOptions } from '../rig/platform/index.ts';
+import type { Rig } from '../rig/rig.ts';
+import { CORE, named, RBAC } from '../rig/support/api.ts';
 import { AGGREGATED } from './backend.ts';
 
 export const WIDGETS = '/apis/example.com/v1/namespaces/default/widgets';

@@ -7,9 +7,9 @@ import { CLUSTERS_PATH, type ClusterObject, TENANCY_VERSION } from '../../../src
 import { isSettled } from '../../../src/apiserver/tenants/conditions.ts';
 import { within } from '../../../src/protocol/within.ts';
 import { retry } from '../../support/poll.ts';
-import { CORE, deploy, named } from '../api-support.ts';
-import { DEFAULT_REGIONS } from '../platform/index.ts';
-import { systemOf } from '../tenant-support.ts';
+import { DEFAULT_REGIONS } from '../rig/platform/index.ts';
+import { CORE, deploy, named } from '../rig/support/api.ts';
+import { systemOf } from '../rig/support/tenants.ts';
 import { type History, REGISTERS, type Register } from './history.ts';
 import type { Site } from './site.ts';
 

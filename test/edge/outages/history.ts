@@ -3,9 +3,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Location } from '../../../src/protocol/groups/placement.ts';
 import { within } from '../../../src/protocol/within.ts';
-import { CORE } from '../api-support.ts';
-import { DEFAULT_REGIONS, type FetchOptions } from '../platform/index.ts';
-import type { Rig } from '../rig.ts';
+import { DEFAULT_REGIONS, type FetchOptions } from '../rig/platform/index.ts';
+import type { Rig } from '../rig/rig.ts';
+import { CORE } from '../rig/support/api.ts';
 
 const MAPS = `${CORE}/configmaps`;
 export const REGISTERS = `${MAPS}?labelSelector=register`;

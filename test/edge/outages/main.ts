@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util';
 import { finish, result } from '../../runner/result.ts';
 import { buildCommand } from '../../support/agents.ts';
 import { RELEASE_0_2_0, releaseFolder } from '../../support/release.ts';
-import { buildBundle } from '../bundle.ts';
+import { buildBundle } from '../rig/bundle.ts';
 import { plan } from './plan.ts';
 import { play, type Report } from './scenario.ts';
 

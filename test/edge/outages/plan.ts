@@ -1,9 +1,9 @@
 /** Which outages a seed has, and how each is caused. */
 import type { Location } from '../../../src/protocol/groups/placement.ts';
 import { seededRandom } from '../../support/seeded-random.ts';
-import type { Fault } from '../model.ts';
-import { DEFAULT_REGIONS } from '../platform/index.ts';
-import type { Rig } from '../rig.ts';
+import type { Fault } from '../rig/model.ts';
+import { DEFAULT_REGIONS } from '../rig/platform/index.ts';
+import type { Rig } from '../rig/rig.ts';
 
 const SINGLE_CLASSES = ['ControlLoops', 'Telemetry', 'Tunnel'];
 const NETWORK_KINDS = ['silent', 'refusing', 'slow'] as const;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Bundle } from '../bundle.ts';
-import { deleteCluster } from '../tenant-support.ts';
+import type { Bundle } from '../rig/bundle.ts';
+import { deleteCluster } from '../rig/support/tenants.ts';
 import { type Check, eventually, podsOf, requestChecks, rollout, startTimers, startWatches } from './checks.ts';
 import { History } from './history.ts';
 import { heal, type Outage, strike } from './plan.ts';

@@ -6,9 +6,9 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { gunwale, mockServer, register, startAgent } from '../../support/agents.ts';
-import type { Bundle } from '../bundle.ts';
-import { type Rig, startRig } from '../rig.ts';
-import { createCluster, type RigCluster } from '../tenant-support.ts';
+import type { Bundle } from '../rig/bundle.ts';
+import { type Rig, startRig } from '../rig/rig.ts';
+import { createCluster, type RigCluster } from '../rig/support/tenants.ts';
 import type { Outage } from './plan.ts';
 
 /** As often as an isolate tries, so that each event needs the queue. */

@@ -5,8 +5,8 @@ import { buffer } from 'node:stream/consumers';
 import type { WorkerSettings } from '../../../src/cli/deploy/dashboard.ts';
 import type { Binding } from '../../../src/cli/deploy/wrangler.ts';
 import { listen } from '../../e2e/cli/run.ts';
-import { type Bundle, bundleOfUpload } from '../../edge/bundle.ts';
-import { type Rig, startRig } from '../../edge/rig.ts';
+import { type Bundle, bundleOfUpload } from '../../edge/rig/bundle.ts';
+import { type Rig, startRig } from '../../edge/rig/rig.ts';
 import { WORKERS_HOST } from './zone.ts';
 
 const TOKEN = 'mock-api-token';

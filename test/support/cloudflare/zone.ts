@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { pipeTo } from '../../../src/egress/pipe-to.ts';
 import { clusterKeys } from '../../../src/local/pki/certificates.ts';
 import { listen } from '../../e2e/cli/run.ts';
-import { LIMITS } from '../../edge/model.ts';
-import type { Rig } from '../../edge/rig.ts';
+import { LIMITS } from '../../edge/rig/model.ts';
+import type { Rig } from '../../edge/rig/rig.ts';
 
 export const WORKERS_HOST = 'gunwale.workers.test';
 export const CUSTOM_HOST = 'k8s.example.test';

@@ -57,7 +57,7 @@ test('a test file selects only the suites that run it', () => {
 });
 
 test('any other file of the tests selects the suites that load files near it', () => {
-  expect(selectedBy('test/edge/rig.ts')).toEqual(expect.arrayContaining(['edge', 'egress', 'watches-edge']));
+  expect(selectedBy('test/edge/rig/rig.ts')).toEqual(expect.arrayContaining(['edge', 'egress', 'watches-edge']));
   expect(selectedBy('test/faults/mutations/guards/a.ts')).toContain('guard-mutations');
   expect(selectedBy('test/support/setup/each-file.ts')).toContain('scenarios');
   expect(selectedBy('test/clients/go/a_test.go')).toEqual(expect.arrayContaining(['client-go']));

@@ -8,7 +8,7 @@ import { cfBlob } from '../../../src/local/tls-proxy/request-head.ts';
 import { Processes } from '../../bench/processes.ts';
 import { startReference } from '../../bench/reference.ts';
 import { Api, type Tree } from '../../e2e/api.ts';
-import { startRig } from '../../edge/rig.ts';
+import { startRig } from '../../edge/rig/rig.ts';
 import { BINARIES, RELEASE } from '../../reference/release.ts';
 import { startLocalCluster } from '../../support/local-cluster.ts';
 import { freePort } from '../../support/ports.ts';

@@ -86,7 +86,7 @@ export const TARGETS = {
     return new Client(kubeconfig, { token, prefix: '/clusters/created' });
   },
   async edge(cleanup) {
-    const { startRig } = await import('../../edge/rig.ts');
+    const { startRig } = await import('../../edge/rig/rig.ts');
     const rig = await startRig({ settings: { ...SETTINGS, kubernetesVersion: RELEASE } });
     cleanup.defer(() => rig.stop());
     return new Client(rig.kubeconfig, { token });

@@ -2,7 +2,7 @@
 import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http';
 import type { Http2ServerRequest } from 'node:http2';
 import type { TLSSocket } from 'node:tls';
-import { cfBlob } from '../../../src/local/tls-proxy/request-head.ts';
+import { cfBlob } from '../../../../src/local/tls-proxy/request-head.ts';
 import { LIMITS, type Party, type Rules } from '../model.ts';
 import { GEOGRAPHY } from './regions.ts';
 

@@ -1,11 +1,11 @@
 /** The background traffic of a cluster, and what it is billed for once compaction runs. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DEFERRAL } from '../../durable-objects/replica/driver/writes/deferral.ts';
-import { LOG_EVENT_BYTES } from '../../src/apiserver/metrics/cost.ts';
-import type { Overview } from '../../src/apiserver/tenants/overview.ts';
-import { CORE, named } from './api-support.ts';
-import { DEFAULT_REGIONS } from './platform/index.ts';
-import { type Rig, startRig } from './rig.ts';
+import { DEFERRAL } from '../../../../durable-objects/replica/driver/writes/deferral.ts';
+import { LOG_EVENT_BYTES } from '../../../../src/apiserver/metrics/cost.ts';
+import type { Overview } from '../../../../src/apiserver/tenants/overview.ts';
+import { DEFAULT_REGIONS } from '../platform/index.ts';
+import { type Rig, startRig } from '../rig.ts';
+import { CORE, named } from './api.ts';
 
 export interface Workload {
   /** Each renews a lease every 2 s. */

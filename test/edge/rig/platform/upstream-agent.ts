@@ -1,6 +1,6 @@
 import { Agent, type ClientRequestArgs } from 'node:http';
 import type { Socket } from 'node:net';
-import { ignoreWriteErrors } from '../../../src/local/tls-proxy/early-response.ts';
+import { ignoreWriteErrors } from '../../../../src/local/tls-proxy/early-response.ts';
 
 /** Well below the 5 s after which workerd closes an idle connection. */
 const IDLE_MS = 1000;

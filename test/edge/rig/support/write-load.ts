@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
-import type { Rig } from './rig.ts';
+import type { Rig } from '../rig.ts';
 
 export const CONFIG_MAPS = '/api/v1/namespaces/default/configmaps';
 

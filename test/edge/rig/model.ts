@@ -1,6 +1,6 @@
 /** Limits and messages shared by the rig's Node.js side (`platform/`) and its wrapper inside workerd (`runtime/`). */
-import { IDLE_LIMIT_MS, MAX_HEADER_BYTES, MAX_URL_BYTES } from '../../src/protocol/edge.ts';
-import type { Location } from '../../src/protocol/groups/placement.ts';
+import { IDLE_LIMIT_MS, MAX_HEADER_BYTES, MAX_URL_BYTES } from '../../../src/protocol/edge.ts';
+import type { Location } from '../../../src/protocol/groups/placement.ts';
 
 export const LIMITS = {
   // https://developers.cloudflare.com/workers/platform/limits/

@@ -5,12 +5,12 @@ import {
   type ClusterObject,
   type ClusterSpec,
   TENANCY_VERSION,
-} from '../../src/apiserver/tenants/cluster-resource.ts';
-import { isSettled } from '../../src/apiserver/tenants/conditions.ts';
-import { tenantUidOf } from '../../src/protocol/groups/placement.ts';
-import { pollUntil } from '../support/poll.ts';
-import type { FetchOptions } from './platform/index.ts';
-import type { Rig } from './rig.ts';
+} from '../../../../src/apiserver/tenants/cluster-resource.ts';
+import { isSettled } from '../../../../src/apiserver/tenants/conditions.ts';
+import { tenantUidOf } from '../../../../src/protocol/groups/placement.ts';
+import { pollUntil } from '../../../support/poll.ts';
+import type { FetchOptions } from '../platform/index.ts';
+import type { Rig } from '../rig.ts';
 
 /** Paths are relative to the cluster. */
 export type ClusterClient = Pick<Rig, 'fetch' | 'json'>;

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { writePrivately } from '../../../src/local/files/files.ts';
+import { writePrivately } from '../../../../src/local/files/files.ts';
 import { type ObjectAddress, objectKey, type Party, type PlacedObject } from '../model.ts';
 import { JURISDICTION_REGIONS } from './regions.ts';
 

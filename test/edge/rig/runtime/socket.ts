@@ -1,6 +1,6 @@
 /** Applies latency, faults, the size limit and counting to both directions of a WebSocket, at the end that dialled. */
 import { waitUntil } from 'cloudflare:workers';
-import { Reader } from '../../../src/protocol/wire/bytes.ts';
+import { Reader } from '../../../../src/protocol/wire/bytes.ts';
 import { LIMITS, type Party } from '../model.ts';
 import { type Caller, record, sizeOf } from './isolate.ts';
 import { DelayQueue, injectedError, oneWayMs } from './network.ts';

@@ -9,8 +9,8 @@ import {
 } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import type { Readable, Writable } from 'node:stream';
-import type { KeyPair } from '../../../src/apiserver/tenants/pki.ts';
-import { pipeTo } from '../../../src/egress/pipe-to.ts';
+import type { KeyPair } from '../../../../src/apiserver/tenants/pki.ts';
+import { pipeTo } from '../../../../src/egress/pipe-to.ts';
 import {
   faultsBetween,
   LIMITS,

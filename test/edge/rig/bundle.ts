@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { withLock } from '../../src/local/build/build-lock.mjs';
-import { CHECKOUT, COMPILE_CACHE } from '../runner/execute.ts';
+import { withLock } from '../../../src/local/build/build-lock.mjs';
+import { CHECKOUT, COMPILE_CACHE } from '../../runner/execute.ts';
 import type { InvocationLimits, LogSettings } from './model.ts';
 
 export interface BundleModule {

@@ -2,9 +2,9 @@
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { expect } from 'vitest';
-import { type Bundle, buildBundle } from './bundle.ts';
-import type { Actions } from './probe-worker.ts';
-import type { Rig } from './rig.ts';
+import { type Bundle, buildBundle } from '../bundle.ts';
+import type { Actions } from '../probe-worker.ts';
+import type { Rig } from '../rig.ts';
 
 /** Longer than a test may take: what waits this long fails by timeout. */
 export const FOREVER_MS = 3_600_000;

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
-import { ISOLATE_HEADER } from './platform/request.ts';
-import type { Rig } from './rig.ts';
+import { ISOLATE_HEADER } from '../platform/request.ts';
+import type { Rig } from '../rig.ts';
 
 /** The type and the name of an event are within this many bytes of its start. */
 const HEAD_BYTES = 200;

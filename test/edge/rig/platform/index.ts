@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
-import type { ClusterKeys } from '../../../src/local/pki/certificates.ts';
-import type { Location } from '../../../src/protocol/groups/placement.ts';
+import type { ClusterKeys } from '../../../../src/local/pki/certificates.ts';
+import type { Location } from '../../../../src/protocol/groups/placement.ts';
 import type { Bundle } from '../bundle.ts';
 import {
   DEFAULT_RULES,

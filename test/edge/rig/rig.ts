@@ -19,16 +19,16 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { generateRootKey, operatorToken } from '../../src/apiserver/tenants/root-key.ts';
-import { openEgress } from '../../src/egress/index.ts';
-import { lockFolder } from '../../src/local/data/folder-lock.ts';
-import { writePrivately } from '../../src/local/files/files.ts';
-import { kubeconfig, operatorKubeconfig } from '../../src/local/kubeconfig/kubeconfig.ts';
-import { type ClusterKeys, clusterKeys } from '../../src/local/pki/certificates.ts';
-import { replicaName } from '../../src/protocol/groups/address.ts';
-import type { Placement } from '../../src/protocol/groups/placement.ts';
-import { decodeResponse } from '../../src/protocol/wire/messages.ts';
-import type { ReplicaStatus } from '../support/replica-status.ts';
+import { generateRootKey, operatorToken } from '../../../src/apiserver/tenants/root-key.ts';
+import { openEgress } from '../../../src/egress/index.ts';
+import { lockFolder } from '../../../src/local/data/folder-lock.ts';
+import { writePrivately } from '../../../src/local/files/files.ts';
+import { kubeconfig, operatorKubeconfig } from '../../../src/local/kubeconfig/kubeconfig.ts';
+import { type ClusterKeys, clusterKeys } from '../../../src/local/pki/certificates.ts';
+import { replicaName } from '../../../src/protocol/groups/address.ts';
+import type { Placement } from '../../../src/protocol/groups/placement.ts';
+import { decodeResponse } from '../../../src/protocol/wire/messages.ts';
+import type { ReplicaStatus } from '../../support/replica-status.ts';
 import { type Bundle, buildBundle } from './bundle.ts';
 import { DEFAULT_REGIONS, type FetchOptions, Platform, type PlatformOptions } from './platform/index.ts';
 

@@ -1,15 +1,15 @@
 /** Fills a rig's cluster without the cost of one API request per object. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { keyOf } from '../../src/apiserver/resources/keys.ts';
-import { recordMeta } from '../../src/apiserver/resources/meta.ts';
-import type { KubeObject } from '../../src/machinery/api/object.ts';
-import { builtins } from '../../src/machinery/api/resource.ts';
-import { encodeStored } from '../../src/machinery/codec/stored.ts';
-import { encodeProposal, proposalId } from '../../src/protocol/storage/commands.ts';
-import type { Operation } from '../../src/protocol/storage/keyspace.ts';
-import { decodeProposeResponse, decodeResponse } from '../../src/protocol/wire/messages.ts';
-import { type Bundle, buildBundle } from './bundle.ts';
-import type { Rig } from './rig.ts';
+import { keyOf } from '../../../../src/apiserver/resources/keys.ts';
+import { recordMeta } from '../../../../src/apiserver/resources/meta.ts';
+import type { KubeObject } from '../../../../src/machinery/api/object.ts';
+import { builtins } from '../../../../src/machinery/api/resource.ts';
+import { encodeStored } from '../../../../src/machinery/codec/stored.ts';
+import { encodeProposal, proposalId } from '../../../../src/protocol/storage/commands.ts';
+import type { Operation } from '../../../../src/protocol/storage/keyspace.ts';
+import { decodeProposeResponse, decodeResponse } from '../../../../src/protocol/wire/messages.ts';
+import { type Bundle, buildBundle } from '../bundle.ts';
+import type { Rig } from '../rig.ts';
 
 const BATCH_BYTES = 1 << 20;
 const PARALLEL = 2;

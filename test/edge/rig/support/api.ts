@@ -1,5 +1,5 @@
-import type { TraceEvent } from './model.ts';
-import type { Rig } from './rig.ts';
+import type { TraceEvent } from '../model.ts';
+import type { Rig } from '../rig.ts';
 
 export const CORE = '/api/v1/namespaces/default';
 export const RBAC = '/apis/rbac.authorization.k8s.io/v1';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Rig } from './rig.ts';
+import type { Rig } from '../rig.ts';
 
 /** Live heap plus buffers that an isolate may reach. */
 export const MEMORY_BOUND = 96e6;

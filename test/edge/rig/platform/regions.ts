@@ -1,4 +1,4 @@
-import type { Location } from '../../../src/protocol/groups/placement.ts';
+import type { Location } from '../../../../src/protocol/groups/placement.ts';
 
 type Geography = Record<'colo' | 'continent' | 'country' | 'latitude' | 'longitude', string>;
 

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Rig } from './rig.ts';
+import type { Rig } from '../rig.ts';
 
 /** Counts a database and its write-ahead log as one. */
 export function databasesWith(rig: Rig, text: string): number {

@@ -1,9 +1,9 @@
 /** A rig with ten Secrets of 1 MB, for the tests of watches' memory. Importing it adds its hooks to the test file. */
 import { afterAll, afterEach, beforeAll, beforeEach, expect } from 'vitest';
-import { CORE, named } from './api-support.ts';
-import { MEMORY_BOUND, peakLiveMemory } from './memory-support.ts';
-import { type Rig, startRig } from './rig.ts';
-import { type ClientWatch, WatchClient } from './watch-support.ts';
+import { type Rig, startRig } from '../rig.ts';
+import { CORE, named } from './api.ts';
+import { MEMORY_BOUND, peakLiveMemory } from './memory.ts';
+import { type ClientWatch, WatchClient } from './watches.ts';
 
 export const SECRETS = `${CORE}/secrets`;
 export const WATCH_LIST = 'sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true';

@@ -1,6 +1,6 @@
 /** The Worker Loader binding, and the entry point that its isolates call. https://developers.cloudflare.com/dynamic-workers/ */
 import { WorkerEntrypoint } from 'cloudflare:workers';
-import { TARGET_HEADER } from '../../../src/deployment/isolates/protocol.ts';
+import { TARGET_HEADER } from '../../../../src/deployment/isolates/protocol.ts';
 import { tick } from './clock.ts';
 import { subrequest } from './io-context.ts';
 import { bindings, type Caller, exportFor, isolate, limitsOf, record } from './isolate.ts';

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
-import { releaseFolder } from '../support/release.ts';
-import { type Bundle, buildBundle } from './bundle.ts';
-import type { Rig } from './rig.ts';
+import { releaseFolder } from '../../../support/release.ts';
+import { type Bundle, buildBundle } from '../bundle.ts';
+import type { Rig } from '../rig.ts';
 import { CONFIG_MAPS, type WriteLoad } from './write-load.ts';
 
 interface Item {
