@@ -18,7 +18,7 @@ export default ({ production }) => ({
     'test/conformance/{as-admin.ts,replay.mjs,cases/**}',
     'test/containers/chat/server.mjs',
     'test/e2e/auth/exec-credential.ts',
-    'test/edge/{probe-worker,runtime/index,runtime/isolate-clock,acceptance/install-helm,acceptance/transcripts}.ts',
+    'test/edge/{rig/probe-worker,rig/runtime/index,rig/runtime/isolate-clock,acceptance/{install-helm,transcripts}}.ts',
     'test/faults/growth/{sensitivity,child/controllers,child/planted,child/server,child/watchdog}.ts',
     'test/faults/mutations/guards/*.ts',
     'test/faults/pairs/{sensitivity,isolate}.ts',

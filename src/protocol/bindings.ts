@@ -4,7 +4,7 @@ export interface Bindings {
   GUNWALE_CONFIG?: string;
   /** Secret that wraps the stored settings and keys, see `tenants/root-key.ts`. */
   GUNWALE_ROOT_KEY?: string;
-  /** Replica count, locations and jurisdiction as JSON, see `protocol/placement.ts`. */
+  /** Replica count, locations and jurisdiction as JSON, see `protocol/groups/placement.ts`. */
   GUNWALE_PLACEMENT?: string;
   /** Clusters are also served at NAME.HOST. Default: `localhost`. */
   GUNWALE_HOST?: string;
@@ -41,7 +41,7 @@ export interface Bindings {
   CLUSTER_LOADER?: WorkerLoader;
   /** Under `gunwale start`: the launcher's measurements of the local processes. */
   PROCESS_STATS?: Fetcher;
-  /** Under `gunwale start`: the data folder's record of what has been created, see `protocol/creation.ts`. */
+  /** Under `gunwale start`: the data folder's record of what has been created, see `protocol/groups/creation.ts`. */
   CREATIONS?: Fetcher;
   /** Under `gunwale start`: JSON with the folder's number of `replicas`, and the last known `members` of `system`. */
   GUNWALE_SYSTEM?: string;

@@ -5,7 +5,7 @@ import { elapsedSince } from '../../../src/util/elapsed.ts';
 const KEY = 'corrupt';
 const SHOWN_MS = 60_000;
 
-/** A replica's last storage error, as a code of `storage-fault.ts`. A corrupt page counts until the replica is replaced. */
+/** A replica's last storage error, as a code of `storage-error.ts`. A corrupt page counts until the replica is replaced. */
 export class LastError {
   readonly #kv: Pick<SyncKvStorage, 'get' | 'put'>;
   #last = { code: 0, at: 0 };

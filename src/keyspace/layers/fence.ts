@@ -1,6 +1,6 @@
 /**
  * Makes writes conditional on a run's number in every Raft group that they reach, so that a stalled run cannot write
- * after its successor. See `protocol/operation-record.ts`.
+ * after its successor. See `protocol/storage/operation-record.ts`.
  */
 import { atRevision } from '../../protocol/storage/at-revision.ts';
 import {

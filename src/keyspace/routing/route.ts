@@ -106,7 +106,7 @@ export interface Route {
   know(members: Pick<Members, 'voters' | 'votersOutgoing' | 'applied' | 'layout' | 'group'>): void;
   /** Refreshes the members, at a limited rate. Call it when a replica is unreachable or is no longer a member. */
   learn(now: number): Promise<void>;
-  /** `slotOf` and `spareId` of `protocol/address.ts`. Without slots, every replica is in slot 0. */
+  /** `slotOf` and `spareId` of `protocol/groups/address.ts`. Without slots, every replica is in slot 0. */
   slotOf(id: number): number;
   spare(highest: number, slot: number): number;
 }

@@ -1,4 +1,4 @@
-/** The CustomResourceDefinition of `Cluster`. Rules that a schema cannot express are in `validation.ts`. */
+/** The CustomResourceDefinition of `Cluster`. Rules that a schema cannot express are in `guards/validation.ts`. */
 
 import { SECRET_FORMATS, TENANCY_GROUP } from '../../apiserver/tenants/cluster-resource.ts';
 import type { JsonObject } from '../../machinery/api/object.ts';

@@ -22,7 +22,7 @@ export interface ReplicaStats
   uptimeMs?: number;
   /** Absent in older releases. */
   usage?: ObjectUsage;
-  /** A code of `storage-fault.ts`. */
+  /** A code of `storage-error.ts`. */
   fault?: number | undefined;
 }
 

@@ -17,7 +17,7 @@ export interface ValueTag {
   typeMetaEnd: number;
   /** Byte offset inside metadata at which `"resourceVersion":"N",` is spliced in; another member follows. */
   resourceVersionAt: number;
-  /** Lengths of the value in protobuf; see `codec/stored-protobuf.ts`. Older records have none. */
+  /** Lengths of the value in protobuf; see `codec/protobuf/stored.ts`. Older records have none. */
   sizes?: number[];
 }
 

@@ -36,7 +36,9 @@ const redirect = (checkout: string): Plugin => ({
       const file = resolve(resolveDir, specifier);
       if (!importer.startsWith(HERE) || file.startsWith(HERE)) return undefined;
       const path = relative(OWN_CHECKOUT, file);
-      const candidates = [path, ...releasedPaths(path)].map((one) => join(checkout, one));
+      const candidates = [path, ...releasedPaths(path.replace('codec/protobuf/', 'codec/'))].map((one) =>
+        join(checkout, one),
+      );
       const there = candidates.find((one) => existsSync(one)) ?? candidates[0]!;
       // Older commits do not freeze the prototypes.
       return file.endsWith('freeze-prototypes.ts') && !existsSync(there)

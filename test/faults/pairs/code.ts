@@ -33,6 +33,8 @@ const read = (url: string): string => readFileSync(fileURLToPath(url), 'utf8');
 
 /** Where 0.3.0 has what the entry imports. */
 const BEFORE_FOLDERS: [today: string, released: string][] = [
+  ['lifecycle/runs/target', 'lifecycle/run-target'],
+  ['lifecycle/runs/', 'lifecycle/'],
   ['src/management/', 'src/apiserver/management/'],
   ['{ RUNTIME }', '{ WORKER as RUNTIME }'],
   ['keyspace/shared/dependencies', 'keyspace/surroundings'],

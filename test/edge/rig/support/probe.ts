@@ -11,7 +11,7 @@ export const FOREVER_MS = 3_600_000;
 
 export async function probeBundle(version: string, changes: Partial<Bundle> = {}): Promise<Bundle> {
   const { outputFiles } = await build({
-    entryPoints: [join(import.meta.dirname, 'probe-worker.ts')],
+    entryPoints: [join(import.meta.dirname, '../probe-worker.ts')],
     define: { VERSION: JSON.stringify(version) },
     write: false,
   });
