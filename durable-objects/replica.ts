@@ -18,7 +18,7 @@ import { logPlatformError } from '../src/protocol/platform-errors.ts';
 import type { ReplicaStats } from '../src/protocol/services/stats.ts';
 import { FORMAT } from '../src/protocol/storage/commands.ts';
 import { recordedIds } from '../src/protocol/storage/layout.ts';
-import { faultCodeOf } from '../src/protocol/storage/storage-error.ts';
+import { storageErrorCode } from '../src/protocol/storage/storage-error.ts';
 import { serveChannel } from '../src/protocol/wire/channel.ts';
 import { encodeFailure } from '../src/protocol/wire/messages.ts';
 import { call, OPERATIONS, operationNamed } from '../src/protocol/wire/operations.ts';
@@ -240,12 +240,12 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
         return encodeFailure('unavailable', driver.leader);
       }
       if (error instanceof RangeError) return encodeFailure('malformed', driver.leader);
-      if (faultCodeOf(error) === 0) throw error;
+      if (storageErrorCode(error) === 0) throw error;
       this.#lastError.note(error);
       // A lone replica goes on serving what it can read.
       if (log.members.length > 1) this.#fail(error, life);
       else logPlatformError(`storage of ${this.ctx.id.name}`, error);
-      return encodeFailure('unknown', 0, faultCodeOf(error));
+      return encodeFailure('unknown', 0, storageErrorCode(error));
     }
   }
 

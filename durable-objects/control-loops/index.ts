@@ -9,7 +9,7 @@ import { logPlatformError } from '../../src/protocol/platform-errors.ts';
 import { QUEUES } from '../../src/protocol/services/control-loops.ts';
 import { GENERATION_HEADER, ReplacedError } from '../../src/protocol/services/loops-generation.ts';
 import type { Revision } from '../../src/protocol/storage/keyspace.ts';
-import { faultCodeOf } from '../../src/protocol/storage/storage-error.ts';
+import { storageErrorCode } from '../../src/protocol/storage/storage-error.ts';
 import { within } from '../../src/protocol/within.ts';
 import { isFromFuture } from '../../src/util/elapsed.ts';
 import { Acknowledgements } from './acknowledgements.ts';
@@ -275,7 +275,7 @@ export class ControlLoopsObject {
 
   /** Storage does not mend, so an object with a storage error asks for its replacement at once. */
   #noteFailure(error: unknown): void {
-    if (faultCodeOf(error) !== 0 && this.#failingSince > 0) {
+    if (storageErrorCode(error) !== 0 && this.#failingSince > 0) {
       this.#failingSince = 0;
       this.#connection.succession.remindLeader().catch((cause) => logPlatformError('reminding the leader', cause));
     }

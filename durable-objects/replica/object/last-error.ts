@@ -1,5 +1,5 @@
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
-import { CORRUPT, faultCodeOf } from '../../../src/protocol/storage/storage-error.ts';
+import { CORRUPT, storageErrorCode } from '../../../src/protocol/storage/storage-error.ts';
 import { elapsedSince } from '../../../src/util/elapsed.ts';
 
 const KEY = 'corrupt';
@@ -16,7 +16,7 @@ export class LastError {
   }
 
   note(error: unknown): void {
-    this.#last = { code: faultCodeOf(error), at: Date.now() };
+    this.#last = { code: storageErrorCode(error), at: Date.now() };
     if (this.#last.code !== CORRUPT || this.#isCorrupt) return;
     this.#isCorrupt = true;
     try {

@@ -3,10 +3,10 @@ import { isObject, type JsonObject, type JsonValue } from '../../machinery/api/o
 import { labelValueErrors, qualifiedNameErrors } from '../../machinery/meta/labels.ts';
 import { limitingCauses } from '../../machinery/status/cause-limit.ts';
 import { causes, type StatusCause } from '../../machinery/status/status.ts';
-import { valuesFaults } from '../../machinery/validation/shared/label-selector.ts';
+import { valuesErrors } from '../../machinery/validation/shared/label-selector.ts';
 
 function fieldFaults(requirement: JsonObject, path: string): StatusCause[] {
-  const faults = valuesFaults(text(requirement.operator), list(requirement.values), path);
+  const faults = valuesErrors(text(requirement.operator), list(requirement.values), path);
   if (text(requirement.key) === '') faults.unshift(causes.required(`${path}.key`, 'must be specified'));
   return faults;
 }
@@ -14,7 +14,7 @@ function fieldFaults(requirement: JsonObject, path: string): StatusCause[] {
 function labelFaults(requirement: JsonObject, path: string): StatusCause[] {
   const key = text(requirement.key);
   const values = list(requirement.values);
-  const faults = valuesFaults(text(requirement.operator), values, path);
+  const faults = valuesErrors(text(requirement.operator), values, path);
   for (const fault of qualifiedNameErrors(key)) faults.push(causes.invalid(`${path}.key`, key, fault));
   for (const [i, value] of values.entries()) {
     for (const fault of labelValueErrors(text(value)))

@@ -26,7 +26,7 @@ import {
   TooLargeError,
   UnavailableError,
 } from '../../protocol/storage/keyspace.ts';
-import { StorageFaultError } from '../../protocol/storage/storage-error.ts';
+import { StorageFailedError } from '../../protocol/storage/storage-error.ts';
 import { DeadlineExceededError } from '../../protocol/storage/write-deadline.ts';
 import { MemoryExhaustedError } from '../../util/memory-budget.ts';
 import type { ClientRequest } from './client-request.ts';
@@ -53,8 +53,8 @@ function statusOf(error: unknown): StatusError | undefined {
   if (noteSpendingLimit(error) || (isUnreachable(error) && isAtSpendingLimit())) return spendingLimit(error);
   if (error instanceof FutureRevisionError) return resourceVersionTooLarge(error.requested, error.current);
   if (error instanceof CompactedError) return expired('The resourceVersion for the provided list is too old.');
-  if (error instanceof StorageFaultError) return plainError(error.message);
-  if (error instanceof OutcomeUnknownError && error.cause instanceof StorageFaultError) return timeout(error.message);
+  if (error instanceof StorageFailedError) return plainError(error.message);
+  if (error instanceof OutcomeUnknownError && error.cause instanceof StorageFailedError) return timeout(error.message);
   if (error instanceof OutcomeUnknownError || error instanceof DeadlineExceededError)
     return timeout('request did not complete within the allotted timeout');
   if (error instanceof OverloadedError) return tooManyRequests('the server has received too many requests', 1);

@@ -21,7 +21,7 @@ export interface ReplicasFlags extends TargetFlags {
   dryRun?: boolean;
 }
 
-interface Answer extends Partial<MembersResponse> {
+interface StepResponse extends Partial<MembersResponse> {
   done?: boolean;
   id?: number;
   phase?: string;
@@ -37,7 +37,8 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
   const { shard = MAIN } = flags;
   const { connection, localData, name } = findCluster(flags);
   if (localData === undefined) process.stderr.write(`Using ${connection.server}\n`);
-  const send = (method: string, body?: object) => new Client(connection).json<Answer>(method, membersPath(shard), body);
+  const send = (method: string, body?: object) =>
+    new Client(connection).json<StepResponse>(method, membersPath(shard), body);
   const print: (listing: Listing) => void = flags.output === 'json' ? printJson : printTable;
   if (action === 'list') {
     const { members, codeVersion, replicas, shards = [] } = await send('GET');
@@ -64,14 +65,14 @@ export async function replicas(args: string[], flags: ReplicasFlags): Promise<nu
     return 0;
   }
   for (let last = ''; ; ) {
-    const answer = await send('POST', { [action]: id });
-    if (answer.done) {
+    const response = await send('POST', { [action]: id });
+    if (response.done) {
       if (action === 'replace' && flags.output !== 'json')
-        process.stdout.write(`Replica ${answer.id} has taken the place of ${id}.\n`);
-      print(answer.members!);
+        process.stdout.write(`Replica ${response.id} has taken the place of ${id}.\n`);
+      print(response.members!);
       return 0;
     }
-    const line = `replica ${answer.id}: ${answer.phase}`;
+    const line = `replica ${response.id}: ${response.phase}`;
     if (line !== last) process.stderr.write(`${line}\n`);
     last = line;
   }

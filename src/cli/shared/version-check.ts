@@ -1,6 +1,6 @@
 /** Writes that may change a cluster's Kubernetes version, which the server checks first. */
 import { json } from 'node:stream/consumers';
-import { CHANGE_TIMEOUT_MS, refusalText, type VersionChange } from '../../local/data/version-report.ts';
+import { CHANGE_TIMEOUT_MS, rejectionText, type VersionChange } from '../../local/data/version-report.ts';
 import { UsageError } from '../../local/usage.ts';
 import { warningTexts } from '../../util/warning-header.ts';
 import { ApiError, type Client, type TransferOptions } from './client.ts';
@@ -17,7 +17,7 @@ export interface CheckedWrite extends TransferOptions {
   shown?: readonly string[];
 }
 
-/** The response's JSON. Prints its warnings, and lists the causes if the change is refused. */
+/** The response's JSON. Prints its warnings, and lists the causes if the change is rejected. */
 export async function checkedWrite<T>(
   client: Client,
   { method, path, cluster, change, isSlow = change !== undefined, shown = [], ...options }: CheckedWrite,
@@ -25,7 +25,7 @@ export async function checkedWrite<T>(
   const response = (isSlow ? client.withTimeout(CHANGE_TIMEOUT_MS) : client).transfer(method, path, options);
   const { headers, body } = await response.catch((error: unknown) => {
     if (change === undefined || !(error instanceof ApiError) || error.status !== 422) throw error;
-    throw new UsageError(refusalText(cluster, change, error.body));
+    throw new UsageError(rejectionText(cluster, change, error.body));
   });
   for (const warning of warningTexts(headers.warning)) if (!shown.includes(warning)) say(`Warning: ${warning}`);
   return (await json(body)) as T;

@@ -1,5 +1,5 @@
 import type { ReplicaStats } from '../../protocol/services/stats.ts';
-import { describeFault, faultIn } from '../../protocol/storage/storage-error.ts';
+import { describeStorageError, storageErrorIn } from '../../protocol/storage/storage-error.ts';
 import { OPERATIONS } from '../../protocol/wire/operations.ts';
 import { readPassive } from '../routing/passive.ts';
 import type { Route } from '../routing/route.ts';
@@ -42,8 +42,8 @@ export async function reportOf(route: Route, id: number, mode?: 'impatient'): Pr
     return {
       id,
       up: response?.status === 'malformed',
-      fault: response && faultIn(response, id) && describeFault(response.revision),
+      fault: response && storageErrorIn(response, id) && describeStorageError(response.revision),
     };
   const stats = response.result();
-  return { id, up: true, stats, fault: describeFault(stats.fault ?? 0) };
+  return { id, up: true, stats, fault: describeStorageError(stats.fault ?? 0) };
 }

@@ -10,7 +10,12 @@ import {
   TooLargeError,
   UnavailableError,
 } from '../../protocol/storage/keyspace.ts';
-import { faultCodeOf, faultIn, faultOf, type StorageFaultError } from '../../protocol/storage/storage-error.ts';
+import {
+  type StorageFailedError,
+  storageErrorCode,
+  storageErrorIn,
+  storageErrorOf,
+} from '../../protocol/storage/storage-error.ts';
 import { requireInTime } from '../../protocol/storage/write-deadline.ts';
 import type { ReplicaResponse, Status } from '../../protocol/wire/messages.ts';
 import {
@@ -75,7 +80,7 @@ interface Progress {
   overloaded: number[];
   /** Whether the last attempt is repeated on the same replica. */
   repeat?: boolean;
-  fault?: StorageFaultError | undefined;
+  fault?: StorageFailedError | undefined;
   /** The last replica that knew no leader. */
   leaderless?: number;
   leaderRejects?: boolean;
@@ -175,7 +180,7 @@ export class Calls {
       const response = await (progress.failures === 0 && race ? race(pending) : pending);
       if (response.leader !== 0 && response.leader !== progress.suspect) this.#route.memory.leader = response.leader;
       if (progress.suspect !== 0 && this.#route.multiRegion) this.#noteRelay(progress, response);
-      progress.fault = faultIn(response, progress.target) ?? progress.fault;
+      progress.fault = storageErrorIn(response, progress.target) ?? progress.fault;
       progress.leaderRejects ||= response.status === 'unavailable' && response.leader === progress.target;
       if (response.status === 'unknown') progress.mayBeDone ||= call.writes;
       if (response.status === 'unsupportedVersion')
@@ -197,7 +202,7 @@ export class Calls {
   /** Any error leaves the outcome open, an overload too: the platform also reports one when it resets a running object. */
   #failed(call: Attempts, progress: Progress, error: unknown): void {
     this.#log(progress, error);
-    progress.fault = faultOf(faultCodeOf(error), progress.target) ?? progress.fault;
+    progress.fault = storageErrorOf(storageErrorCode(error), progress.target) ?? progress.fault;
     progress.mayBeDone ||= call.writes;
     // After a restart the same object serves again, so suspecting it would only move the leader away.
     progress.repeat = progress.failures === 0 && isRetryable(error);

@@ -6,7 +6,7 @@
 import type { Standing } from '../../protocol/groups/recovery.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import type { GetResult, Revision } from '../../protocol/storage/keyspace.ts';
-import { faultCodeOf, faultIn } from '../../protocol/storage/storage-error.ts';
+import { storageErrorCode, storageErrorIn } from '../../protocol/storage/storage-error.ts';
 import { encodeFailure } from '../../protocol/wire/messages.ts';
 import {
   call,
@@ -39,7 +39,7 @@ export async function readPassive<Request, Result>(
   } catch (error) {
     logPlatformError(`passive read of replica ${route.shard}/${id}`, error);
     // An object whose database cannot be opened throws.
-    const fault = faultCodeOf(error);
+    const fault = storageErrorCode(error);
     return fault === 0 ? undefined : responseTo(operation, encodeFailure('unavailable', 0, fault));
   }
 }
@@ -115,7 +115,7 @@ async function readOneByOne<Request, Result>(
     const id = untried.has(memory.leader) ? memory.leader : Math.min(...untried);
     untried.delete(id);
     const response = await readPassive(route, id, operation, request, 'impatient');
-    if (response === undefined || faultIn(response, id)) route.failed(id, now);
+    if (response === undefined || storageErrorIn(response, id)) route.failed(id, now);
     else if (followTombstone(route, response) && !route.members.includes(id))
       return readOneByOne(route, operation, request, now);
     // A replica that has lost its storage must not hide those that have not.

@@ -121,8 +121,8 @@ export function readRecord(path: string): ClusterRecord {
   }
   const record = v.safeParse(schema, json);
   if (!record.success) throw failure;
-  const fault = shardsFault(record.output.shards);
-  if (fault !== undefined) throw new UsageError(`${path}: ${fault}`);
+  const problem = shardsFault(record.output.shards);
+  if (problem !== undefined) throw new UsageError(`${path}: ${problem}`);
   return record.output;
 }
 

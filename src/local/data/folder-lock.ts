@@ -8,7 +8,7 @@ import { UsageError } from '../usage.ts';
  */
 export async function lockFolder(data: string): Promise<Server> {
   const path = lockPath(data);
-  // Not every system refuses a second listener on a named pipe.
+  // Not every system rejects a second listener on a named pipe.
   const lock = (await isLocked(data)) ? undefined : await listen(path);
   if (lock !== undefined) return lock;
   const owner = await ownerOf(path);

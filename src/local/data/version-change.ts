@@ -19,7 +19,7 @@ import {
   CHANGE_TIMEOUT_MS,
   changeBetween,
   changeText,
-  refusalText,
+  rejectionText,
   statusOf,
   type VersionChange,
 } from './version-report.ts';
@@ -67,7 +67,7 @@ export class FolderVersion {
     this.#say = say;
   }
 
-  /** False while the Worker cannot tell the version. Throws UsageError if the change is refused or the flags do not fit. */
+  /** False while the Worker cannot tell the version. Throws UsageError if the change is rejected or the flags do not fit. */
   async settle(): Promise<boolean> {
     if (this.#isSettled) return true;
     const stored = this.#options.existing === undefined ? acceptingRelease(this.#options) : await this.#read();
@@ -113,7 +113,7 @@ export class FolderVersion {
     for (const warning of reply?.warnings ?? []) this.#say(`Warning: ${warning}`);
     if (reply?.code === 200) return;
     const status = reply?.code === 422 && statusOf(reply.body);
-    if (status) throw new UsageError(refusalText('default', change, status));
+    if (status) throw new UsageError(rejectionText('default', change, status));
     throw new UsageError(
       `The change to Kubernetes ${change.to} did not finish, and can be repeated: ${reasonOf(reply)}`,
     );

@@ -38,7 +38,7 @@ export const changeText = ({ from, to }: VersionChange): string =>
   `${releasesUpTo(to).includes(from) ? 'upgraded' : 'rolled back'} from Kubernetes ${from} to ${to}`;
 
 /** One line for each cause of a 422. */
-export function refusalText(cluster: string, change: VersionChange, { message, details }: Status): string {
+export function rejectionText(cluster: string, change: VersionChange, { message, details }: Status): string {
   const causes = details?.causes.map((cause) => cause.message.replace(/^Forbidden: /, '')) ?? [message];
   const lines = causes.map((cause) => `  - ${cause.replace(/\s+/g, ' ')}`);
   return [`Cluster ${cluster} cannot be ${changeText(change)}:`, ...lines].join('\n');

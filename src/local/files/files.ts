@@ -25,7 +25,7 @@ const drained = new Map<string, Buffer>();
 const MAX_FINDINGS = 20;
 const warned = new Set<string>();
 
-/** The text of a file that a flag names; `what` is how the refusal calls it. Throws UsageError where it cannot be read. */
+/** The text of a file that a flag names; `what` is its name in the error. Throws UsageError where it cannot be read. */
 export function readGiven(what: string, path: string): string {
   return versionOf(path, () => {
     let text: string;

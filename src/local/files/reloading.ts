@@ -24,16 +24,16 @@ function authorizerTypes({ authorization }: Settings): string[] {
 const anonymousOf = ({ authentication }: Settings): unknown => (authentication as { anonymous: unknown }).anonymous;
 
 function checkChange({ values }: Options, first: Settings, next: Settings): void {
-  const refuse = (flag: string, reason: string): never => {
+  const reject = (flag: string, reason: string): never => {
     throw new UsageError(`The --${flag} ${values[flag]} needs a restart: ${reason}.`);
   };
   if (!isDeepStrictEqual(anonymousOf(first), anonymousOf(next)))
-    refuse('authentication-config', 'anonymous changed from the initial configuration file');
+    reject('authentication-config', 'anonymous changed from the initial configuration file');
   const [before, after] = [authorizerTypes(first), authorizerTypes(next)];
   const missing = before.filter((type) => !after.includes(type));
-  if (missing.length > 0) refuse('authorization-config', `missing required types: ${missing.join(', ')}`);
+  if (missing.length > 0) reject('authorization-config', `missing required types: ${missing.join(', ')}`);
   const added = after.find((type) => STATEFUL.includes(type) && !before.includes(type));
-  if (added !== undefined) refuse('authorization-config', `authorizer type ${added} was not enabled at the start`);
+  if (added !== undefined) reject('authorization-config', `authorizer type ${added} was not enabled at the start`);
 }
 
 /** `first`: the settings at the start. Throws UsageError. */

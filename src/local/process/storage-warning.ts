@@ -1,4 +1,4 @@
-import { describeFault, faultCodeOf } from '../../protocol/storage/storage-error.ts';
+import { describeStorageError, storageErrorCode } from '../../protocol/storage/storage-error.ts';
 
 const REPEAT_MS = 60_000;
 
@@ -6,9 +6,9 @@ const REPEAT_MS = 60_000;
 export function storageWarning(say: (line: string) => void): (lines: string) => void {
   const saidAt = new Map<string, number>();
   return (lines) => {
-    const fault = describeFault(faultCodeOf(lines));
-    if (fault === undefined || performance.now() < (saidAt.get(fault) ?? -Infinity) + REPEAT_MS) return;
-    saidAt.set(fault, performance.now());
-    say(`A replica cannot serve, because ${fault}. "gunwale doctor" shows which one.`);
+    const cause = describeStorageError(storageErrorCode(lines));
+    if (cause === undefined || performance.now() < (saidAt.get(cause) ?? -Infinity) + REPEAT_MS) return;
+    saidAt.set(cause, performance.now());
+    say(`A replica cannot serve, because ${cause}. "gunwale doctor" shows which one.`);
   };
 }

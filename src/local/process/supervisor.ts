@@ -31,7 +31,7 @@ export type OnChange = (pids: Map<string, number>) => void;
 
 const FIRST_BACKOFF_MS = 100;
 const MAX_BACKOFF_MS = 5000;
-/** A process that lived this long starts its back-off anew. */
+/** A process that lived this long resets its backoff. */
 const STABLE_MS = 10_000;
 /** workerd waits on SIGTERM for open streams to end; after this it is killed. */
 const STOP_GRACE_MS = 1000;

@@ -9,7 +9,7 @@ import { listenersOf } from './layout.ts';
 export const CLUSTER_SCRIPT = 'cluster.txt';
 /**
  * Small nurseries (MB) and a heap that begins small and doubles at most between two collections: what a burst of large
- * answers leaves behind is given back early. With a nursery of 4 MB, a streamed list leaves 20 MiB more of dead buffers. Steps
+ * responses leaves behind is given back early. With a nursery of 4 MB, a streamed list leaves 20 MiB more of dead buffers. Steps
  * of 20 % cost a `get` a fifth more processor time and save 7 MiB.
  */
 const V8_FLAGS = ['--max-semi-space-size=2', '--initial-old-space-size=2', '--heap-growing-percent=100'];

@@ -6,7 +6,7 @@ import { compareQuantities } from '../api/quantity.ts';
 import { each, has, integer, nonNegative, oneOf, part, parts, requiredText, text } from '../meta/checks.ts';
 import { dnsLabelErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { containerResourceNameFaults } from './shared/resource-names.ts';
+import { containerResourceNameErrors } from './shared/resource-names.ts';
 import type { Validator } from './shared/validator.ts';
 
 const MAX_PERIOD = 1800;
@@ -128,7 +128,7 @@ const sources: Readonly<Record<string, Source>> = {
   ],
   containerResource: (source, at) => [
     ...resourceName(source, at),
-    ...(text(source.name) === '' ? [] : containerResourceNameFaults(text(source.name), `${at}.name`)),
+    ...(text(source.name) === '' ? [] : containerResourceNameErrors(text(source.name), `${at}.name`)),
     ...validateContainer(source, at),
     ...validateTarget(source, at),
     ...validateUtilization(source, at),

@@ -3,7 +3,7 @@ import { type RawSchema, schemaAt } from '../extensions/structural-rules.ts';
 import { part, parts, requiredOneOf, text, texts } from '../meta/checks.ts';
 import { dns1035LabelErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { reviewVersionFaults, webhookClientFaults } from './shared/webhook-client.ts';
+import { reviewVersionErrors, webhookClientErrors } from './shared/webhook-client.ts';
 
 /** Parts of a custom resource definition, each checked by itself. */
 
@@ -151,6 +151,6 @@ export function conversionFaults(spec: JsonObject): StatusCause[] {
   }
   const out: StatusCause[] = [];
   if (!isObject(client)) out.push(causes.required(clientAt, 'required when strategy is set to Webhook'));
-  else out.push(...webhookClientFaults(client, clientAt));
-  return [...out, ...reviewVersionFaults(versions, `${at}.conversionReviewVersions`, '')];
+  else out.push(...webhookClientErrors(client, clientAt));
+  return [...out, ...reviewVersionErrors(versions, `${at}.conversionReviewVersions`, '')];
 }

@@ -6,7 +6,7 @@ import { labelValueErrors, qualifiedNameErrors } from '../meta/labels.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import { nodeAnnotationErrors } from './node-annotations.ts';
-import { amountFaults } from './shared/resource-names.ts';
+import { amountErrors } from './shared/resource-names.ts';
 import type { Validator } from './shared/validator.ts';
 
 const EFFECTS = ['NoSchedule', 'PreferNoSchedule', 'NoExecute'];
@@ -39,7 +39,7 @@ function amountsFaults(node: KubeObject): StatusCause[] {
   const status = part(node, 'status');
   return ['capacity', 'allocatable'].flatMap((key) =>
     Object.entries(part(status, key)).flatMap(([name, value]) =>
-      amountFaults(name, text(value), `status.${key}.${name}`),
+      amountErrors(name, text(value), `status.${key}.${name}`),
     ),
   );
 }

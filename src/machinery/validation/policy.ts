@@ -1,8 +1,8 @@
 import type { JsonObject, JsonValue, KubeObject } from '../api/object.ts';
 import { has, nonNegative, oneOf, part } from '../meta/checks.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { conditionFaults } from './shared/conditions.ts';
-import { labelSelectorFaults } from './shared/label-selector.ts';
+import { conditionErrors } from './shared/conditions.ts';
+import { labelSelectorErrors } from './shared/label-selector.ts';
 import type { Validator } from './shared/validator.ts';
 import { atMostAll, intOrPercent } from './workloads.ts';
 
@@ -28,7 +28,7 @@ function validateBudget(object: KubeObject): StatusCause[] {
   out.push(
     ...shareFaults(spec.minAvailable, 'spec.minAvailable'),
     ...shareFaults(spec.maxUnavailable, 'spec.maxUnavailable'),
-    ...labelSelectorFaults(spec.selector, 'spec.selector'),
+    ...labelSelectorErrors(spec.selector, 'spec.selector'),
   );
   if (has(spec, 'unhealthyPodEvictionPolicy')) {
     const known = ['AlwaysAllow', 'IfHealthyBudget'];
@@ -47,7 +47,7 @@ export const policyValidators: readonly [string, Validator][] = [
     {
       update: (object) => {
         const status = part(object, 'status');
-        return [...conditionFaults(status, 'status'), ...nonNegative(status, 'status', COUNTS)];
+        return [...conditionErrors(status, 'status'), ...nonNegative(status, 'status', COUNTS)];
       },
     },
   ],

@@ -6,11 +6,11 @@ import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
 import {
   allowsOvercommit,
-  amountFaults,
-  containerResourceNameFaults,
+  amountErrors,
+  containerResourceNameErrors,
   isQuotaName,
-  quotaNameFaults,
-  resourceNameFaults,
+  quotaNameErrors,
+  resourceNameErrors,
 } from './shared/resource-names.ts';
 import type { Validator } from './shared/validator.ts';
 
@@ -93,7 +93,7 @@ function validateAmounts(limit: JsonObject, key: string, at: string): StatusCaus
 
 function validateLimit(limit: JsonObject, at: string): StatusCause[] {
   const pods = limit.type === 'Pod';
-  const nameFaults = pods || limit.type === 'Container' ? containerResourceNameFaults : resourceNameFaults;
+  const nameFaults = pods || limit.type === 'Container' ? containerResourceNameErrors : resourceNameErrors;
   const keys = new Set<string>();
   const names = (bound: string) => {
     const all = Object.keys(part(limit, bound));
@@ -216,8 +216,8 @@ function selectorFaults(spec: JsonObject, misfits: Misfits): StatusCause[] {
 
 const amountsFaults = (amounts: JsonObject, at: string) =>
   Object.entries(amounts).flatMap(([key, value]) => [
-    ...quotaNameFaults(key, `${at}[${key}]`),
-    ...amountFaults(key, text(value), `${at}[${key}]`),
+    ...quotaNameErrors(key, `${at}[${key}]`),
+    ...amountErrors(key, text(value), `${at}[${key}]`),
   ]);
 
 function validateQuota(object: KubeObject): StatusCause[] {

@@ -3,7 +3,7 @@ import { list, text } from '../api/fields.ts';
 import { deepEqual, isObject, type JsonObject, type KubeObject } from '../api/object.ts';
 import { dnsSubdomainErrors, pathSegment } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { labelSelectorFaults } from './shared/label-selector.ts';
+import { labelSelectorErrors } from './shared/label-selector.ts';
 import type { Validator } from './shared/validator.ts';
 
 const GROUP = 'rbac.authorization.k8s.io';
@@ -40,7 +40,7 @@ function aggregationFaults(role: KubeObject): StatusCause[] {
     return [causes.required(path, 'at least one clusterRoleSelector required if aggregationRule is non-nil')];
   }
   return selectors.flatMap((selector, i) => {
-    const faults = labelSelectorFaults(selector, `${path}[${i}]`);
+    const faults = labelSelectorErrors(selector, `${path}[${i}]`);
     return faults.length === 0 ? [] : [...faults, causes.invalid(`${path}[${i}]`, null, 'invalid label selector.')];
   });
 }

@@ -5,8 +5,8 @@ import { validateLabels } from '../meta/metadata.ts';
 import { dnsLabelErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { resourceFaults } from './pods/containers.ts';
-import { tolerationFaults } from './pods/scheduling.ts';
+import { resourceErrors } from './pods/containers.ts';
+import { tolerationErrors } from './pods/scheduling.ts';
 import { type Validator, withFixed } from './shared/validator.ts';
 
 const LIST_KEYS = ['key', 'operator', 'value', 'effect'];
@@ -15,7 +15,7 @@ function validateClass(object: KubeObject): StatusCause[] {
   const scheduling = part(object, 'scheduling');
   const out = requiredText(object.handler, 'handler', dnsLabelErrors);
   if (has(object, 'overhead')) {
-    out.push(...resourceFaults({ limits: part(part(object, 'overhead'), 'podFixed') }, 'overhead'));
+    out.push(...resourceErrors({ limits: part(part(object, 'overhead'), 'podFixed') }, 'overhead'));
   }
   const keys = parts(scheduling, 'tolerations').map((toleration) =>
     JSON.stringify(LIST_KEYS.map((key) => text(toleration[key]))),
@@ -24,7 +24,7 @@ function validateClass(object: KubeObject): StatusCause[] {
   return [
     ...out,
     ...validateLabels(scheduling.nodeSelector, 'scheduling.nodeSelector'),
-    ...tolerationFaults(parts(scheduling, 'tolerations'), 'scheduling.tolerations', false),
+    ...tolerationErrors(parts(scheduling, 'tolerations'), 'scheduling.tolerations', false),
     ...parts(scheduling, 'tolerations').flatMap((toleration, i) =>
       again.has(i) ? [causes.duplicate(`scheduling.tolerations[${i}]`, structure('Toleration', toleration))] : [],
     ),

@@ -3,7 +3,7 @@ import type { JsonObject, KubeObject } from '../api/object.ts';
 import { joined, part, text, unchanged } from '../meta/checks.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors } from '../meta/names.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { conditionFaults } from './shared/conditions.ts';
+import { conditionErrors } from './shared/conditions.ts';
 import type { Validator } from './shared/validator.ts';
 
 const VERSION = 'status.resourceVersion';
@@ -36,7 +36,7 @@ function validateStatus(object: KubeObject, old: KubeObject): StatusCause[] {
   const out: StatusCause[] = [];
   if (version !== '' && !/^[1-9]\d*$/.test(version))
     out.push(causes.invalid(VERSION, version, `resource version is not well formed: ${version}`));
-  out.push(...conditionFaults(status, 'status'));
+  out.push(...conditionErrors(status, 'status'));
   if (oldVersion !== '') out.push(...unchanged(version, oldVersion, VERSION));
   const reject = (why: string) => out.push(causes.invalid('status.conditions', status.conditions, why));
   const loses = (type: string) => holds(before, type) && !holds(status, type);

@@ -6,10 +6,10 @@ import { each, has, integer, nonNegative, oneOf, part, parts, text, unchanged } 
 import { dnsLabelErrors } from '../meta/names.ts';
 import { structure } from '../meta/structures.ts';
 import { causes, type StatusCause } from '../status/status.ts';
-import { shownLabels, templateMapFaults, validatePodTemplate, validateSelection } from './pods/template.ts';
-import { labelSelectorFaults } from './shared/label-selector.ts';
+import { shownLabels, templateMapErrors, validatePodTemplate, validateSelection } from './pods/template.ts';
+import { labelSelectorErrors } from './shared/label-selector.ts';
 import type { Validator } from './shared/validator.ts';
-import { claimSpecFaults } from './volumes/volumes.ts';
+import { claimSpecErrors } from './volumes/volumes.ts';
 
 /** What a workload's pods must be: always restarted, and without a deadline. */
 function validateLasting(template: JsonObject, kind: string): StatusCause[] {
@@ -28,14 +28,14 @@ const isEmptySelector = (selector: JsonObject) =>
 function validateSelector(selector: JsonValue | undefined, kind: string): StatusCause[] {
   const at = 'spec.selector';
   if (!isObject(selector)) return [causes.required(at)];
-  const out = labelSelectorFaults(selector, at);
+  const out = labelSelectorErrors(selector, at);
   if (isEmptySelector(selector)) out.push(causes.invalid(at, selector, `empty selector is invalid for ${kind}`));
   return out;
 }
 
 /** The pods of a ReplicaSet, given the causes in its selector. */
 function validateReplicaTemplate({ selector, template }: JsonObject): StatusCause[] {
-  if (isObject(selector) && labelSelectorFaults(selector, '').length > 0) {
+  if (isObject(selector) && labelSelectorErrors(selector, '').length > 0) {
     return [causes.invalid('spec.selector', selector, 'invalid label selector')];
   }
   const pods = isObject(template) ? template : {};
@@ -156,7 +156,7 @@ function validateDaemonSet(object: KubeObject): StatusCause[] {
   const template = part(spec, 'template');
   const { selector } = spec;
   const out = [
-    ...labelSelectorFaults(selector, 'spec.selector'),
+    ...labelSelectorErrors(selector, 'spec.selector'),
     ...validateSelection(selector, template, 'spec.template'),
   ];
   if (isObject(selector) && isEmptySelector(selector)) {
@@ -231,7 +231,7 @@ function validateStatefulSpec(spec: JsonObject, old?: JsonObject): StatusCause[]
     ...validateStatefulStrategy(spec),
     ...validateRetention(spec),
     ...(old === undefined ? parts(spec, 'volumeClaimTemplates') : []).flatMap((claim, i) =>
-      claimSpecFaults(part(claim, 'spec'), `spec.volumeClaimTemplates[${i}].spec`),
+      claimSpecErrors(part(claim, 'spec'), `spec.volumeClaimTemplates[${i}].spec`),
     ),
     ...nonNegative(spec, 'spec', ['replicas', 'minReadySeconds']),
     ...nonNegative(part(spec, 'ordinals'), 'spec.ordinals', ['start']),
@@ -241,14 +241,14 @@ function validateStatefulSpec(spec: JsonObject, old?: JsonObject): StatusCause[]
   const { selector } = spec;
   const template = part(spec, 'template');
   out.push(...validateSelector(selector, 'statefulset'));
-  if (isObject(selector) && labelSelectorFaults(selector, '').length > 0) {
+  if (isObject(selector) && labelSelectorErrors(selector, '').length > 0) {
     out.push(causes.invalid('spec.selector', selector, ''));
   } else {
     out.push(
       ...validateSelection(selector, template, 'spec.template'),
       ...validatePodTemplate(withClaims(spec), 'spec.template'),
       // upstream looks at these twice
-      ...templateMapFaults(template, 'spec.template'),
+      ...templateMapErrors(template, 'spec.template'),
     );
   }
   return [...out, ...validateLasting(template, 'StatefulSet')];

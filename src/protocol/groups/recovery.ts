@@ -22,7 +22,7 @@ export interface Standing extends Pick<Members, 'applied' | 'voters' | 'votersOu
   policyRevision?: Revision;
 }
 
-/** Makes a replica the only voter of its group. It is refused unless the replica's epoch is still `from`. */
+/** Makes a replica the only voter of its group. It is rejected unless the replica's epoch is still `from`. */
 export interface RecoverRequest {
   from: number;
   recovery: Recovery;

@@ -31,7 +31,7 @@ export const MAX_APPLICATION_CALLS: number = 2 * MAX_CALLS;
 /** The reason of a call beyond these limits, which no agent has received. */
 export const TOO_MANY_CALLS: string = `its tunnel has the maximum of ${MAX_CALLS} calls in progress`;
 
-/** The agent's reason for refusing an application's WebSocket. */
+/** The agent's reason for rejecting an application's WebSocket. */
 export const TOO_MANY_SOCKETS = 'its node has too many open WebSockets';
 /** Begins the agent's reason if a pod has responded, but not in a way that can be passed on. */
 export const INVALID_RESPONSE = 'invalid response: ';

@@ -5,7 +5,7 @@ import type { ReplicaResponse } from '../wire/messages.ts';
 import { UnavailableError } from './keyspace.ts';
 
 /** A code is the position here plus one. The runtime names SQLite's result only in the message. */
-const FAULTS: readonly [result: RegExp, description: string][] = [
+const STORAGE_ERRORS: readonly [result: RegExp, description: string][] = [
   [/SQLITE_FULL|database or disk is full/, 'its disk is full'],
   [/SQLITE_CORRUPT|SQLITE_NOTADB|disk image is malformed/, 'its database has a corrupt page: replace the replica'],
   [/SQLITE_IOERR|disk I\/O error/, 'its disk reports an I/O error'],
@@ -14,17 +14,21 @@ const FAULTS: readonly [result: RegExp, description: string][] = [
 
 export const CORRUPT = 2;
 
-export const describeFault = (code: number): string | undefined => FAULTS[code - 1]?.[1];
+export const describeStorageError = (code: number): string | undefined => STORAGE_ERRORS[code - 1]?.[1];
 
-export class StorageFaultError extends UnavailableError {}
+export class StorageFailedError extends UnavailableError {}
 
 /** 0 for any other error. */
-export const faultCodeOf = (error: unknown): number => FAULTS.findIndex(([result]) => result.test(String(error))) + 1;
+export const storageErrorCode = (error: unknown): number =>
+  STORAGE_ERRORS.findIndex(([result]) => result.test(String(error))) + 1;
 
-export function faultOf(code: number, replica: number): StorageFaultError | undefined {
-  const fault = describeFault(code);
-  return fault === undefined ? undefined : new StorageFaultError(`replica ${replica} cannot serve, because ${fault}`);
+export function storageErrorOf(code: number, replica: number): StorageFailedError | undefined {
+  const cause = describeStorageError(code);
+  return cause === undefined ? undefined : new StorageFailedError(`replica ${replica} cannot serve, because ${cause}`);
 }
 
-export const faultIn = ({ status, revision }: ReplicaResponse, replica: number): StorageFaultError | undefined =>
-  status === 'unavailable' || status === 'unknown' ? faultOf(revision, replica) : undefined;
+export const storageErrorIn = (
+  { status, revision }: ReplicaResponse,
+  replica: number,
+): StorageFailedError | undefined =>
+  status === 'unavailable' || status === 'unknown' ? storageErrorOf(revision, replica) : undefined;

@@ -4,8 +4,8 @@ import { restrictPodCertificate } from '../../../src/apiserver/admission/node-re
 import { encodeStored } from '../../../src/machinery/codec/stored.ts';
 import { trustBundleName } from '../../../src/machinery/meta/names.ts';
 import { indexCount, overlap } from '../../../src/machinery/validation/batch/indexes.ts';
-import { signerFaults } from '../../../src/machinery/validation/certificates/signer-names.ts';
-import { podSecurityFaults } from '../../../src/machinery/validation/pods/security.ts';
+import { signerErrors } from '../../../src/machinery/validation/certificates/signer-names.ts';
+import { podSecurityErrors } from '../../../src/machinery/validation/pods/security.ts';
 import { PLAIN_META } from '../../../src/protocol/storage/keyspace.ts';
 
 export interface Measurement {
@@ -50,8 +50,8 @@ const CASES = {
   overlap: (): unknown => overlap(COMMAS, '4-6', 9),
   earlyOverlap: (): unknown => overlap(`1${',2'.repeat(MANY)}`, '1', 9),
   sysctl: (): unknown =>
-    podSecurityFaults({ hostNetwork: true, securityContext: { sysctls: [{ name: `net${SLASHES}` }] } }, 'spec'),
-  signer: (): unknown => signerFaults(SLASHES),
+    podSecurityErrors({ hostNetwork: true, securityContext: { sysctls: [{ name: `net${SLASHES}` }] } }, 'spec'),
+  signer: (): unknown => signerErrors(SLASHES),
   trustBundle: (): unknown => trustBundleName(SLASHES)(`${':'.repeat(MANY)}:a`, false),
   nodeRequest: (): unknown => requestAsNode(SLASHES),
 };

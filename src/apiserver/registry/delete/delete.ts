@@ -40,7 +40,7 @@ export interface Deleted {
   object: KubeObject;
   /** Whether it is gone; else it waits for finalizers or for its grace period. */
   gone: boolean;
-  /** Whether the answer is the object in any case: it was only marked. */
+  /** Whether the response is the object in any case: it was only marked. */
   marked: boolean;
   /** Whether a Service's Endpoints went in the same batch. */
   withEndpoints?: boolean;
@@ -56,16 +56,16 @@ function requirePreconditions(scope: Scope, options: DeleteOptions, object: Kube
   const own = isNamespace(scope) || isDefinition(scope.resource);
   const isLowerCase = isDefinition(scope.resource) && isEnabled(scope.ctx.config, 'LowerCaseDefinitionPreconditions');
   const failed = isLowerCase ? 'precondition failed' : 'Precondition failed';
-  const refuse = (why: string) => conflict(own ? subject(scope) : kindSubject(scope), scope.name, why);
+  const reject = (why: string) => conflict(own ? subject(scope) : kindSubject(scope), scope.name, why);
   if (uid !== undefined && uid !== metadata.uid) {
-    throw refuse(
+    throw reject(
       own
         ? `${failed}: UID in precondition: ${uid}, UID in object meta: ${metadata.uid}`
         : `the UID in the precondition (${uid}) does not match the UID in record (${metadata.uid}). The object might have been deleted and then recreated`,
     );
   }
   if (resourceVersion !== undefined && resourceVersion !== metadata.resourceVersion) {
-    throw refuse(
+    throw reject(
       own
         ? `${failed}: ResourceVersion in precondition: ${resourceVersion}, ResourceVersion in object meta: ${metadata.resourceVersion}`
         : `the ResourceVersion in the precondition (${resourceVersion}) does not match the ResourceVersion in record (${metadata.resourceVersion}). The object might have been modified`,
@@ -269,7 +269,7 @@ async function attempt(
   return { object, gone: step.type !== 'mark', marked: step.type === 'mark', withEndpoints: endpoints !== undefined };
 }
 
-/** The answer of a delete that does not give the object: a Status that names it. */
+/** The response to a delete that does not give the object: a Status that names it. */
 export function deletedStatus(scope: Scope, object: KubeObject): JsonObject {
   const { name = '', uid } = object.metadata;
   const { group, resource } = scope.resource;

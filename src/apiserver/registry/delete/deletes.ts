@@ -21,7 +21,7 @@ export function warnOfOrphans(ctx: RequestContext, resource: Resource, options: 
   );
 }
 
-function answerOf(scope: Scope, { object, marked }: Deleted): KubeObject {
+function responseOf(scope: Scope, { object, marked }: Deleted): KubeObject {
   if (scope.resource.strategy.deleteReturnsObject || marked) return object;
   return deletedStatus(scope, object) as KubeObject;
 }
@@ -34,7 +34,7 @@ function protectSystemPriorityClass(scope: Scope): void {
     throw forbidden(subject(scope), scope.name, 'this is a system priority class and cannot be deleted');
 }
 
-/** DELETE of an object: answers with the object, or with a Status that names it. */
+/** DELETE of an object: responds with the object, or with a Status that names it. */
 export async function serveDelete(ctx: RequestContext, resource: Resource): Promise<Response> {
   const form = formOf(ctx, resource, false);
   const options = await readDeleteOptions(ctx);
@@ -51,6 +51,6 @@ export async function serveDelete(ctx: RequestContext, resource: Resource): Prom
   }
   if (resource.custom?.terminating) await finishDefinition(ctx, `${resource.resource}.${resource.group}`);
   const accepted = !deleted.gone && options.orphanDependents === false;
-  const body = presenterOf(ctx, resource, form).object(answerOf(scope, deleted));
+  const body = presenterOf(ctx, resource, form).object(responseOf(scope, deleted));
   return respond(ctx, body, form.contentType, accepted ? 202 : 200);
 }

@@ -34,7 +34,7 @@ export function listRequestOf(ctx: RequestContext, resource: Resource, options: 
   const selector = selectorOf(options, prefix);
   return {
     prefix,
-    // At version 0 upstream answers from its watch cache, which knows no pages.
+    // At version 0 upstream responds from its watch cache, which knows no pages.
     limit: options.resourceVersion === 0 && token === undefined ? 0 : options.limit,
     consistency: token === undefined ? listConsistency(options) : consistencyOf(token),
     ...(token && { after: token.after }),

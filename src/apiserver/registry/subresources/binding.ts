@@ -8,7 +8,7 @@ import { each } from '../../../machinery/meta/checks.ts';
 import { validateAnnotations, validateLabels } from '../../../machinery/meta/metadata.ts';
 import { dnsSubdomainErrors } from '../../../machinery/meta/names.ts';
 import { badRequest, causes, conflict, invalid, plainError } from '../../../machinery/status/status.ts';
-import { podAnnotationChanges, podAnnotationFaults } from '../../../machinery/validation/pods/annotations.ts';
+import { podAnnotationChanges, podAnnotationErrors } from '../../../machinery/validation/pods/annotations.ts';
 import { aggregate } from '../../../util/go-strings.ts';
 import { readObject } from '../../context/body.ts';
 import type { RequestContext } from '../../context/context.ts';
@@ -109,7 +109,7 @@ function validateBinding(binding: KubeObject, gates: Features | undefined): void
 function validateMergedAnnotations(pod: KubeObject, old: KubeObject): void {
   const faults = [
     ...podAnnotationChanges(pod.metadata, old.metadata, ANNOTATIONS),
-    ...podAnnotationFaults(pod.metadata, objectAt(pod, 'spec'), ANNOTATIONS),
+    ...podAnnotationErrors(pod.metadata, objectAt(pod, 'spec'), ANNOTATIONS),
     ...validateAnnotations(pod.metadata.annotations, ANNOTATIONS).filter(
       ({ reason }) => reason === 'FieldValueTooLong',
     ),

@@ -1,6 +1,6 @@
 import { FutureRevisionError, type WatchEvent, type WatchStream } from '../../../protocol/storage/keyspace.ts';
 
-/** Milliseconds that a watch may take to open before its answer begins without it. */
+/** Milliseconds that a watch may take to open before its response begins without it. */
 const PROMPT_MS = 500;
 
 /**
@@ -24,7 +24,7 @@ export async function openAwaited(open: () => Promise<WatchStream>): Promise<Wat
 
 /**
  * Opens a watch that begins with what is there. Where that should be newer than it gets in time, the stream says so and
- * ends: upstream has begun its answer by then.
+ * ends: upstream has begun its response by then.
  */
 export async function openTelling(open: () => Promise<WatchStream>): Promise<WatchStream> {
   try {

@@ -5,7 +5,7 @@ import { parseTree } from './json.ts';
 /** One step: from the values reached so far to the next ones. Throws where the path does not fit the data. */
 type Step = (values: JsonValue[]) => JsonValue[];
 
-/** A compiled path; answers every value that it reaches. Throws {@link PathError} where the data has another shape. */
+/** A compiled path; returns every value that it reaches. Throws {@link PathError} where the data has another shape. */
 export type Path = (data: JsonValue, visit?: Visit) => JsonValue[];
 
 /** Is told how many values a step visits, and may throw to stop: unions and descents multiply them. */

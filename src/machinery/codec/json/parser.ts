@@ -7,7 +7,7 @@ export interface ParsedValue {
   value: JsonValue;
   /** Paths of the first repeated keys in document order, for example `metadata.labels.a` or `spec.containers[0].name`. */
   duplicates: readonly string[];
-  /** Number literals by path, where the value prints otherwise: `3.0`, `3e0`, `1.50`. Integer fields refuse these. */
+  /** Number literals by path, where the value prints otherwise: `3.0`, `3e0`, `1.50`. Integer fields reject these. */
   literals: Literals;
   /** All entries, in document order, of the objects that repeat a key (`value` keeps the last of each). */
   entries: ReadonlyMap<JsonObject, readonly Entry[]>;
@@ -185,7 +185,7 @@ export class Parser {
     return raw.includes('\\') ? (JSON.parse(`"${raw}"`) as string).toWellFormed() : raw;
   }
 
-  /** Refuses control characters and unknown escapes. */
+  /** Rejects control characters and unknown escapes. */
   #checkString(raw: string): void {
     for (let i = 0; i < raw.length; i++) {
       const c = raw.charCodeAt(i);

@@ -28,7 +28,7 @@ export interface ProtobufObject extends TypeName {
 
 /** Bytes that are no protobuf object of a known kind; the message may be shown in a 400. */
 export class ProtobufError extends Error {
-  /** What the envelope says that its message is, if that is where the fault is. */
+  /** What the envelope says that its message is, if that is where the error is. */
   readonly of: TypeName | undefined;
 
   constructor(why: string, of?: TypeName) {
@@ -83,7 +83,7 @@ export function decodeProtobuf(
     );
   }
   if (bytes.length === MAGIC.length) throw new ProtobufError('empty body');
-  const envelope = refusing(undefined, () =>
+  const envelope = rejecting(undefined, () =>
     open(new Reader(bytes, MAGIC.length, bytes.length, outer && outer.depth + 1, outer?.values)),
   );
   const { groupVersion, kind } = typeWithin(envelope, expected);
@@ -94,7 +94,7 @@ export function decodeProtobuf(
   }
   const plan = message(name, expected.release);
   const read = () => assemble(plan, readMessage(envelope.raw, plan), envelope.raw.values);
-  const object = refusing({ groupVersion, kind }, read) as KubeObject;
+  const object = rejecting({ groupVersion, kind }, read) as KubeObject;
   return { groupVersion, kind, object: { kind, apiVersion: groupVersion, ...object } };
 }
 
@@ -104,7 +104,7 @@ function typeWithin({ groupVersion, kind }: TypeName, expected: TypeName): TypeN
   return { groupVersion: named ? groupVersion : expected.groupVersion, kind: kind || expected.kind };
 }
 
-function refusing<T>(of: TypeName | undefined, read: () => T): T {
+function rejecting<T>(of: TypeName | undefined, read: () => T): T {
   try {
     return read();
   } catch (error) {

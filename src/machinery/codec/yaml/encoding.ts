@@ -1,5 +1,5 @@
 /** Decodes a YAML stream as libyaml does: UTF-8, or UTF-16 after a byte order mark. */
-import { controlFault, readerFault } from './errors.ts';
+import { controlError, readerError } from './errors.ts';
 
 const utf8 = new TextDecoder();
 
@@ -9,7 +9,7 @@ export function decodeYaml(bytes: Uint8Array): string | { error: string } {
   const isUtf16 = mark === 0xfffe || mark === 0xfeff;
   const text = isUtf16 ? fromUtf16(bytes, mark === 0xfffe) : utf8.decode(bytes);
   if (typeof text !== 'string') return text;
-  const error = isUtf16 ? controlFault(text) : readerFault(bytes, text);
+  const error = isUtf16 ? controlError(text) : readerError(bytes, text);
   return error === undefined ? text : { error };
 }
 

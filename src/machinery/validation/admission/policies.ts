@@ -7,10 +7,10 @@ import { each, has, joined, part, parts, requiredOneOf, requiredText, text, text
 import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { dns1035LabelErrors, dnsSubdomainErrors, pathSegment } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { conditionFaults } from '../shared/conditions.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
+import { conditionErrors } from '../shared/conditions.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
 import type { Validator } from '../shared/validator.ts';
-import { expressionFaults, failurePolicyFaults, matchConditionFaults, matchResourcesFaults } from './rules.ts';
+import { expressionErrors, failurePolicyErrors, matchConditionErrors, matchResourcesErrors } from './rules.ts';
 
 /** Admission policies and their bindings (pkg/apis/admissionregistration/validation). */
 
@@ -27,7 +27,7 @@ const RESERVED: ReadonlySet<string> = new Set(
 
 const isIdentifier = (name: string) => /^[_a-zA-Z][_a-zA-Z0-9]*$/.test(name) && !RESERVED.has(name);
 
-function versionFaults(apiVersion: string, at: string): StatusCause[] {
+function versionErrors(apiVersion: string, at: string): StatusCause[] {
   if (apiVersion === '') return [causes.required(at)];
   const segments = apiVersion.split('/');
   if (segments.length > 2) {
@@ -39,28 +39,28 @@ function versionFaults(apiVersion: string, at: string): StatusCause[] {
   return [...out, ...joined(at, version, dns1035LabelErrors(version))];
 }
 
-function paramKindFaults(paramKind: JsonObject, at: string): StatusCause[] {
+function paramKindErrors(paramKind: JsonObject, at: string): StatusCause[] {
   const kind = text(paramKind.kind);
-  const faults = dns1035LabelErrors(kind.toLowerCase());
-  const why = `may have mixed case, but should otherwise match: ${faults.join(',')}`;
-  const ofKind = faults.length === 0 ? [] : [causes.invalid(`${at}.kind`, kind, why)];
+  const errors = dns1035LabelErrors(kind.toLowerCase());
+  const why = `may have mixed case, but should otherwise match: ${errors.join(',')}`;
+  const ofKind = errors.length === 0 ? [] : [causes.invalid(`${at}.kind`, kind, why)];
   return [
-    ...versionFaults(text(paramKind.apiVersion), `${at}.apiVersion`),
+    ...versionErrors(text(paramKind.apiVersion), `${at}.apiVersion`),
     ...(kind === '' ? [causes.required(`${at}.kind`)] : ofKind),
   ];
 }
 
-function constraintFaults(spec: JsonObject, at: string): StatusCause[] {
+function constraintErrors(spec: JsonObject, at: string): StatusCause[] {
   if (!has(spec, 'matchConstraints')) return [causes.required(at)];
   const constraints = part(spec, 'matchConstraints');
   const rules = parts(constraints, 'resourceRules');
   return [
-    ...matchResourcesFaults(constraints, at),
+    ...matchResourcesErrors(constraints, at),
     ...(rules.length === 0 ? [causes.required(`${at}.resourceRules`)] : []),
   ];
 }
 
-function mutatedOperationFaults(match: JsonObject, at: string): StatusCause[] {
+function mutatedOperationErrors(match: JsonObject, at: string): StatusCause[] {
   return parts(match, 'resourceRules').flatMap((rule) =>
     texts(rule, 'operations')
       .filter((operation) => !MUTATED.includes(operation))
@@ -68,7 +68,7 @@ function mutatedOperationFaults(match: JsonObject, at: string): StatusCause[] {
   );
 }
 
-function variableFaults(variables: readonly JsonObject[], at: string, compiler: ExpressionCompiler): StatusCause[] {
+function variableErrors(variables: readonly JsonObject[], at: string, compiler: ExpressionCompiler): StatusCause[] {
   return variables.flatMap(({ name, expression }, i) => {
     const [own, source] = [text(name), text(expression)];
     const out: StatusCause[] = [];
@@ -76,33 +76,33 @@ function variableFaults(variables: readonly JsonObject[], at: string, compiler: 
     else if (!isIdentifier(own)) out.push(causes.invalid(`${at}[${i}].name`, own, 'must be a valid CEL identifier'));
     const where = `${at}[${i}].expression`;
     if (source.trim() === '') return [...out, causes.required(where, 'expression is not specified')];
-    return [...out, ...expressionFaults(source, where, (s) => compiler.addVariable(own, s, true))];
+    return [...out, ...expressionErrors(source, where, (s) => compiler.addVariable(own, s, true))];
   });
 }
 
-function messageFaults(message: string, at: string): StatusCause[] {
+function messageErrors(message: string, at: string): StatusCause[] {
   const trimmed = message.trim();
   if (message !== '' && trimmed === '') return [causes.invalid(at, message, 'must be non-empty if specified')];
   return /[\n\r]/.test(trimmed) ? [causes.invalid(at, message, 'must not contain line breaks')] : [];
 }
 
-function validationFaults(validation: JsonObject, at: string, compiler: ExpressionCompiler): StatusCause[] {
+function validationErrors(validation: JsonObject, at: string, compiler: ExpressionCompiler): StatusCause[] {
   const [source, message] = [text(validation.expression), text(validation.messageExpression)];
   const out =
     source.trim() === ''
       ? [causes.required(`${at}.expression`, 'expression is not specified')]
-      : expressionFaults(source, `${at}.expression`, (s) => compiler.compile(s, ['bool'], true));
+      : expressionErrors(source, `${at}.expression`, (s) => compiler.compile(s, ['bool'], true));
   const where = `${at}.messageExpression`;
   if (message.trim() !== '') {
-    out.push(...expressionFaults(message, where, (s) => compiler.compile(s, ['string'], false)));
+    out.push(...expressionErrors(message, where, (s) => compiler.compile(s, ['string'], false)));
   } else if (message !== '') out.push(causes.invalid(where, message, 'must be non-empty if specified'));
-  out.push(...messageFaults(text(validation.message), `${at}.message`));
+  out.push(...messageErrors(text(validation.message), `${at}.message`));
   const { reason } = validation;
   if (reason === undefined || REASONS.includes(text(reason))) return out;
   return [...out, causes.notSupported(`${at}.reason`, reason, REASONS)];
 }
 
-function annotationFaults(
+function annotationErrors(
   policy: string,
   annotation: JsonObject,
   at: string,
@@ -122,10 +122,10 @@ function annotationFaults(
     return [...out, causes.required(where, `must not exceed ${MAX_ANNOTATION_EXPRESSION} bytes in length`)];
   }
   const compile = () => compiler.compile(source, ['string', 'null_type'], true);
-  return [...out, ...expressionFaults(given, where, compile)];
+  return [...out, ...expressionErrors(given, where, compile)];
 }
 
-function annotationsFaults(object: KubeObject, annotations: readonly JsonObject[], compiler: ExpressionCompiler) {
+function annotationsErrors(object: KubeObject, annotations: readonly JsonObject[], compiler: ExpressionCompiler) {
   const at = 'spec.auditAnnotations';
   const out =
     annotations.length > MAX_ANNOTATIONS
@@ -134,35 +134,35 @@ function annotationsFaults(object: KubeObject, annotations: readonly JsonObject[
   const keys = annotations.map(({ key }) => text(key));
   const again = repeatedIndexes(keys);
   for (const [i, annotation] of annotations.entries()) {
-    out.push(...annotationFaults(object.metadata.name ?? '', annotation, `${at}[${i}]`, compiler));
+    out.push(...annotationErrors(object.metadata.name ?? '', annotation, `${at}[${i}]`, compiler));
     if (again.has(i)) out.push(causes.duplicate(`${at}[${i}].key`, keys[i]));
   }
   return out;
 }
 
 /** What both kinds of policies have. */
-function commonFaults(spec: JsonObject, more: StatusCause[], old: JsonObject | undefined): StatusCause[] {
+function commonErrors(spec: JsonObject, more: StatusCause[], old: JsonObject | undefined): StatusCause[] {
   const params = has(spec, 'paramKind');
   const isSame = (key: string) => deepEqual(spec[key] ?? null, old?.[key] ?? null);
   const lenient = old !== undefined && isSame('paramKind') && isSame('matchConditions');
   const plain = new ExpressionCompiler({ params, composed: false });
   return [
-    ...failurePolicyFaults(spec, 'spec', true),
-    ...(params ? paramKindFaults(part(spec, 'paramKind'), 'spec.paramKind') : []),
-    ...constraintFaults(spec, 'spec.matchConstraints'),
+    ...failurePolicyErrors(spec, 'spec', true),
+    ...(params ? paramKindErrors(part(spec, 'paramKind'), 'spec.paramKind') : []),
+    ...constraintErrors(spec, 'spec.matchConstraints'),
     ...more,
-    ...(lenient ? [] : matchConditionFaults(parts(spec, 'matchConditions'), 'spec.matchConditions', plain)),
+    ...(lenient ? [] : matchConditionErrors(parts(spec, 'matchConditions'), 'spec.matchConditions', plain)),
   ];
 }
 
-function validatingFaults(object: KubeObject, old: KubeObject | undefined): StatusCause[] {
+function validatingErrors(object: KubeObject, old: KubeObject | undefined): StatusCause[] {
   const spec = part(object, 'spec');
   const [variables, validations] = [parts(spec, 'variables'), parts(spec, 'validations')];
   const annotations = parts(spec, 'auditAnnotations');
   const compiler = new ExpressionCompiler({ params: has(spec, 'paramKind'), composed: variables.length > 0 });
   const out = [
-    ...commonFaults(spec, [], old && part(old, 'spec')),
-    ...variableFaults(variables, 'spec.variables', compiler),
+    ...commonErrors(spec, [], old && part(old, 'spec')),
+    ...variableErrors(variables, 'spec.variables', compiler),
   ];
   if (validations.length === 0 && annotations.length === 0) {
     const why = 'validations or auditAnnotations must contain at least one item';
@@ -170,8 +170,8 @@ function validatingFaults(object: KubeObject, old: KubeObject | undefined): Stat
   }
   return [
     ...out,
-    ...validations.flatMap((v, i) => validationFaults(v, `spec.validations[${i}]`, compiler)),
-    ...annotationsFaults(object, annotations, compiler),
+    ...validations.flatMap((v, i) => validationErrors(v, `spec.validations[${i}]`, compiler)),
+    ...annotationsErrors(object, annotations, compiler),
   ];
 }
 
@@ -179,7 +179,7 @@ function validatingFaults(object: KubeObject, old: KubeObject | undefined): Stat
 const PATCHES = { ApplyConfiguration: 'applyConfiguration', JSONPatch: 'jsonPatch' } as const;
 const MADE = { ApplyConfiguration: 'Object', JSONPatch: 'list(JSONPatch)' } as const;
 
-function mutationFaults(mutation: JsonObject, at: string, compiler: ExpressionCompiler): StatusCause[] {
+function mutationErrors(mutation: JsonObject, at: string, compiler: ExpressionCompiler): StatusCause[] {
   const type = text(mutation.patchType);
   if (type === '') return [causes.required(`${at}.patchType`)];
   if (type !== 'ApplyConfiguration' && type !== 'JSONPatch') {
@@ -192,26 +192,26 @@ function mutationFaults(mutation: JsonObject, at: string, compiler: ExpressionCo
   const source = text(part(mutation, key).expression).trim();
   if (!has(mutation, key)) out.push(causes.required(`${at}.${key}`, `must be specified when patchType is ${type}`));
   else if (source === '') out.push(causes.required(where));
-  else out.push(...expressionFaults(source, where, (s) => compiler.compileMutation(s, [MADE[type]])));
+  else out.push(...expressionErrors(source, where, (s) => compiler.compileMutation(s, [MADE[type]])));
   if (!has(mutation, other)) return out;
   return [...out, causes.invalid(`${at}.${other}`, `{${other}}`, `must not be specified when patchType is ${type}`)];
 }
 
-function mutatingFaults(object: KubeObject, old: KubeObject | undefined): StatusCause[] {
+function mutatingErrors(object: KubeObject, old: KubeObject | undefined): StatusCause[] {
   const spec = part(object, 'spec');
   const compiler = new ExpressionCompiler({ params: has(spec, 'paramKind'), composed: true });
   const mutations = parts(spec, 'mutations');
-  const operations = mutatedOperationFaults(part(spec, 'matchConstraints'), 'spec.matchConstraints');
+  const operations = mutatedOperationErrors(part(spec, 'matchConstraints'), 'spec.matchConstraints');
   const out = [
-    ...commonFaults(spec, operations, old && part(old, 'spec')),
-    ...variableFaults(parts(spec, 'variables'), 'spec.variables', compiler),
+    ...commonErrors(spec, operations, old && part(old, 'spec')),
+    ...variableErrors(parts(spec, 'variables'), 'spec.variables', compiler),
     ...(mutations.length === 0 ? [causes.required('spec.mutations', 'mutations must contain at least one item')] : []),
-    ...mutations.flatMap((m, i) => mutationFaults(m, `spec.mutations[${i}]`, compiler)),
+    ...mutations.flatMap((m, i) => mutationErrors(m, `spec.mutations[${i}]`, compiler)),
   ];
   return [...out, ...requiredOneOf(spec.reinvocationPolicy, 'spec.reinvocationPolicy', ['IfNeeded', 'Never'])];
 }
 
-function paramRefFaults(ref: JsonObject, at: string): StatusCause[] {
+function paramRefErrors(ref: JsonObject, at: string): StatusCause[] {
   const name = text(ref.name);
   const hasSelector = has(ref, 'selector');
   const why = 'name and selector are mutually exclusive';
@@ -220,7 +220,7 @@ function paramRefFaults(ref: JsonObject, at: string): StatusCause[] {
   const out = [
     ...(name === '' ? [] : each(`${at}.name`, name, pathSegment(name, false))),
     ...exclusive('name'),
-    ...labelSelectorFaults(ref.selector, `${at}.selector`),
+    ...labelSelectorErrors(ref.selector, `${at}.selector`),
     ...exclusive('selector'),
     ...(name === '' && !hasSelector ? [causes.required(at, 'one of name or selector must be specified')] : []),
   ];
@@ -229,7 +229,7 @@ function paramRefFaults(ref: JsonObject, at: string): StatusCause[] {
 
 const ACTIONS = ['Audit', 'Deny', 'Warn'];
 
-function actionFaults(actions: readonly string[], at: string): StatusCause[] {
+function actionErrors(actions: readonly string[], at: string): StatusCause[] {
   if (actions.length === 0) return [causes.required(at, 'at least one validation action is required')];
   const again = repeatedIndexes(actions);
   const out = actions.flatMap((action, i) => [
@@ -242,16 +242,16 @@ function actionFaults(actions: readonly string[], at: string): StatusCause[] {
   return [...out, causes.invalid(at, actions, why)];
 }
 
-function bindingFaults(object: KubeObject, isMutating: boolean): StatusCause[] {
+function bindingErrors(object: KubeObject, isMutating: boolean): StatusCause[] {
   const spec = part(object, 'spec');
   const match = part(spec, 'matchResources');
   return [
     ...requiredText(spec.policyName, 'spec.policyName', dnsSubdomainErrors),
-    ...(isObject(spec.paramRef) ? paramRefFaults(spec.paramRef, 'spec.paramRef') : []),
-    ...(has(spec, 'matchResources') ? matchResourcesFaults(match, 'spec.matchResources') : []),
+    ...(isObject(spec.paramRef) ? paramRefErrors(spec.paramRef, 'spec.paramRef') : []),
+    ...(has(spec, 'matchResources') ? matchResourcesErrors(match, 'spec.matchResources') : []),
     ...(isMutating
-      ? mutatedOperationFaults(match, 'spec.matchResources')
-      : actionFaults(texts(spec, 'validationActions'), 'spec.validationActions')),
+      ? mutatedOperationErrors(match, 'spec.matchResources')
+      : actionErrors(texts(spec, 'validationActions'), 'spec.validationActions')),
   ];
 }
 
@@ -266,7 +266,7 @@ function fieldRefErrors(fieldRef: string, at: string): StatusCause[] {
   }
 }
 
-function statusFaults(object: KubeObject): StatusCause[] {
+function statusErrors(object: KubeObject): StatusCause[] {
   const status = part(object, 'status');
   const at = 'status.typeChecking.expressionWarnings';
   return [
@@ -274,7 +274,7 @@ function statusFaults(object: KubeObject): StatusCause[] {
       ...(text(warning) === '' ? [causes.required(`${at}[${i}].warning`)] : []),
       ...fieldRefErrors(text(fieldRef).trim(), `${at}[${i}].fieldRef`),
     ]),
-    ...conditionFaults(status, 'status'),
+    ...conditionErrors(status, 'status'),
   ];
 }
 
@@ -283,13 +283,13 @@ const GROUP = 'admissionregistration.k8s.io';
 export const admissionPolicyValidators: readonly [string, Validator][] = [
   [
     `${GROUP}/validatingadmissionpolicies`,
-    { create: (object) => validatingFaults(object, undefined), update: validatingFaults },
+    { create: (object) => validatingErrors(object, undefined), update: validatingErrors },
   ],
-  [`${GROUP}/validatingadmissionpolicies/status`, { update: statusFaults }],
-  [`${GROUP}/validatingadmissionpolicybindings`, { create: (object) => bindingFaults(object, false) }],
+  [`${GROUP}/validatingadmissionpolicies/status`, { update: statusErrors }],
+  [`${GROUP}/validatingadmissionpolicybindings`, { create: (object) => bindingErrors(object, false) }],
   [
     `${GROUP}/mutatingadmissionpolicies`,
-    { create: (object) => mutatingFaults(object, undefined), update: mutatingFaults },
+    { create: (object) => mutatingErrors(object, undefined), update: mutatingErrors },
   ],
-  [`${GROUP}/mutatingadmissionpolicybindings`, { create: (object) => bindingFaults(object, true) }],
+  [`${GROUP}/mutatingadmissionpolicybindings`, { create: (object) => bindingErrors(object, true) }],
 ];

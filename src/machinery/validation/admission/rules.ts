@@ -5,7 +5,7 @@ import { each, has, oneOf, parts, requiredText, text, texts } from '../../meta/c
 import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { pathSegment } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
 
 /** What webhooks and policies ask for: rules, selectors, match conditions (pkg/apis/admissionregistration/validation). */
 
@@ -16,7 +16,7 @@ const SCOPES = ['*', 'Cluster', 'Namespaced'];
 const MAX_CONDITIONS = 64;
 
 /** A cause where a field is none of its values; `required`: also where it is not there. */
-export function choiceFaults(
+export function choiceErrors(
   object: JsonObject,
   key: string,
   at: string,
@@ -27,11 +27,11 @@ export function choiceFaults(
   return oneOf(object[key], `${at}.${key}`, known);
 }
 
-export const failurePolicyFaults = (object: JsonObject, at: string, required: boolean): StatusCause[] =>
-  choiceFaults(object, 'failurePolicy', at, FAILURE_POLICIES, required);
+export const failurePolicyErrors = (object: JsonObject, at: string, required: boolean): StatusCause[] =>
+  choiceErrors(object, 'failurePolicy', at, FAILURE_POLICIES, required);
 
-export const matchPolicyFaults = (object: JsonObject, at: string, required: boolean): StatusCause[] =>
-  choiceFaults(object, 'matchPolicy', at, MATCH_POLICIES, required);
+export const matchPolicyErrors = (object: JsonObject, at: string, required: boolean): StatusCause[] =>
+  choiceErrors(object, 'matchPolicy', at, MATCH_POLICIES, required);
 
 /** A cause where a wildcard stands beside others. */
 function loneWildcard(values: readonly string[], at: string, others: string): StatusCause[] {
@@ -39,7 +39,7 @@ function loneWildcard(values: readonly string[], at: string, others: string): St
   return [causes.invalid(at, values, `if '*' is present, must not specify other ${others}`)];
 }
 
-function resourceFaults(resources: readonly string[], at: string): StatusCause[] {
+function resourceErrors(resources: readonly string[], at: string): StatusCause[] {
   if (resources.length === 0) return [causes.required(at)];
   const out: StatusCause[] = [];
   const wholly = new Set<string>();
@@ -73,7 +73,7 @@ function resourceFaults(resources: readonly string[], at: string): StatusCause[]
 }
 
 /** Causes in a RuleWithOperations. */
-export function ruleFaults(rule: JsonObject, at: string): StatusCause[] {
+export function ruleErrors(rule: JsonObject, at: string): StatusCause[] {
   const [operations, groups, versions] = ['operations', 'apiGroups', 'apiVersions'].map((key) => texts(rule, key));
   const needed = (values: readonly string[], key: string) =>
     values.length === 0 ? [causes.required(`${at}.${key}`)] : [];
@@ -86,12 +86,12 @@ export function ruleFaults(rule: JsonObject, at: string): StatusCause[] {
     ...needed(versions!, 'apiVersions'),
     ...loneWildcard(versions!, `${at}.apiVersions`, 'API versions'),
     ...versions!.flatMap((version, i) => (version === '' ? [causes.required(`${at}.apiVersions[${i}]`)] : [])),
-    ...resourceFaults(texts(rule, 'resources'), `${at}.resources`),
-    ...choiceFaults(rule, 'scope', at, SCOPES, false),
+    ...resourceErrors(texts(rule, 'resources'), `${at}.resources`),
+    ...choiceErrors(rule, 'scope', at, SCOPES, false),
   ];
 }
 
-function namedRuleFaults(rule: JsonObject, at: string): StatusCause[] {
+function namedRuleErrors(rule: JsonObject, at: string): StatusCause[] {
   const names = texts(rule, 'resourceNames');
   const again = repeatedIndexes(names);
   const where = (i: number) => `${at}.resourceNames[${i}]`;
@@ -100,25 +100,25 @@ function namedRuleFaults(rule: JsonObject, at: string): StatusCause[] {
       ...each(where(i), name, pathSegment(name, false)),
       ...(again.has(i) ? [causes.duplicate(where(i), name)] : []),
     ]),
-    ...ruleFaults(rule, at),
+    ...ruleErrors(rule, at),
   ];
 }
 
 /** Causes in a MatchResources. */
-export function matchResourcesFaults(match: JsonObject, at: string): StatusCause[] {
+export function matchResourcesErrors(match: JsonObject, at: string): StatusCause[] {
   return [
-    ...matchPolicyFaults(match, at, true),
+    ...matchPolicyErrors(match, at, true),
     ...['namespaceSelector', 'objectSelector'].flatMap((key) =>
-      has(match, key) ? labelSelectorFaults(match[key], `${at}.${key}`) : [causes.required(`${at}.${key}`)],
+      has(match, key) ? labelSelectorErrors(match[key], `${at}.${key}`) : [causes.required(`${at}.${key}`)],
     ),
     ...['resourceRules', 'excludeResourceRules'].flatMap((key) =>
-      parts(match, key).flatMap((rule, i) => namedRuleFaults(rule, `${at}.${key}[${i}]`)),
+      parts(match, key).flatMap((rule, i) => namedRuleErrors(rule, `${at}.${key}[${i}]`)),
     ),
   ];
 }
 
 /** A cause where an expression does not compile, or makes another type. */
-export function expressionFaults(
+export function expressionErrors(
   source: string,
   at: string,
   compile: (source: string) => { error?: string; internal?: boolean },
@@ -129,7 +129,7 @@ export function expressionFaults(
 }
 
 /** Causes in match conditions. The compiler knows no variables of the policy. */
-export function matchConditionFaults(
+export function matchConditionErrors(
   conditions: readonly JsonObject[],
   at: string,
   compiler: ExpressionCompiler,
@@ -139,7 +139,7 @@ export function matchConditionFaults(
   for (const [i, { name, expression }] of conditions.entries()) {
     const source = text(expression).trim();
     if (source === '') out.push(causes.required(`${at}[${i}].expression`));
-    else out.push(...expressionFaults(source, `${at}[${i}].expression`, (s) => compiler.compile(s, ['bool'], true)));
+    else out.push(...expressionErrors(source, `${at}[${i}].expression`, (s) => compiler.compile(s, ['bool'], true)));
     out.push(...requiredText(name, `${at}[${i}].name`, qualifiedNameErrors));
     if (text(name) !== '' && again.has(i)) out.push(causes.duplicate(`${at}[${i}].name`, text(name)));
   }

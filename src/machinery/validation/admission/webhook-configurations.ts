@@ -4,10 +4,10 @@ import { ExpressionCompiler } from '../../cel/expressions.ts';
 import { has, integer, oneOf, part, parts, text, texts } from '../../meta/checks.ts';
 import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
 import type { Validator } from '../shared/validator.ts';
-import { hasKnownReview, reviewVersionFaults, webhookClientFaults } from '../shared/webhook-client.ts';
-import { choiceFaults, failurePolicyFaults, matchConditionFaults, matchPolicyFaults, ruleFaults } from './rules.ts';
+import { hasKnownReview, reviewVersionErrors, webhookClientErrors } from '../shared/webhook-client.ts';
+import { choiceErrors, failurePolicyErrors, matchConditionErrors, matchPolicyErrors, ruleErrors } from './rules.ts';
 
 /** Configurations of admission webhooks (pkg/apis/admissionregistration/validation). */
 
@@ -25,8 +25,8 @@ interface Leniency {
 
 const strict: Leniency = { conditions: false, sideEffects: false, reviews: false, names: false, selectors: false };
 
-const selectorFaults = (hook: JsonObject, at: string): StatusCause[] =>
-  ['namespaceSelector', 'objectSelector'].flatMap((key) => labelSelectorFaults(hook[key], `${at}.${key}`));
+const selectorErrors = (hook: JsonObject, at: string): StatusCause[] =>
+  ['namespaceSelector', 'objectSelector'].flatMap((key) => labelSelectorErrors(hook[key], `${at}.${key}`));
 
 const namesOf = (hooks: readonly JsonObject[]) => hooks.map(({ name }) => text(name));
 
@@ -41,54 +41,54 @@ function leniencyFor(old: readonly JsonObject[], hooks: readonly JsonObject[]): 
       return versions.length > 0 && !hasKnownReview(versions);
     }),
     names: new Set(names).size < names.length,
-    selectors: old.some((hook) => selectorFaults(hook, '').length > 0),
+    selectors: old.some((hook) => selectorErrors(hook, '').length > 0),
   };
 }
 
 /** A cause where a name is no domain of three segments. */
-function domainFaults(name: string, at: string): StatusCause[] {
+function domainErrors(name: string, at: string): StatusCause[] {
   if (name === '') return [causes.required(at)];
-  const faults = dnsSubdomainErrors(name);
-  if (faults.length > 0) return [causes.invalid(at, name, faults.join(','))];
+  const errors = dnsSubdomainErrors(name);
+  if (errors.length > 0) return [causes.invalid(at, name, errors.join(','))];
   if (name.split('.').length >= 3) return [];
   return [causes.invalid(at, name, 'should be a domain with at least three segments separated by dots')];
 }
 
-function sideEffectFaults({ sideEffects }: JsonObject, at: string, known: readonly string[]): StatusCause[] {
+function sideEffectErrors({ sideEffects }: JsonObject, at: string, known: readonly string[]): StatusCause[] {
   if (sideEffects === undefined || sideEffects === null)
     return [causes.required(at, `must specify one of ${known.join(', ')}`)];
   return oneOf(sideEffects, at, known);
 }
 
-function timeoutFaults(hook: JsonObject, at: string): StatusCause[] {
+function timeoutErrors(hook: JsonObject, at: string): StatusCause[] {
   const seconds = integer(hook.timeoutSeconds);
   if (!has(hook, 'timeoutSeconds') || (seconds >= 1 && seconds <= 30)) return [];
   return [causes.invalid(at, seconds, 'the timeout value must be between 1 and 30 seconds')];
 }
 
-/** Whether a fault of a selector is about a label's value. */
-const isValueFault = ({ field = '' }: StatusCause) => /\.values\[\d+\]$|\.matchLabels$/.test(field);
+/** Whether a selector's error is about a label's value. */
+const isValueError = ({ field = '' }: StatusCause) => /\.values\[\d+\]$|\.matchLabels$/.test(field);
 
-function hookFaults(hook: JsonObject, at: string, lenient: Leniency, isMutating: boolean): StatusCause[] {
-  const selectors = selectorFaults(hook, at);
+function hookErrors(hook: JsonObject, at: string, lenient: Leniency, isMutating: boolean): StatusCause[] {
+  const selectors = selectorErrors(hook, at);
   const compiler = new ExpressionCompiler({ params: false, composed: false });
   return [
-    ...domainFaults(text(hook.name), `${at}.name`),
-    ...parts(hook, 'rules').flatMap((rule, i) => ruleFaults(rule, `${at}.rules[${i}]`)),
-    ...failurePolicyFaults(hook, at, false),
-    ...matchPolicyFaults(hook, at, false),
-    ...sideEffectFaults(hook, `${at}.sideEffects`, lenient.sideEffects ? SIDE_EFFECTS : QUIET),
-    ...timeoutFaults(hook, `${at}.timeoutSeconds`),
-    ...(lenient.selectors ? selectors.filter((fault) => !isValueFault(fault)) : selectors),
-    ...(isMutating ? choiceFaults(hook, 'reinvocationPolicy', at, ['IfNeeded', 'Never'], false) : []),
-    ...webhookClientFaults(part(hook, 'clientConfig'), `${at}.clientConfig`),
+    ...domainErrors(text(hook.name), `${at}.name`),
+    ...parts(hook, 'rules').flatMap((rule, i) => ruleErrors(rule, `${at}.rules[${i}]`)),
+    ...failurePolicyErrors(hook, at, false),
+    ...matchPolicyErrors(hook, at, false),
+    ...sideEffectErrors(hook, `${at}.sideEffects`, lenient.sideEffects ? SIDE_EFFECTS : QUIET),
+    ...timeoutErrors(hook, `${at}.timeoutSeconds`),
+    ...(lenient.selectors ? selectors.filter((error) => !isValueError(error)) : selectors),
+    ...(isMutating ? choiceErrors(hook, 'reinvocationPolicy', at, ['IfNeeded', 'Never'], false) : []),
+    ...webhookClientErrors(part(hook, 'clientConfig'), `${at}.clientConfig`),
     ...(lenient.conditions
       ? []
-      : matchConditionFaults(parts(hook, 'matchConditions'), `${at}.matchConditions`, compiler)),
+      : matchConditionErrors(parts(hook, 'matchConditions'), `${at}.matchConditions`, compiler)),
   ];
 }
 
-function configurationFaults(object: KubeObject, lenient: Leniency, isMutating: boolean): StatusCause[] {
+function configurationErrors(object: KubeObject, lenient: Leniency, isMutating: boolean): StatusCause[] {
   const hooks = parts(object, 'webhooks');
   const again = repeatedIndexes(namesOf(hooks));
   return hooks.flatMap((hook, i) => {
@@ -96,8 +96,8 @@ function configurationFaults(object: KubeObject, lenient: Leniency, isMutating: 
     const name = text(hook.name);
     const isRepeated = !lenient.names && name !== '' && again.has(i);
     return [
-      ...hookFaults(hook, at, lenient, isMutating),
-      ...reviewVersionFaults(
+      ...hookErrors(hook, at, lenient, isMutating),
+      ...reviewVersionErrors(
         texts(hook, 'admissionReviewVersions'),
         `${at}.admissionReviewVersions`,
         'must specify one of v1, v1beta1',
@@ -109,9 +109,9 @@ function configurationFaults(object: KubeObject, lenient: Leniency, isMutating: 
 }
 
 const validator = (isMutating: boolean): Validator => ({
-  create: (object) => configurationFaults(object, strict, isMutating),
+  create: (object) => configurationErrors(object, strict, isMutating),
   update: (object, old) =>
-    configurationFaults(object, leniencyFor(parts(old, 'webhooks'), parts(object, 'webhooks')), isMutating),
+    configurationErrors(object, leniencyFor(parts(old, 'webhooks'), parts(object, 'webhooks')), isMutating),
 });
 
 export const webhookConfigurationValidators: readonly [string, Validator][] = [

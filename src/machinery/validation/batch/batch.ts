@@ -14,7 +14,7 @@ import {
 import { dnsLabelErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { validateSelection } from '../pods/template.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
 import type { Validator } from '../shared/validator.ts';
 import { isTimeZone, scheduleError } from './cron.ts';
 import { validateJobTemplate } from './job-spec.ts';
@@ -55,7 +55,7 @@ function validateJobSpec(spec: JsonObject): StatusCause[] {
   const { selector } = spec;
   return [
     ...validateJobTemplate(spec, 'spec'),
-    ...(isObject(selector) ? labelSelectorFaults(selector, 'spec.selector') : [causes.required('spec.selector')]),
+    ...(isObject(selector) ? labelSelectorErrors(selector, 'spec.selector') : [causes.required('spec.selector')]),
     ...validateSelection(selector, part(spec, 'template'), 'spec.template'),
   ];
 }
@@ -163,8 +163,8 @@ function validateSchedule(spec: JsonObject, old: JsonObject | undefined): Status
   const at = 'spec.schedule';
   const schedule = text(spec.schedule);
   if (schedule === '') return [causes.required(at)];
-  const fault = scheduleError(schedule);
-  const out = fault === undefined ? [] : [causes.invalid(at, schedule, fault)];
+  const error = scheduleError(schedule);
+  const out = error === undefined ? [] : [causes.invalid(at, schedule, error)];
   if (!schedule.includes('TZ')) return out;
   const allowed = text(old?.schedule).includes('TZ');
   if (allowed && !has(spec, 'timeZone')) return out;

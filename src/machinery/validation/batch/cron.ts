@@ -77,14 +77,14 @@ function parseRange(expression: string, bounds: Bounds): { values: number[]; sta
   if (moreSteps.length > 0) throw new ScheduleError(`too many slashes: ${expression}`);
   const step = stepText === undefined ? 1 : number(stepText);
   if (stepText !== undefined && high === undefined) end = max;
-  const faults: [boolean, string][] = [
+  const errors: [boolean, string][] = [
     [start < min, `beginning of range (${start}) below minimum (${min})`],
     [end > max, `end of range (${end}) above maximum (${max})`],
     [start > end, `beginning of range (${start}) beyond end of range (${end})`],
     [step === 0, 'step of range should be a positive number'],
   ];
-  const fault = faults.find(([found]) => found);
-  if (fault !== undefined) throw new ScheduleError(`${fault[1]}: ${expression}`);
+  const problem = errors.find(([found]) => found);
+  if (problem !== undefined) throw new ScheduleError(`${problem[1]}: ${expression}`);
   const values = Array.from({ length: Math.floor((end - start) / step) + 1 }, (_, i) => start + i * step);
   return { values, star: star && step === 1 };
 }
@@ -109,10 +109,10 @@ function parseInterval(schedule: string): number {
   if (nanoseconds !== undefined) return Math.max(1, Number(nanoseconds / 1_000_000_000n)) * 1000;
   const quoted = JSON.stringify(duration);
   const [, rest = ''] = /^[-+]?\d+(?:\.\d*)?(\D*)/.exec(duration) ?? [];
-  const fault = (why: string) => new ScheduleError(`failed to parse duration ${schedule}: time: ${why}`);
-  if (/^[-+]?\d+(?:\.\d*)?$/.test(duration)) throw fault(`missing unit in duration ${quoted}`);
-  if (rest !== '' && !UNITS.includes(rest)) throw fault(`unknown unit ${JSON.stringify(rest)} in duration ${quoted}`);
-  throw fault(`invalid duration ${quoted}`);
+  const problem = (why: string) => new ScheduleError(`failed to parse duration ${schedule}: time: ${why}`);
+  if (/^[-+]?\d+(?:\.\d*)?$/.test(duration)) throw problem(`missing unit in duration ${quoted}`);
+  if (rest !== '' && !UNITS.includes(rest)) throw problem(`unknown unit ${JSON.stringify(rest)} in duration ${quoted}`);
+  throw problem(`invalid duration ${quoted}`);
 }
 
 /** Throws for a schedule that {@link scheduleError} rejects. */

@@ -6,7 +6,7 @@ import { DerReader, orError, X509Error } from '../../certificates/x509/der.ts';
 import { duplicates, integer, oneOf, part, parts, requiredOneOf, text, texts } from '../../meta/checks.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import type { Validator } from '../shared/validator.ts';
-import { signerFaults } from './signer-names.ts';
+import { signerErrors } from './signer-names.ts';
 
 const USAGES: readonly string[] = [
   ...['any', 'cert sign', 'client auth', 'code signing', 'content commitment', 'crl sign', 'data encipherment'],
@@ -34,7 +34,7 @@ function blockError(der: ArrayBuffer): string | undefined {
   return undefined;
 }
 
-function certificateFault(base64: string): string | undefined {
+function certificateError(base64: string): string | undefined {
   if (base64 === '') return undefined;
   if (Buffer.byteLength(base64, 'base64') > MAX_CHAIN_BYTES) return `must be at most ${MAX_CHAIN_BYTES} bytes`;
   const blocks = blocksOf(base64);
@@ -52,14 +52,14 @@ const certificateOf = (object: KubeObject) => text(part(object, 'status').certif
 const typesOf = (object: KubeObject) => conditionsOf(object).map(({ type }) => text(type));
 const decidesBoth = (types: readonly string[]) => DECISIONS.every((type) => types.includes(type));
 
-/** Faults that an object had already are put up with. */
+/** Errors that the old object already had are tolerated. */
 interface Leniency {
   both: boolean;
   untyped: boolean;
   repeated: boolean;
 }
 
-function conditionFaults(object: KubeObject, lenient: Leniency): StatusCause[] {
+function conditionErrors(object: KubeObject, lenient: Leniency): StatusCause[] {
   const seen = new Set<string>();
   return conditionsOf(object).flatMap((condition, i) => {
     const at = `${CONDITIONS}[${i}]`;
@@ -77,7 +77,7 @@ function conditionFaults(object: KubeObject, lenient: Leniency): StatusCause[] {
   });
 }
 
-function usageFaults(spec: JsonObject, before: readonly string[] | undefined): StatusCause[] {
+function usageErrors(spec: JsonObject, before: readonly string[] | undefined): StatusCause[] {
   const usages = texts(spec, 'usages');
   const at = (i: number) => `spec.usages[${i}]`;
   const out = usages.length === 0 ? [causes.required('spec.usages')] : [];
@@ -104,19 +104,19 @@ function validateRequest(object: KubeObject, old?: KubeObject): StatusCause[] {
   const out: StatusCause[] = [];
   const request = reliesOnRequest(object, old) && verifiedRequestOf(spec);
   if (request instanceof X509Error) out.push(causes.invalid('spec.request', spec.request ?? null, request.message));
-  out.push(...usageFaults(spec, before && texts(before, 'usages')));
+  out.push(...usageErrors(spec, before && texts(before, 'usages')));
   if (spec.signerName === LEGACY_SIGNER && before?.signerName !== LEGACY_SIGNER) {
     const why = 'the legacy signerName is not allowed via this API version';
     out.push(causes.invalid('spec.signerName', LEGACY_SIGNER, why));
-  } else out.push(...signerFaults(text(spec.signerName)));
+  } else out.push(...signerErrors(text(spec.signerName)));
   if (typeof spec.expirationSeconds === 'number' && spec.expirationSeconds < 600) {
     const why = 'may not specify a duration less than 600 seconds (10 minutes)';
     out.push(causes.invalid('spec.expirationSeconds', integer(spec.expirationSeconds), why));
   }
   const repeated = new Set(types).size < types.length;
-  out.push(...conditionFaults(object, { both: decidesBoth(types), untyped: types.includes(''), repeated }));
+  out.push(...conditionErrors(object, { both: decidesBoth(types), untyped: types.includes(''), repeated }));
   const certificate = certificateOf(object);
-  const wrong = old !== undefined && certificate === certificateOf(old) ? undefined : certificateFault(certificate);
+  const wrong = old !== undefined && certificate === certificateOf(old) ? undefined : certificateError(certificate);
   return wrong === undefined ? out : [...out, causes.invalid('status.certificate', '<certificate data>', wrong)];
 }
 

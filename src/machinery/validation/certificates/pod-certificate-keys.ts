@@ -26,7 +26,7 @@ function parseBareKey(spki: Buffer): PublicKey | undefined {
   return OTHER_KEY_TYPES.includes(info.algorithm.oid) ? undefined : (parsePublicKey(info) ?? fail('unknown algorithm'));
 }
 
-function keySizeFault(key: PublicKey, at: string, curves: string): StatusCause | undefined {
+function keySizeError(key: PublicKey, at: string, curves: string): StatusCause | undefined {
   if (key.type === 'ECDSA' && key.bits === 224)
     return causes.invalid(at, 'curve P-224', `elliptic public keys must use curve ${curves}`);
   const bits = Math.ceil(key.bits / 8) * 8;
@@ -34,20 +34,20 @@ function keySizeFault(key: PublicKey, at: string, curves: string): StatusCause |
   return causes.invalid(at, `${bits}-bit modulus`, 'RSA keys must have modulus size 3072 or 4096');
 }
 
-function stubFault(bytes: Buffer): StatusCause | undefined {
+function stubError(bytes: Buffer): StatusCause | undefined {
   if (bytes.length > MAX_BYTES) return causes.tooLong(STUB, MAX_BYTES);
   const stub = orError(() => parseCertificateRequest(bytes));
   if (stub instanceof X509Error) return withoutValue(STUB, 'must be a valid PKCS#10 CSR');
   const { publicKey, signature } = stub;
   if (publicKey === undefined) return withoutValue(STUB, UNKNOWN_TYPE);
   return (
-    keySizeFault(publicKey, STUB, 'P256, P384, or P521') ??
+    keySizeError(publicKey, STUB, 'P256, P384, or P521') ??
     (signatureError(signature, publicKey) === undefined ? undefined : withoutValue(STUB, 'invalid signature'))
   );
 }
 
 /** The deprecated form: a bare key, and its signature of the pod's uid. */
-function proofFault(spec: JsonObject): StatusCause | undefined {
+function proofError(spec: JsonObject): StatusCause | undefined {
   const [spki, proof] = [bytesOf(spec, 'pkixPublicKey'), bytesOf(spec, 'proofOfPossession')];
   if (spki.length > MAX_BYTES) return causes.tooLong(KEY, MAX_BYTES);
   if (proof.length > MAX_BYTES) return causes.tooLong(PROOF, MAX_BYTES);
@@ -57,17 +57,17 @@ function proofFault(spec: JsonObject): StatusCause | undefined {
   if (key === undefined) return causes.invalid(KEY, spec.pkixPublicKey, UNKNOWN_TYPE);
   const saltLength = key.type === 'RSA' ? constants.RSA_PSS_SALTLEN_AUTO : undefined;
   return (
-    keySizeFault(key, KEY, 'P256 or P384') ??
+    keySizeError(key, KEY, 'P256 or P384') ??
     (verifies(key, Buffer.from(text(spec.podUID)), proof, 'sha256', saltLength)
       ? undefined
       : withoutValue(PROOF, 'could not verify proof-of-possession signature'))
   );
 }
 
-export function requestKeyFault(spec: JsonObject): StatusCause | undefined {
+export function requestKeyError(spec: JsonObject): StatusCause | undefined {
   const [stub, key, proof] = [spec.stubPKCS10Request, spec.pkixPublicKey, spec.proofOfPossession].map(Boolean);
-  if (stub && !key && !proof) return stubFault(bytesOf(spec, 'stubPKCS10Request'));
-  if (!stub && key && proof) return proofFault(spec);
+  if (stub && !key && !proof) return stubError(bytesOf(spec, 'stubPKCS10Request'));
+  if (!stub && key && proof) return proofError(spec);
   return withoutValue('spec', 'exactly one of (stubPKCS10Request) or (pkixPublicKey, proofOfPossession) must be set');
 }
 

@@ -2,8 +2,8 @@ import type { JsonObject } from '../../api/object.ts';
 import { each, has, integer, oneOf, part, text } from '../../meta/checks.ts';
 import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { filePathFaults } from '../shared/paths.ts';
-import { signerFaults } from './signer-names.ts';
+import { filePathErrors } from '../shared/paths.ts';
+import { signerErrors } from './signer-names.ts';
 
 const KEY_TYPES = ['RSA3072', 'RSA4096', 'ECDSAP256', 'ECDSAP384', 'ECDSAP521', 'ED25519'];
 const PATHS = ['credentialBundlePath', 'keyPath', 'certificateChainPath'];
@@ -17,7 +17,7 @@ export function maxLifetimeSeconds(signer: string): number {
 }
 
 /** Causes in the annotations that a pod passes to its signer. */
-export function userAnnotationFaults(annotations: JsonObject, at: string): StatusCause[] {
+export function userAnnotationErrors(annotations: JsonObject, at: string): StatusCause[] {
   const out = Object.keys(annotations).flatMap((written) => {
     const key = written.toLowerCase();
     if (key === '') return [causes.required(at)];
@@ -32,7 +32,7 @@ export function userAnnotationFaults(annotations: JsonObject, at: string): Statu
   return bytes > MAX_ANNOTATION_BYTES ? [...out, causes.tooLong(at, MAX_ANNOTATION_BYTES)] : out;
 }
 
-function lifetimeFaults(source: JsonObject, at: string): StatusCause[] {
+function lifetimeErrors(source: JsonObject, at: string): StatusCause[] {
   if (!has(source, 'maxExpirationSeconds')) return [];
   const [seconds, max] = [integer(source.maxExpirationSeconds), maxLifetimeSeconds(text(source.signerName))];
   if (seconds >= MIN_LIFETIME_SECONDS && seconds <= max) return [];
@@ -48,14 +48,14 @@ export function checkPodCertificateProjection(
   claimPath: (path: string) => void,
 ): void {
   out.push(
-    ...signerFaults(text(source.signerName), `${at}.signerName`),
-    ...userAnnotationFaults(part(source, 'userAnnotations'), `${at}.userAnnotations`),
+    ...signerErrors(text(source.signerName), `${at}.signerName`),
+    ...userAnnotationErrors(part(source, 'userAnnotations'), `${at}.userAnnotations`),
     ...oneOf(source.keyType, `${at}.keyType`, KEY_TYPES, false),
-    ...lifetimeFaults(source, at),
+    ...lifetimeErrors(source, at),
   );
   const keys = PATHS.filter((key) => text(source[key]) !== '');
   for (const key of keys) {
-    out.push(...filePathFaults(text(source[key]), `${at}.${key}`));
+    out.push(...filePathErrors(text(source[key]), `${at}.${key}`));
     claimPath(text(source[key]));
   }
   if (keys.length === 0)

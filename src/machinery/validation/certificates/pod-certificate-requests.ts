@@ -4,14 +4,14 @@ import { each, has, integer, part, text, unchanged } from '../../meta/checks.ts'
 import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import type { Validator } from '../shared/validator.ts';
-import { requestKeyFault } from './pod-certificate-keys.ts';
-import { MIN_LIFETIME_SECONDS, maxLifetimeSeconds, userAnnotationFaults } from './pod-certificate-projection.ts';
-import { podCertificateStatusFaults } from './pod-certificate-status.ts';
-import { signerFaults } from './signer-names.ts';
+import { requestKeyError } from './pod-certificate-keys.ts';
+import { MIN_LIFETIME_SECONDS, maxLifetimeSeconds, userAnnotationErrors } from './pod-certificate-projection.ts';
+import { podCertificateStatusErrors } from './pod-certificate-status.ts';
+import { signerErrors } from './signer-names.ts';
 
 const MAX_UID_BYTES = 128;
 
-function referenceFaults(spec: JsonObject, kind: string): StatusCause[] {
+function referenceErrors(spec: JsonObject, kind: string): StatusCause[] {
   const [name, uid] = [text(spec[`${kind}Name`]), text(spec[`${kind}UID`])];
   const out = each(`spec.${kind}Name`, name, dnsSubdomainErrors(name));
   if (uid === '') out.push(causes.invalid(`spec.${kind}UID`, uid, 'must not be empty'));
@@ -23,17 +23,17 @@ function validateRequest(object: KubeObject): StatusCause[] {
   const spec = part(object, 'spec');
   const signer = text(spec.signerName);
   const out = [
-    ...signerFaults(signer),
-    ...userAnnotationFaults(part(spec, 'unverifiedUserAnnotations'), 'spec.unverifiedUserAnnotations'),
-    ...['pod', 'serviceAccount', 'node'].flatMap((kind) => referenceFaults(spec, kind)),
+    ...signerErrors(signer),
+    ...userAnnotationErrors(part(spec, 'unverifiedUserAnnotations'), 'spec.unverifiedUserAnnotations'),
+    ...['pod', 'serviceAccount', 'node'].flatMap((kind) => referenceErrors(spec, kind)),
   ];
   const at = 'spec.maxExpirationSeconds';
   if (!has(spec, 'maxExpirationSeconds')) return [...out, causes.required(at, 'must be set')];
   const [seconds, max] = [integer(spec.maxExpirationSeconds), maxLifetimeSeconds(signer)];
   if (seconds < MIN_LIFETIME_SECONDS || seconds > max)
     out.push(causes.invalid(at, seconds, `must be in the range [${MIN_LIFETIME_SECONDS}, ${max}]`));
-  const fault = requestKeyFault(spec);
-  return fault === undefined ? out : [...out, fault];
+  const error = requestKeyError(spec);
+  return error === undefined ? out : [...out, error];
 }
 
 /** The spec with the deprecated key, which v1 keeps in annotations. */
@@ -67,7 +67,7 @@ export const podCertificateValidators: readonly [string, Validator][] = [
   [
     'certificates.k8s.io/podcertificaterequests/status',
     {
-      update: (object, old) => podCertificateStatusFaults(part(object, 'status'), part(old, 'status'), wholeSpec(old)),
+      update: (object, old) => podCertificateStatusErrors(part(object, 'status'), part(old, 'status'), wholeSpec(old)),
     },
   ],
 ];

@@ -6,7 +6,7 @@ import { orError, X509Error } from '../../certificates/x509/der.ts';
 import { has, integer, oneOf, parts, text, withoutValue } from '../../meta/checks.ts';
 import { hasFormat } from '../../meta/formats.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { conditionFaults } from '../shared/conditions.ts';
+import { conditionErrors } from '../shared/conditions.ts';
 import { requestsKey } from './pod-certificate-keys.ts';
 
 const OUTCOMES: readonly string[] = ['Issued', 'Denied', 'Failed'];
@@ -21,7 +21,7 @@ const certificateOf = (status: JsonObject) =>
 export const isSameStatus = (a: JsonObject, b: JsonObject): boolean =>
   deepEqual([parts(a, 'conditions'), certificateOf(a)], [parts(b, 'conditions'), certificateOf(b)]);
 
-function outcomeFaults(status: JsonObject): StatusCause[] {
+function outcomeErrors(status: JsonObject): StatusCause[] {
   const conditions = parts(status, 'conditions');
   const first = conditions.findIndex(({ type }) => OUTCOMES.includes(text(type)));
   return conditions.flatMap((condition, i) => {
@@ -35,7 +35,7 @@ function outcomeFaults(status: JsonObject): StatusCause[] {
 
 const parse = ({ rawData }: DecodedBlock): Certificate | X509Error => orError(() => parseCertificate(rawData));
 
-function nameFaults(leaf: Certificate): StatusCause[] {
+function nameErrors(leaf: Certificate): StatusCause[] {
   const out: StatusCause[] = [];
   const reject = (name: string, why: string) => out.push(causes.invalid(CHAIN, name, `leaf certificate${why}`));
   for (const name of leaf.names?.DNS ?? []) {
@@ -58,7 +58,7 @@ function missingTimes(status: JsonObject): StatusCause[] {
   );
 }
 
-function timeFault(status: JsonObject, leaf: Certificate, maxSeconds: number): StatusCause | undefined {
+function timeError(status: JsonObject, leaf: Certificate, maxSeconds: number): StatusCause | undefined {
   const timeOf = (key: string) => parseTime(text(status[key]));
   const wrong = (key: string, why: string) => causes.invalid(`status.${key}`, status[key], why);
   const { notBefore: from, notAfter: to } = leaf;
@@ -79,7 +79,7 @@ function timeFault(status: JsonObject, leaf: Certificate, maxSeconds: number): S
   return undefined;
 }
 
-function issuedFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
+function issuedErrors(status: JsonObject, spec: JsonObject): StatusCause[] {
   const chain = text(status.certificateChain);
   if (Buffer.byteLength(chain) > MAX_CHAIN_BYTES) return [causes.tooLong(CHAIN, MAX_CHAIN_BYTES)];
   const wrongChain = (why: string) => [causes.invalid(CHAIN, chain, why)];
@@ -89,13 +89,13 @@ function issuedFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
     return wrongChain('issued certificate chain must consist entirely of CERTIFICATE PEM blocks');
   const leaf = parse(first);
   if (leaf instanceof X509Error) return wrongChain('leaf certificate does not parse as valid X.509');
-  const out = nameFaults(leaf);
+  const out = nameErrors(leaf);
   if (leaf.publicKey === undefined || !requestsKey(spec, leaf.publicKey))
     return [...out, ...wrongChain('leaf certificate was not issued to the requested public key')];
   out.push(...missingTimes(status));
   if (out.length > 0) return out;
-  const fault = timeFault(status, leaf, integer(spec.maxExpirationSeconds));
-  if (fault !== undefined) return [fault];
+  const error = timeError(status, leaf, integer(spec.maxExpirationSeconds));
+  if (error !== undefined) return [error];
   for (const block of intermediates) {
     // The misspelling is kube-apiserver's.
     if (block.type !== 'CERTIFICATE')
@@ -106,8 +106,8 @@ function issuedFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
 }
 
 /** A request is issued, denied or failed in one update, and its status changes in no other. */
-export function podCertificateStatusFaults(status: JsonObject, old: JsonObject, spec: JsonObject): StatusCause[] {
-  const out = [...outcomeFaults(status), ...conditionFaults(status, 'status')];
+export function podCertificateStatusErrors(status: JsonObject, old: JsonObject, spec: JsonObject): StatusCause[] {
+  const out = [...outcomeErrors(status), ...conditionErrors(status, 'status')];
   if (out.length > 0) return out;
   const unlessSame = (other: JsonObject, why: string) =>
     isSameStatus(status, other) ? [] : [withoutValue('status', why)];
@@ -116,7 +116,7 @@ export function podCertificateStatusFaults(status: JsonObject, old: JsonObject, 
   const [outcome] = parts(status, 'conditions');
   if (outcome === undefined)
     return unlessSame(old, 'status is immutable unless transitioning to "Issued", "Denied", or "Failed"');
-  if (outcome.type === 'Issued') return issuedFaults(status, spec);
+  if (outcome.type === 'Issued') return issuedErrors(status, spec);
   const why = 'non-condition status fields must be empty when denying or failing the PodCertificateRequest';
   return unlessSame({ conditions: [outcome] }, why);
 }

@@ -5,10 +5,10 @@ import { has, missing, part, text, unchanged } from '../../meta/checks.ts';
 import { trustBundleName } from '../../meta/names.ts';
 import { structure } from '../../meta/structures.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
-import { filePathFaults } from '../shared/paths.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
+import { filePathErrors } from '../shared/paths.ts';
 import type { Validator } from '../shared/validator.ts';
-import { signerFaults } from './signer-names.ts';
+import { signerErrors } from './signer-names.ts';
 
 const MAX_BUNDLE_BYTES = 1 << 20;
 const FIELD = 'spec.trustBundle';
@@ -40,7 +40,7 @@ function bundleErrors(bundle: string): string[] {
 function validateBundle(object: KubeObject, old?: KubeObject): StatusCause[] {
   const [spec, before] = [part(object, 'spec'), old && part(old, 'spec')];
   const [signer, bundle] = [text(spec.signerName), text(spec.trustBundle)];
-  const out = signer === '' ? [] : signerFaults(signer);
+  const out = signer === '' ? [] : signerErrors(signer);
   if (Buffer.byteLength(bundle) > MAX_BUNDLE_BYTES) out.push(causes.tooLong(FIELD, MAX_BUNDLE_BYTES));
   else if (bundle !== before?.trustBundle)
     out.push(...bundleErrors(bundle).map((why) => causes.invalid(FIELD, '<value omitted>', why)));
@@ -60,8 +60,8 @@ function selectionErrors(source: JsonObject, at: string): StatusCause[] {
   if (has(source, 'signerName'))
     return [
       ...(signer === '' ? [causes.required(`${at}.signerName`, 'must be a valid signer name')] : []),
-      ...signerFaults(signer, `${at}.signerName`),
-      ...labelSelectorFaults(source.labelSelector, `${at}.labelSelector`),
+      ...signerErrors(signer, `${at}.signerName`),
+      ...labelSelectorErrors(source.labelSelector, `${at}.labelSelector`),
     ];
   if (!has(source, 'name')) return [causes.required(at, 'either name or signerName must be specified')];
   const nameErrors = trustBundleName(name.split(':').slice(0, -1).join('/'))(name, false);
@@ -77,7 +77,7 @@ function selectionErrors(source: JsonObject, at: string): StatusCause[] {
 export const trustBundleProjectionErrors = (source: JsonObject, at: string): StatusCause[] => [
   ...selectionErrors(source, at),
   ...missing(source, at, ['path']),
-  ...filePathFaults(text(source.path), `${at}.path`),
+  ...filePathErrors(text(source.path), `${at}.path`),
 ];
 
 export const trustBundleValidators: readonly [string, Validator][] = [

@@ -4,7 +4,7 @@ import { each } from '../../meta/checks.ts';
 import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors, inBytes } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { identifierFaults } from '../devices/checks.ts';
+import { identifierErrors } from '../devices/checks.ts';
 
 type Format = (value: string, path: string) => StatusCause[];
 
@@ -52,12 +52,12 @@ const fullyQualifiedName: Format = (name, path) => {
   if (others.length > 0) return [];
   if (identifier === undefined) {
     const why = 'a fully qualified name must be a domain and a name separated by a slash';
-    return [...identifierFaults(name, path), causes.invalid(path, name, why)];
+    return [...identifierErrors(name, path), causes.invalid(path, name, why)];
   }
   return [
     ...tooLong(prefix, path, 63),
     ...each(path, prefix, prefix === '' ? ['prefix must not be empty'] : longNameErrors(prefix, 'prefix: ')),
-    ...(identifier === '' ? [causes.invalid(path, '', 'name must not be empty')] : identifierFaults(identifier, path)),
+    ...(identifier === '' ? [causes.invalid(path, '', 'name must not be empty')] : identifierErrors(identifier, path)),
   ];
 };
 

@@ -3,14 +3,14 @@ import type { JsonObject } from '../../api/object.ts';
 import { addQuantities, compareQuantities, formatQuantity, unitsOf } from '../../api/quantity.ts';
 import { has, part, text, texts } from '../../meta/checks.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { listFaults } from './checks.ts';
+import { listErrors } from './checks.ts';
 
 /** How much of a device's capacity may be asked for (pkg/apis/resource/validation). */
 
 const MAX_VALUES = 10;
 const MAX_INT64 = '9223372036854775807';
 
-function valuesFaults(policy: JsonObject, path: string, capacity: string): StatusCause[] {
+function valuesErrors(policy: JsonObject, path: string, capacity: string): StatusCause[] {
   const at = `${path}.validValues`;
   const values = texts(policy, 'validValues');
   const standard = text(policy.default);
@@ -25,7 +25,7 @@ function valuesFaults(policy: JsonObject, path: string, capacity: string): Statu
   const rules = { max: MAX_VALUES, key: (value: string) => String(unitsOf(value, 0)) };
   const looked = values.length <= MAX_VALUES && values.some((value) => compareQuantities(value, standard) === 0);
   const why = 'default value is not valid according to the requestPolicy';
-  return [...unsorted, ...listFaults(values, at, rule, rules), ...(looked ? [] : [causes.invalid(at, standard, why)])];
+  return [...unsorted, ...listErrors(values, at, rule, rules), ...(looked ? [] : [causes.invalid(at, standard, why)])];
 }
 
 interface Step {
@@ -33,13 +33,13 @@ interface Step {
   step: string;
 }
 
-function stepFaults(value: string, { min, step }: Step, at: string): StatusCause[] {
+function stepErrors(value: string, { min, step }: Step, at: string): StatusCause[] {
   const units = unitsOf(step, 0);
   if (units !== 0n && (unitsOf(value, 0) - unitsOf(min, 0)) % units === 0n) return [];
   return [causes.invalid(at, value, `value is not a multiple of a given step (${step}) from (${min})`)];
 }
 
-function int64Faults(quantities: Readonly<Record<string, string | undefined>>, at: string): StatusCause[] {
+function int64Errors(quantities: Readonly<Record<string, string | undefined>>, at: string): StatusCause[] {
   return Object.entries(quantities).flatMap(([key, value = '0']) => {
     if (compareQuantities(value, '0') < 0)
       return [causes.invalid(`${at}.${key}`, value, 'must be greater than or equal to 0')];
@@ -48,7 +48,7 @@ function int64Faults(quantities: Readonly<Record<string, string | undefined>>, a
   });
 }
 
-function rangeFaults(policy: JsonObject, path: string, capacity: string): StatusCause[] {
+function rangeErrors(policy: JsonObject, path: string, capacity: string): StatusCause[] {
   const at = `${path}.validRange`;
   const range = part(policy, 'validRange');
   if (!has(range, 'min')) return [causes.required(`${at}.min`, 'required when validRange is defined')];
@@ -72,16 +72,16 @@ function rangeFaults(policy: JsonObject, path: string, capacity: string): Status
   if (isStrict && !more(step, '0')) return [...out, causes.invalid(`${at}.step`, step, 'must be greater than zero')];
   const first = formatQuantity(addQuantities(min, step));
   bound('step', step, capacity, more(first, capacity), `one step ${first} is larger than capacity value`);
-  const outside = isStrict ? int64Faults({ default: standard, min, max, step }, at) : [];
+  const outside = isStrict ? int64Errors({ default: standard, min, max, step }, at) : [];
   if (outside.length > 0) return [...out, ...outside];
   for (const value of max === undefined ? [standard] : [standard, max]) {
-    out.push(...stepFaults(value, { min, step }, `${at}.step`));
+    out.push(...stepErrors(value, { min, step }, `${at}.step`));
   }
   return out;
 }
 
 /** Causes in a capacity of a device; only one that is allocated many times has a policy. */
-export function capacityFaults(capacity: JsonObject, path: string, multiple: boolean): StatusCause[] {
+export function capacityErrors(capacity: JsonObject, path: string, multiple: boolean): StatusCause[] {
   if (!has(capacity, 'requestPolicy')) return [];
   const at = `${path}.requestPolicy`;
   if (!multiple) return [causes.forbidden(at, 'allowMultipleAllocations must be true')];
@@ -94,5 +94,5 @@ export function capacityFaults(capacity: JsonObject, path: string, multiple: boo
   if (!values && !range) return [];
   const key = values ? 'validValues' : 'validRange';
   if (!has(policy, 'default')) return [causes.required(`${at}.default`, `required when ${key} is defined`)];
-  return (values ? valuesFaults : rangeFaults)(policy, at, text(capacity.value));
+  return (values ? valuesErrors : rangeErrors)(policy, at, text(capacity.value));
 }

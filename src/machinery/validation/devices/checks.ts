@@ -11,7 +11,7 @@ import { duplicates, each, has, oneOf, part, parts, text, texts } from '../../me
 import { labelValueErrors, qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { driverNameFaults } from '../volumes/persistent-sources.ts';
+import { driverNameErrors } from '../volumes/persistent-sources.ts';
 
 /** What the kinds of resource.k8s.io have in common (pkg/apis/resource/validation). */
 
@@ -29,7 +29,7 @@ const IDENTIFIER_RULE = `a valid C identifier must start with alphabetic charact
 type Rule<T> = (item: T, at: string) => StatusCause[];
 
 /** A cause where a list is longer than it may be; only otherwise those in its items, and one for each key that comes again. */
-export function listFaults<T>(
+export function listErrors<T>(
   items: readonly T[],
   at: string,
   rule: Rule<T>,
@@ -55,7 +55,7 @@ function shortened(key: string, max: number): string {
 }
 
 /** Causes in the keys and values of a map, of keys that paths show up to a length. */
-export function mapFaults(
+export function mapErrors(
   map: JsonObject,
   at: string,
   rules: { key: Rule<string>; value: Rule<JsonValue>; shown: number; max?: number },
@@ -68,29 +68,29 @@ export function mapFaults(
   ]);
 }
 
-const labelNameFaults: Rule<string> = (name, at) => each(at, name, qualifiedNameErrors(name));
-export const dnsLabelFaults: Rule<string> = (name, at) => each(at, name, dnsLabelErrors(name));
+const labelNameErrors: Rule<string> = (name, at) => each(at, name, qualifiedNameErrors(name));
+export const dnsLabelCauses: Rule<string> = (name, at) => each(at, name, dnsLabelErrors(name));
 
 /** Causes in the name of a pool of devices. */
-export function poolNameFaults(name: string, at: string): StatusCause[] {
+export function poolNameErrors(name: string, at: string): StatusCause[] {
   if (name === '') return [causes.required(at)];
   const out = name.length > MAX_POOL ? [causes.tooLong(at, MAX_POOL)] : [];
   return [...out, ...name.split('/').flatMap((segment) => each(at, segment, dnsSubdomainErrors(segment)))];
 }
 
-export function identifierFaults(id: string, at: string): StatusCause[] {
+export function identifierErrors(id: string, at: string): StatusCause[] {
   const out = id.length > MAX_IDENTIFIER ? [causes.tooLong(at, MAX_IDENTIFIER)] : [];
   return identifierPattern.test(id) ? out : [...out, causes.invalid(at, id, IDENTIFIER_RULE)];
 }
 
 /** Causes in the name of an attribute or capacity; names with more than one slash are let through, as upstream does. */
-export function attributeNameFaults(name: string, at: string): StatusCause[] {
+export function attributeNameErrors(name: string, at: string): StatusCause[] {
   const [first = '', second, ...others] = name.split('/', 3);
-  if (second === undefined) return identifierFaults(first, at);
+  if (second === undefined) return identifierErrors(first, at);
   if (others.length > 0) return [];
   return [
-    ...(first === '' ? [causes.invalid(at, '', 'the domain must not be empty')] : driverNameFaults(first, at)),
-    ...(second === '' ? [causes.invalid(at, '', 'the name must not be empty')] : identifierFaults(second, at)),
+    ...(first === '' ? [causes.invalid(at, '', 'the domain must not be empty')] : driverNameErrors(first, at)),
+    ...(second === '' ? [causes.invalid(at, '', 'the name must not be empty')] : identifierErrors(second, at)),
   ];
 }
 
@@ -116,7 +116,7 @@ function uuidError(id: string): string {
 }
 
 /** Causes in a UUID, which has to be in lower case with hyphens. */
-export function uuidFaults(id: string, at: string): StatusCause[] {
+export function uuidErrors(id: string, at: string): StatusCause[] {
   const error = uuidError(id);
   if (error !== '') return [causes.invalid(at, id, `error validating uid: ${error}`)];
   if (id.length === 36 && id === id.toLowerCase()) return [];
@@ -126,13 +126,13 @@ export function uuidFaults(id: string, at: string): StatusCause[] {
 }
 
 /** Causes in data of a driver's own, which are an object; their length counts when they are new. */
-export function rawObjectFaults(data: JsonValue | undefined, at: string, max: number, stored: boolean): StatusCause[] {
+export function rawObjectErrors(data: JsonValue | undefined, at: string, max: number, stored: boolean): StatusCause[] {
   if (data === undefined || data === null) return [causes.required(at)];
   if (!stored && utf8Length(jsonText(data)) > max) return [causes.tooLong(at, max)];
   return isObject(data) ? [] : [causes.invalid(at, '<value omitted>', 'must be a valid JSON object')];
 }
 
-function expressionFaults(expression: string, at: string): StatusCause[] {
+function expressionErrors(expression: string, at: string): StatusCause[] {
   if (new TextEncoder().encode(expression).length > MAX_EXPRESSION) return [causes.tooLong(at, MAX_EXPRESSION)];
   try {
     const { expr, type } = check(deviceEnvironment, expression);
@@ -150,49 +150,49 @@ function expressionFaults(expression: string, at: string): StatusCause[] {
 }
 
 /** Causes in the selectors of devices. */
-export function selectorFaults(owner: JsonObject, path: string): StatusCause[] {
+export function selectorErrors(owner: JsonObject, path: string): StatusCause[] {
   const rule = (selector: JsonObject, at: string) =>
     has(selector, 'cel')
-      ? expressionFaults(text(part(selector, 'cel').expression), `${at}.cel.expression`)
+      ? expressionErrors(text(part(selector, 'cel').expression), `${at}.cel.expression`)
       : [causes.required(`${at}.cel`)];
-  return listFaults(parts(owner, 'selectors'), `${path}.selectors`, rule, { max: MAX_SELECTORS });
+  return listErrors(parts(owner, 'selectors'), `${path}.selectors`, rule, { max: MAX_SELECTORS });
 }
 
-const valueFaults = (value: string, at: string) => each(at, value, labelValueErrors(value));
+const valueErrors = (value: string, at: string) => each(at, value, labelValueErrors(value));
 
-function effectFaults(effect: string, at: string): StatusCause[] {
+function effectErrors(effect: string, at: string): StatusCause[] {
   return effect === '' ? [] : oneOf(effect, at, EFFECTS);
 }
 
 /** Causes in a taint of a device. */
-export function deviceTaintFaults(taint: JsonObject, at: string): StatusCause[] {
+export function deviceTaintErrors(taint: JsonObject, at: string): StatusCause[] {
   const effect = text(taint.effect);
   return [
-    ...labelNameFaults(text(taint.key), `${at}.key`),
-    ...valueFaults(text(taint.value), `${at}.value`),
-    ...(effect === '' ? [causes.required(`${at}.effect`)] : effectFaults(effect, `${at}.effect`)),
+    ...labelNameErrors(text(taint.key), `${at}.key`),
+    ...valueErrors(text(taint.value), `${at}.value`),
+    ...(effect === '' ? [causes.required(`${at}.effect`)] : effectErrors(effect, `${at}.effect`)),
   ];
 }
 
 /** Causes in a toleration of devices' taints. */
-export function deviceTolerationFaults(toleration: JsonObject, at: string): StatusCause[] {
+export function deviceTolerationErrors(toleration: JsonObject, at: string): StatusCause[] {
   const [key, operator, value] = [text(toleration.key), text(toleration.operator), text(toleration.value)];
-  const out = key === '' ? [] : labelNameFaults(key, `${at}.key`);
-  if (operator === 'Equal') out.push(...valueFaults(value, `${at}.value`));
+  const out = key === '' ? [] : labelNameErrors(key, `${at}.key`);
+  if (operator === 'Equal') out.push(...valueErrors(value, `${at}.value`));
   else if (operator === '') out.push(causes.required(`${at}.operator`));
   else if (operator !== 'Exists') out.push(...oneOf(operator, `${at}.operator`, OPERATORS));
   else if (value !== '') out.push(causes.invalid(`${at}.value`, value, 'must be empty for operator `Exists`'));
-  return [...out, ...effectFaults(text(toleration.effect), `${at}.effect`)];
+  return [...out, ...effectErrors(text(toleration.effect), `${at}.effect`)];
 }
 
 /** Causes in the conditions that a device is bound by, or by which binding fails. */
-export function bindingConditionFaults(device: JsonObject, path: string): StatusCause[] {
+export function bindingConditionErrors(device: JsonObject, path: string): StatusCause[] {
   const [good, bad] = ['bindingConditions', 'bindingFailureConditions'] as const;
   const [conditions, failures] = [texts(device, good), texts(device, bad)];
   const [atGood, atBad] = [`${path}.${good}`, `${path}.${bad}`];
   const out = [
-    ...listFaults(conditions, atGood, labelNameFaults, { max: MAX_CONDITIONS }),
-    ...listFaults(failures, atBad, labelNameFaults, { max: MAX_CONDITIONS }),
+    ...listErrors(conditions, atGood, labelNameErrors, { max: MAX_CONDITIONS }),
+    ...listErrors(failures, atBad, labelNameErrors, { max: MAX_CONDITIONS }),
     ...duplicates(conditions, (i) => `${atGood}[${i}]`),
   ];
   const [again, known] = [repeatedIndexes(failures), new Set(conditions)];

@@ -7,14 +7,14 @@ import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { isExtendedResource } from '../shared/resource-names.ts';
 import { type Validator, withFixed } from '../shared/validator.ts';
-import { driverNameFaults } from '../volumes/persistent-sources.ts';
+import { driverNameErrors } from '../volumes/persistent-sources.ts';
 import {
-  attributeNameFaults,
-  deviceTolerationFaults,
-  dnsLabelFaults,
-  listFaults,
-  rawObjectFaults,
-  selectorFaults,
+  attributeNameErrors,
+  deviceTolerationErrors,
+  dnsLabelCauses,
+  listErrors,
+  rawObjectErrors,
+  selectorErrors,
 } from './checks.ts';
 
 /** Claims of devices, their templates, and classes of devices (pkg/apis/resource/validation). */
@@ -26,7 +26,7 @@ const MODES = ['All', 'ExactCount'];
 const NO_REQUEST =
   "must be the name of a request in the claim or the name of a request and a subrequest separated by '/'";
 
-function allocationFaults(request: JsonObject, at: string): StatusCause[] {
+function allocationErrors(request: JsonObject, at: string): StatusCause[] {
   const [mode, count] = [text(request.allocationMode), integer(request.count)];
   switch (mode) {
     case 'All':
@@ -39,32 +39,32 @@ function allocationFaults(request: JsonObject, at: string): StatusCause[] {
   }
 }
 
-function wishFaults(request: JsonObject, at: string): StatusCause[] {
+function wishErrors(request: JsonObject, at: string): StatusCause[] {
   return [
     ...requiredText(request.deviceClassName, `${at}.deviceClassName`, dnsSubdomainErrors),
-    ...selectorFaults(request, at),
-    ...allocationFaults(request, at),
-    ...parts(request, 'tolerations').flatMap((one, i) => deviceTolerationFaults(one, `${at}.tolerations[${i}]`)),
+    ...selectorErrors(request, at),
+    ...allocationErrors(request, at),
+    ...parts(request, 'tolerations').flatMap((one, i) => deviceTolerationErrors(one, `${at}.tolerations[${i}]`)),
   ];
 }
 
-const namedWishFaults = (request: JsonObject, at: string): StatusCause[] => [
-  ...dnsLabelFaults(text(request.name), `${at}.name`),
-  ...wishFaults(request, at),
+const namedWishErrors = (request: JsonObject, at: string): StatusCause[] => [
+  ...dnsLabelCauses(text(request.name), `${at}.name`),
+  ...wishErrors(request, at),
 ];
 
 const nameOf = ({ name }: JsonObject) => text(name);
 
-function requestFaults(request: JsonObject, at: string): StatusCause[] {
-  const out = dnsLabelFaults(text(request.name), `${at}.name`);
+function requestErrors(request: JsonObject, at: string): StatusCause[] {
+  const out = dnsLabelCauses(text(request.name), `${at}.name`);
   const alternatives = parts(request, 'firstAvailable');
   const [first, exactly] = [alternatives.length > 0, has(request, 'exactly')];
   const why = 'exactly one of `exactly` or `firstAvailable` is required';
   if (first && exactly) return [...out, causes.invalid(at, null, `${why}, but multiple fields are set`)];
-  if (exactly) return [...out, ...wishFaults(part(request, 'exactly'), `${at}.exactly`)];
+  if (exactly) return [...out, ...wishErrors(part(request, 'exactly'), `${at}.exactly`)];
   if (!first) return [...out, causes.required(at, why)];
   const rules = { max: MAX_ALTERNATIVES, key: nameOf };
-  return [...out, ...listFaults(alternatives, `${at}.firstAvailable`, namedWishFaults, rules)];
+  return [...out, ...listErrors(alternatives, `${at}.firstAvailable`, namedWishErrors, rules)];
 }
 
 /** The requests of a claim, with the names of their alternatives. */
@@ -80,74 +80,74 @@ export const requestNames = (claimSpec: JsonObject): Requests =>
   );
 
 /** Causes in the name of a request, or of an alternative in one, that something refers to. */
-export function requestReferenceFaults(name: string, at: string, requests: Requests): StatusCause[] {
+export function requestReferenceErrors(name: string, at: string, requests: Requests): StatusCause[] {
   const segments = name.split('/');
   if (segments.length > 2) return [causes.invalid(at, name, NO_REQUEST)];
   const [request = '', alternative] = segments;
   const known = requests.get(request);
   const found = known !== undefined && (alternative === undefined || known.includes(alternative));
-  const out = segments.flatMap((segment) => dnsLabelFaults(segment, at));
+  const out = segments.flatMap((segment) => dnsLabelCauses(segment, at));
   return found ? out : [...out, causes.invalid(at, name, NO_REQUEST)];
 }
 
 /** Causes in the list of requests that something is meant for. */
-export const requestListFaults = (owner: JsonObject, path: string, requests: Requests): StatusCause[] =>
-  listFaults(texts(owner, 'requests'), `${path}.requests`, (name, at) => requestReferenceFaults(name, at, requests), {
+export const requestListErrors = (owner: JsonObject, path: string, requests: Requests): StatusCause[] =>
+  listErrors(texts(owner, 'requests'), `${path}.requests`, (name, at) => requestReferenceErrors(name, at, requests), {
     max: MAX_ITEMS,
     key: (name) => name,
   });
 
-function fullNameFaults(name: string, at: string): StatusCause[] {
-  const out = attributeNameFaults(name, at);
+function fullNameErrors(name: string, at: string): StatusCause[] {
+  const out = attributeNameErrors(name, at);
   if (name.includes('/')) return out;
   return [...out, causes.invalid(at, name, 'a fully qualified name must be a domain and a name separated by a slash')];
 }
 
-function constraintFaults(constraint: JsonObject, at: string, requests: Requests): StatusCause[] {
-  const out = requestListFaults(constraint, at, requests);
+function constraintErrors(constraint: JsonObject, at: string, requests: Requests): StatusCause[] {
+  const out = requestListErrors(constraint, at, requests);
   for (const key of ['matchAttribute', 'distinctAttribute']) {
-    if (has(constraint, key)) return [...out, ...fullNameFaults(text(constraint[key]), `${at}.${key}`)];
+    if (has(constraint, key)) return [...out, ...fullNameErrors(text(constraint[key]), `${at}.${key}`)];
   }
   const why = 'exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set';
   return [...out, causes.required(at, why)];
 }
 
 /** Causes in the configuration that a driver gets; what is stored may be longer than what is new. */
-export function deviceConfigurationFaults(config: JsonObject, at: string, stored: boolean): StatusCause[] {
+export function deviceConfigurationErrors(config: JsonObject, at: string, stored: boolean): StatusCause[] {
   if (!has(config, 'opaque')) return [causes.required(`${at}.opaque`)];
   const opaque = part(config, 'opaque');
   return [
-    ...driverNameFaults(text(opaque.driver), `${at}.opaque.driver`),
-    ...rawObjectFaults(opaque.parameters, `${at}.opaque.parameters`, MAX_PARAMETERS, stored),
+    ...driverNameErrors(text(opaque.driver), `${at}.opaque.driver`),
+    ...rawObjectErrors(opaque.parameters, `${at}.opaque.parameters`, MAX_PARAMETERS, stored),
   ];
 }
 
-function claimFaults(spec: JsonObject, path: string): StatusCause[] {
+function claimErrors(spec: JsonObject, path: string): StatusCause[] {
   const at = `${path}.devices`;
   const devices = part(spec, 'devices');
   const requests = requestNames(spec);
   return [
-    ...listFaults(parts(devices, 'requests'), `${at}.requests`, requestFaults, { max: MAX_ITEMS, key: nameOf }),
-    ...listFaults(
+    ...listErrors(parts(devices, 'requests'), `${at}.requests`, requestErrors, { max: MAX_ITEMS, key: nameOf }),
+    ...listErrors(
       parts(devices, 'constraints'),
       `${at}.constraints`,
-      (one, here) => constraintFaults(one, here, requests),
+      (one, here) => constraintErrors(one, here, requests),
       { max: MAX_ITEMS },
     ),
-    ...listFaults(
+    ...listErrors(
       parts(devices, 'config'),
       `${at}.config`,
-      (one, here) => [...requestListFaults(one, here, requests), ...deviceConfigurationFaults(one, here, false)],
+      (one, here) => [...requestListErrors(one, here, requests), ...deviceConfigurationErrors(one, here, false)],
       { max: MAX_ITEMS },
     ),
   ];
 }
 
-function templateFaults({ spec: own }: KubeObject): StatusCause[] {
+function templateErrors({ spec: own }: KubeObject): StatusCause[] {
   const spec = part({ own }, 'own');
   return [
     ...templateMetadataFaults(part(spec, 'metadata'), 'spec.metadata'),
-    ...claimFaults(part(spec, 'spec'), 'spec.spec'),
+    ...claimErrors(part(spec, 'spec'), 'spec.spec'),
   ];
 }
 
@@ -155,13 +155,13 @@ const specStays = (type: string, object: KubeObject, old: KubeObject): StatusCau
   unchanged(object.spec, old.spec, 'spec', type);
 
 /** Causes in a class; selectors and configuration that an update leaves alone count as stored. */
-function classFaults(object: KubeObject, old?: KubeObject): StatusCause[] {
+function classErrors(object: KubeObject, old?: KubeObject): StatusCause[] {
   const [spec, before] = [part(object, 'spec'), part(old ?? {}, 'spec')];
   const stored = old !== undefined && deepEqual(spec.config ?? null, before.config ?? null);
   const keepsSelectors = old !== undefined && deepEqual(spec.selectors, before.selectors);
   const out = [
-    ...(keepsSelectors && isOn('DeviceValidationRatcheting') ? [] : selectorFaults(spec, 'spec')),
-    ...listFaults(parts(spec, 'config'), 'spec.config', (config, at) => deviceConfigurationFaults(config, at, stored), {
+    ...(keepsSelectors && isOn('DeviceValidationRatcheting') ? [] : selectorErrors(spec, 'spec')),
+    ...listErrors(parts(spec, 'config'), 'spec.config', (config, at) => deviceConfigurationErrors(config, at, stored), {
       max: MAX_ITEMS,
     }),
   ];
@@ -175,13 +175,13 @@ export const deviceClaimValidators: readonly [string, Validator][] = [
   [
     'resource.k8s.io/resourceclaims',
     {
-      create: (object) => claimFaults(part(object, 'spec'), 'spec'),
+      create: (object) => claimErrors(part(object, 'spec'), 'spec'),
       update: (object, old) => specStays('ResourceClaimSpec', object, old),
     },
   ],
   [
     'resource.k8s.io/resourceclaimtemplates',
-    withFixed(templateFaults, (object, old) => specStays('ResourceClaimTemplateSpec', object, old)),
+    withFixed(templateErrors, (object, old) => specStays('ResourceClaimTemplateSpec', object, old)),
   ],
-  ['resource.k8s.io/deviceclasses', { create: classFaults, update: classFaults }],
+  ['resource.k8s.io/deviceclasses', { create: classErrors, update: classErrors }],
 ];

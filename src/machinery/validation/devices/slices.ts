@@ -5,18 +5,18 @@ import { each, has, integer, part, parts, text, unchanged } from '../../meta/che
 import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { structure } from '../../meta/structures.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { nodeSelectorFaults } from '../shared/node-selector.ts';
+import { nodeSelectorErrors } from '../shared/node-selector.ts';
 import type { Validator } from '../shared/validator.ts';
-import { driverNameFaults } from '../volumes/persistent-sources.ts';
-import { capacityFaults } from './capacity.ts';
+import { driverNameErrors } from '../volumes/persistent-sources.ts';
+import { capacityErrors } from './capacity.ts';
 import {
-  attributeNameFaults,
-  bindingConditionFaults,
-  deviceTaintFaults,
-  dnsLabelFaults,
-  listFaults,
-  mapFaults,
-  poolNameFaults,
+  attributeNameErrors,
+  bindingConditionErrors,
+  deviceTaintErrors,
+  dnsLabelCauses,
+  listErrors,
+  mapErrors,
+  poolNameErrors,
 } from './checks.ts';
 
 /** ResourceSlices: the devices that a driver offers (pkg/apis/resource/validation). */
@@ -45,7 +45,7 @@ const KINDS = [
   ['version', 'VersionValue'],
 ] as const;
 
-function attributeFaults(value: JsonValue, at: string): StatusCause[] {
+function attributeErrors(value: JsonValue, at: string): StatusCause[] {
   const attribute = part({ value }, 'value');
   const out: StatusCause[] = [];
   if (utf8Length(text(attribute.string)) > MAX_VALUE) out.push(causes.tooLong(`${at}.string`, MAX_VALUE));
@@ -67,13 +67,13 @@ function attributeFaults(value: JsonValue, at: string): StatusCause[] {
   ];
 }
 
-const noFaults = (): StatusCause[] => [];
+const noErrors = (): StatusCause[] => [];
 
-function countersFaults(owner: JsonObject, path: string): StatusCause[] {
+function countersErrors(owner: JsonObject, path: string): StatusCause[] {
   const at = `${path}.counters`;
   const counters = part(owner, 'counters');
   if (Object.keys(counters).length === 0) return [causes.required(at)];
-  return mapFaults(counters, at, { key: dnsLabelFaults, value: noFaults, shown: MAX_LABEL, max: MAX_COUNTERS });
+  return mapErrors(counters, at, { key: dnsLabelCauses, value: noErrors, shown: MAX_LABEL, max: MAX_COUNTERS });
 }
 
 /** Causes in counters under a name, which stands at a key. */
@@ -82,38 +82,38 @@ const namedCounters =
   (owner: JsonObject, at: string): StatusCause[] => {
     const name = text(owner[key]);
     return [
-      ...(name === '' ? [causes.required(`${at}.${key}`)] : dnsLabelFaults(name, `${at}.${key}`)),
-      ...countersFaults(owner, at),
+      ...(name === '' ? [causes.required(`${at}.${key}`)] : dnsLabelCauses(name, `${at}.${key}`)),
+      ...countersErrors(owner, at),
     ];
   };
 
 interface Choice {
   /** Fields that say on which nodes, in upstream's order. */
   chosen: string[];
-  faults: StatusCause[];
+  errors: StatusCause[];
 }
 
 /** Which nodes a slice or device is for. `empty`: what is said of an empty name. */
 function choice(owner: JsonObject, path: string, flags: readonly string[], empty: string, single: boolean): Choice {
   const chosen: string[] = [];
-  const faults: StatusCause[] = [];
+  const errors: StatusCause[] = [];
   if (has(owner, 'nodeName')) {
     const name = text(owner.nodeName);
     const at = `${path}.nodeName`;
-    if (name === '') faults.push(causes.invalid(at, name, empty));
+    if (name === '') errors.push(causes.invalid(at, name, empty));
     else {
       chosen.push('`nodeName`');
-      faults.push(...each(at, name, dnsSubdomainErrors(name)));
+      errors.push(...each(at, name, dnsSubdomainErrors(name)));
     }
   }
   if (has(owner, 'nodeSelector')) {
     const selector = part(owner, 'nodeSelector');
     chosen.push('`nodeSelector`');
-    faults.push(...nodeSelectorFaults(selector, `${path}.nodeSelector`));
+    errors.push(...nodeSelectorErrors(selector, `${path}.nodeSelector`));
     const terms = parts(selector, 'nodeSelectorTerms');
     if (single && terms.length !== 1) {
       const why = 'must have exactly one node selector term';
-      faults.push(
+      errors.push(
         causes.invalid(
           `${path}.nodeSelector.nodeSelectorTerms`,
           selector.nodeSelectorTerms == null ? null : terms.map((term) => structure('NodeSelectorTerm', term)),
@@ -125,36 +125,36 @@ function choice(owner: JsonObject, path: string, flags: readonly string[], empty
   for (const flag of flags) {
     if (!has(owner, flag)) continue;
     if (owner[flag] === true) chosen.push(`\`${flag}\``);
-    else faults.push(causes.invalid(`${path}.${flag}`, false, 'must be either unset or set to true'));
+    else errors.push(causes.invalid(`${path}.${flag}`, false, 'must be either unset or set to true'));
   }
-  return { chosen, faults };
+  return { chosen, errors };
 }
 
-function sliceNodeFaults(spec: JsonObject): StatusCause[] {
+function sliceNodeErrors(spec: JsonObject): StatusCause[] {
   const empty = 'must be either unset or set to a non-empty string';
-  const { chosen, faults } = choice(spec, 'spec', ['allNodes', 'perDeviceNodeSelection'], empty, true);
+  const { chosen, errors } = choice(spec, 'spec', ['allNodes', 'perDeviceNodeSelection'], empty, true);
   const why = 'exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required';
-  if (chosen.length === 0) return [...faults, causes.required('spec', why)];
-  if (chosen.length === 1) return faults;
-  return [...faults, causes.invalid('spec', `{${chosen.join(', ')}}`, `${why}, but multiple fields are set`)];
+  if (chosen.length === 0) return [...errors, causes.required('spec', why)];
+  if (chosen.length === 1) return errors;
+  return [...errors, causes.invalid('spec', `{${chosen.join(', ')}}`, `${why}, but multiple fields are set`)];
 }
 
-function deviceNodeFaults(device: JsonObject, at: string, perDevice: boolean): StatusCause[] {
+function deviceNodeErrors(device: JsonObject, at: string, perDevice: boolean): StatusCause[] {
   if (!perDevice) {
     if (!['nodeName', 'nodeSelector', 'allNodes'].some((key) => has(device, key))) return [];
     const why =
       '`nodeName`, `nodeSelector` and `allNodes` can only be set if `perDeviceNodeSelection` is set to true in the ResourceSlice spec';
     return [causes.invalid(at, null, why)];
   }
-  const { chosen, faults } = choice(device, at, ['allNodes'], 'must not be empty', false);
+  const { chosen, errors } = choice(device, at, ['allNodes'], 'must not be empty', false);
   const why =
     'exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when `perDeviceNodeSelection` is set to true in the ResourceSlice spec';
-  if (chosen.length === 0) return [...faults, causes.required(at, why)];
-  return chosen.length === 1 ? faults : [...faults, causes.invalid(at, `{${chosen.join(', ')}}`, why)];
+  if (chosen.length === 0) return [...errors, causes.required(at, why)];
+  return chosen.length === 1 ? errors : [...errors, causes.invalid(at, `{${chosen.join(', ')}}`, why)];
 }
 
-function deviceFaults(device: JsonObject, at: string, old: JsonObject | undefined, perDevice: boolean): StatusCause[] {
-  const out = dnsLabelFaults(text(device.name), `${at}.name`);
+function deviceErrors(device: JsonObject, at: string, old: JsonObject | undefined, perDevice: boolean): StatusCause[] {
+  const out = dnsLabelCauses(text(device.name), `${at}.name`);
   const [attributes, capacity] = [part(device, 'attributes'), part(device, 'capacity')];
   const count = Object.keys(attributes).length + Object.keys(capacity).length;
   if (count > MAX_ATTRIBUTES) {
@@ -167,25 +167,25 @@ function deviceFaults(device: JsonObject, at: string, old: JsonObject | undefine
     old !== undefined && isOn('DeviceValidationRatcheting') && deepEqual(old.capacity, device.capacity);
   return [
     ...out,
-    ...mapFaults(attributes, `${at}.attributes`, { key: attributeNameFaults, value: attributeFaults, shown: MAX_KEY }),
-    ...mapFaults(keepsCapacity ? {} : capacity, `${at}.capacity`, {
-      key: attributeNameFaults,
-      value: (value, here) => capacityFaults(part({ value }, 'value'), here, multiple),
+    ...mapErrors(attributes, `${at}.attributes`, { key: attributeNameErrors, value: attributeErrors, shown: MAX_KEY }),
+    ...mapErrors(keepsCapacity ? {} : capacity, `${at}.capacity`, {
+      key: attributeNameErrors,
+      value: (value, here) => capacityErrors(part({ value }, 'value'), here, multiple),
       shown: MAX_KEY,
     }),
-    ...(kept ? [] : listFaults(parts(device, 'taints'), `${at}.taints`, deviceTaintFaults, { max: MAX_TAINTS })),
-    ...listFaults(parts(device, 'consumesCounters'), `${at}.consumesCounters`, namedCounters('counterSet'), {
+    ...(kept ? [] : listErrors(parts(device, 'taints'), `${at}.taints`, deviceTaintErrors, { max: MAX_TAINTS })),
+    ...listErrors(parts(device, 'consumesCounters'), `${at}.consumesCounters`, namedCounters('counterSet'), {
       max: MAX_CONSUMPTIONS,
       key: ({ counterSet }) => text(counterSet),
     }),
-    ...deviceNodeFaults(device, at, perDevice),
-    ...bindingConditionFaults(device, at),
+    ...deviceNodeErrors(device, at, perDevice),
+    ...bindingConditionErrors(device, at),
   ];
 }
 
-function poolFaults(spec: JsonObject): StatusCause[] {
+function poolErrors(spec: JsonObject): StatusCause[] {
   const pool = part(spec, 'pool');
-  const out = poolNameFaults(text(pool.name), 'spec.pool.name');
+  const out = poolNameErrors(text(pool.name), 'spec.pool.name');
   const [count, generation] = [integer(pool.resourceSliceCount), integer(pool.generation)];
   if (count <= 0) out.push(causes.invalid('spec.pool.resourceSliceCount', count, 'must be greater than zero'));
   if (generation < 0) {
@@ -196,10 +196,10 @@ function poolFaults(spec: JsonObject): StatusCause[] {
 
 const isSpecial = (device: JsonObject) => ['taints', 'consumesCounters'].some((key) => parts(device, key).length > 0);
 
-function sliceFaults(object: KubeObject, old?: KubeObject): StatusCause[] {
+function sliceErrors(object: KubeObject, old?: KubeObject): StatusCause[] {
   const [spec, before] = [part(object, 'spec'), part(old ?? {}, 'spec')];
   const [devices, devicesBefore] = [parts(spec, 'devices'), parts(before, 'devices')];
-  const out = [...driverNameFaults(text(spec.driver), 'spec.driver'), ...poolFaults(spec)];
+  const out = [...driverNameErrors(text(spec.driver), 'spec.driver'), ...poolErrors(spec)];
   if (old !== undefined) {
     out.push(
       ...unchanged(part(spec, 'pool').name, part(before, 'pool').name, 'spec.pool.name'),
@@ -207,7 +207,7 @@ function sliceFaults(object: KubeObject, old?: KubeObject): StatusCause[] {
       ...unchanged(spec.nodeName, before.nodeName, 'spec.nodeName'),
     );
   }
-  out.push(...sliceNodeFaults(spec));
+  out.push(...sliceNodeErrors(spec));
   if (has(spec, 'sharedCounters') && has(spec, 'devices')) {
     out.push(causes.invalid('spec', '', 'only one of `sharedCounters` or `devices` is allowed'));
   }
@@ -216,11 +216,11 @@ function sliceFaults(object: KubeObject, old?: KubeObject): StatusCause[] {
   const keyed = ({ name }: JsonObject) => text(name);
   return [
     ...out,
-    ...listFaults(devices, 'spec.devices', (one, at) => deviceFaults(one, at, known(one), perDevice), {
+    ...listErrors(devices, 'spec.devices', (one, at) => deviceErrors(one, at, known(one), perDevice), {
       max: devices.some(isSpecial) ? MAX_SPECIAL_DEVICES : MAX_DEVICES,
       key: keyed,
     }),
-    ...listFaults(parts(spec, 'sharedCounters'), 'spec.sharedCounters', namedCounters('name'), {
+    ...listErrors(parts(spec, 'sharedCounters'), 'spec.sharedCounters', namedCounters('name'), {
       max: MAX_COUNTER_SETS,
       key: keyed,
     }),
@@ -229,5 +229,5 @@ function sliceFaults(object: KubeObject, old?: KubeObject): StatusCause[] {
 
 /** ResourceSlices. */
 export const deviceSliceValidators: readonly [string, Validator][] = [
-  ['resource.k8s.io/resourceslices', { create: sliceFaults, update: sliceFaults }],
+  ['resource.k8s.io/resourceslices', { create: sliceErrors, update: sliceErrors }],
 ];

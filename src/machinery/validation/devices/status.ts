@@ -6,25 +6,25 @@ import { has, missing, part, parts, requiredOneOf, text, texts } from '../../met
 import { addressText, parseCidr } from '../../meta/cidr.ts';
 import { structure } from '../../meta/structures.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { conditionFaults } from '../shared/conditions.ts';
-import { nodeSelectorFaults } from '../shared/node-selector.ts';
+import { conditionErrors } from '../shared/conditions.ts';
+import { nodeSelectorErrors } from '../shared/node-selector.ts';
 import type { Validator } from '../shared/validator.ts';
-import { driverNameFaults } from '../volumes/persistent-sources.ts';
+import { driverNameErrors } from '../volumes/persistent-sources.ts';
 import {
-  bindingConditionFaults,
-  deviceTolerationFaults,
-  dnsLabelFaults,
-  listFaults,
-  poolNameFaults,
-  rawObjectFaults,
-  uuidFaults,
+  bindingConditionErrors,
+  deviceTolerationErrors,
+  dnsLabelCauses,
+  listErrors,
+  poolNameErrors,
+  rawObjectErrors,
+  uuidErrors,
 } from './checks.ts';
 import {
-  deviceConfigurationFaults,
+  deviceConfigurationErrors,
   type Requests,
-  requestListFaults,
+  requestListErrors,
   requestNames,
-  requestReferenceFaults,
+  requestReferenceErrors,
 } from './claims.ts';
 
 /** Status of ResourceClaims: what was allocated, and for whom (pkg/apis/resource/validation). */
@@ -35,18 +35,18 @@ const MAX_ADDRESSES = 16;
 const MAX_INTERFACE = 256;
 const MAX_HARDWARE = 128;
 
-function deviceNameFaults(device: JsonObject, at: string): StatusCause[] {
+function deviceNameErrors(device: JsonObject, at: string): StatusCause[] {
   return [
-    ...driverNameFaults(text(device.driver), `${at}.driver`),
-    ...poolNameFaults(text(device.pool), `${at}.pool`),
-    ...dnsLabelFaults(text(device.device), `${at}.device`),
+    ...driverNameErrors(text(device.driver), `${at}.driver`),
+    ...poolNameErrors(text(device.pool), `${at}.pool`),
+    ...dnsLabelCauses(text(device.device), `${at}.device`),
   ];
 }
 
-const shareFaults = (device: JsonObject, at: string) =>
-  has(device, 'shareID') ? uuidFaults(text(device.shareID), `${at}.shareID`) : [];
+const shareErrors = (device: JsonObject, at: string) =>
+  has(device, 'shareID') ? uuidErrors(text(device.shareID), `${at}.shareID`) : [];
 
-const consumerFaults = (consumer: JsonObject, at: string) => missing(consumer, at, ['resource', 'name', 'uid']);
+const consumerErrors = (consumer: JsonObject, at: string) => missing(consumer, at, ['resource', 'name', 'uid']);
 
 /** A device of a pool, and which share of it, as upstream shows them. */
 const deviceId = ({ driver, pool, device, shareID }: JsonObject): JsonObject => ({
@@ -57,7 +57,7 @@ const deviceId = ({ driver, pool, device, shareID }: JsonObject): JsonObject => 
 });
 const idText = (device: JsonObject) => JSON.stringify(deviceId(device));
 
-function addressFaults(address: string, at: string): StatusCause[] {
+function addressErrors(address: string, at: string): StatusCause[] {
   const cidr = parseCidr(address);
   if (cidr === undefined) {
     const why = 'must be a valid address in CIDR form, (e.g. 10.9.8.7/24 or 2001:db8::1/64)';
@@ -69,71 +69,71 @@ function addressFaults(address: string, at: string): StatusCause[] {
   return [causes.invalid(at, address, `must be in canonical form (${JSON.stringify(canonical)})`)];
 }
 
-function networkFaults(data: JsonObject, at: string): StatusCause[] {
+function networkErrors(data: JsonObject, at: string): StatusCause[] {
   const limits = [
     ['interfaceName', MAX_INTERFACE],
     ['hardwareAddress', MAX_HARDWARE],
   ] as const;
   return [
     ...limits.flatMap(([key, max]) => (utf8Length(text(data[key])) > max ? [causes.tooLong(`${at}.${key}`, max)] : [])),
-    ...listFaults(texts(data, 'ips'), `${at}.ips`, addressFaults, { max: MAX_ADDRESSES, key: (ip) => ip }),
+    ...listErrors(texts(data, 'ips'), `${at}.ips`, addressErrors, { max: MAX_ADDRESSES, key: (ip) => ip }),
   ];
 }
 
-function deviceFaults(device: JsonObject, at: string, allocated: ReadonlySet<string>): StatusCause[] {
-  const out = [...deviceNameFaults(device, at), ...shareFaults(device, at)];
+function deviceErrors(device: JsonObject, at: string, allocated: ReadonlySet<string>): StatusCause[] {
+  const out = [...deviceNameErrors(device, at), ...shareErrors(device, at)];
   if (!allocated.has(idText(device))) {
     out.push(causes.invalid(at, deviceId(device), 'must be an allocated device in the claim'));
   }
   const count = parts(device, 'conditions').length;
   if (count > MAX_CONDITIONS) out.push(causes.tooMany(`${at}.conditions`, count, MAX_CONDITIONS));
-  out.push(...conditionFaults(device, at));
-  if (has(device, 'data')) out.push(...rawObjectFaults(device.data, `${at}.data`, MAX_DATA, false));
-  return [...out, ...networkFaults(part(device, 'networkData'), `${at}.networkData`)];
+  out.push(...conditionErrors(device, at));
+  if (has(device, 'data')) out.push(...rawObjectErrors(device.data, `${at}.data`, MAX_DATA, false));
+  return [...out, ...networkErrors(part(device, 'networkData'), `${at}.networkData`)];
 }
 
-function resultFaults(result: JsonObject, at: string, requests: Requests): StatusCause[] {
+function resultErrors(result: JsonObject, at: string, requests: Requests): StatusCause[] {
   return [
-    ...requestReferenceFaults(text(result.request), `${at}.request`, requests),
-    ...deviceNameFaults(result, at),
-    ...bindingConditionFaults(result, at),
+    ...requestReferenceErrors(text(result.request), `${at}.request`, requests),
+    ...deviceNameErrors(result, at),
+    ...bindingConditionErrors(result, at),
     ...(isOn('AllocatedTolerationValidation')
-      ? listFaults(parts(result, 'tolerations'), `${at}.tolerations`, deviceTolerationFaults)
+      ? listErrors(parts(result, 'tolerations'), `${at}.tolerations`, deviceTolerationErrors)
       : []),
-    ...shareFaults(result, at),
+    ...shareErrors(result, at),
   ];
 }
 
-function configFaults(config: JsonObject, at: string, requests: Requests): StatusCause[] {
+function configErrors(config: JsonObject, at: string, requests: Requests): StatusCause[] {
   return [
     ...requiredOneOf(config.source, `${at}.source`, ['FromClaim', 'FromClass']),
-    ...requestListFaults(config, at, requests),
-    ...deviceConfigurationFaults(config, at, false),
+    ...requestListErrors(config, at, requests),
+    ...deviceConfigurationErrors(config, at, false),
   ];
 }
 
-function allocationFaults(allocation: JsonObject, requests: Requests): StatusCause[] {
+function allocationErrors(allocation: JsonObject, requests: Requests): StatusCause[] {
   const at = 'status.allocation';
   const devices = part(allocation, 'devices');
   return [
-    ...listFaults(
+    ...listErrors(
       parts(devices, 'results'),
       `${at}.devices.results`,
-      (one, here) => resultFaults(one, here, requests),
+      (one, here) => resultErrors(one, here, requests),
       {
         max: MAX_ALLOCATION_RESULTS,
       },
     ),
-    ...listFaults(parts(devices, 'config'), `${at}.devices.config`, (one, here) => configFaults(one, here, requests), {
+    ...listErrors(parts(devices, 'config'), `${at}.devices.config`, (one, here) => configErrors(one, here, requests), {
       max: MAX_ALLOCATION_CONFIGS,
     }),
     ...(has(allocation, 'nodeSelector')
-      ? nodeSelectorFaults(part(allocation, 'nodeSelector'), `${at}.nodeSelector`)
+      ? nodeSelectorErrors(part(allocation, 'nodeSelector'), `${at}.nodeSelector`)
       : []),
   ];
 }
 
-function reservationFaults(status: JsonObject, before: JsonObject, deleted: boolean): StatusCause[] {
+function reservationErrors(status: JsonObject, before: JsonObject, deleted: boolean): StatusCause[] {
   const at = 'status.reservedFor';
   const [consumers, consumersBefore] = [parts(status, 'reservedFor'), parts(before, 'reservedFor')];
   if (consumers.length === 0) return [];
@@ -144,27 +144,27 @@ function reservationFaults(status: JsonObject, before: JsonObject, deleted: bool
   return [causes.forbidden(at, why)];
 }
 
-function statusFaults(claim: KubeObject, old: KubeObject): StatusCause[] {
+function statusErrors(claim: KubeObject, old: KubeObject): StatusCause[] {
   const [status, before] = [part(claim, 'status'), part(old, 'status')];
   const [allocation, allocationBefore] = [part(status, 'allocation'), part(before, 'allocation')];
   const allocated = new Set(parts(part(allocation, 'devices'), 'results').map(idText));
   const out = [
-    ...listFaults(parts(status, 'reservedFor'), 'status.reservedFor', consumerFaults, {
+    ...listErrors(parts(status, 'reservedFor'), 'status.reservedFor', consumerErrors, {
       max: MAX_CLAIM_CONSUMERS,
       key: ({ uid }) => text(uid),
     }),
-    ...listFaults(parts(status, 'devices'), 'status.devices', (one, at) => deviceFaults(one, at, allocated), {
+    ...listErrors(parts(status, 'devices'), 'status.devices', (one, at) => deviceErrors(one, at, allocated), {
       key: deviceId,
     }),
-    ...reservationFaults(status, before, typeof claim.metadata.deletionTimestamp === 'string'),
+    ...reservationErrors(status, before, typeof claim.metadata.deletionTimestamp === 'string'),
   ];
   if (!has(status, 'allocation')) return out;
-  if (!has(before, 'allocation')) return [...out, ...allocationFaults(allocation, requestNames(part(claim, 'spec')))];
+  if (!has(before, 'allocation')) return [...out, ...allocationErrors(allocation, requestNames(part(claim, 'spec')))];
   if (deepEqual(allocation, allocationBefore)) return out;
   return [...out, causes.invalid('status.allocation', structure('AllocationResult', allocation), 'field is immutable')];
 }
 
 /** The status of ResourceClaims. */
 export const deviceStatusValidators: readonly [string, Validator][] = [
-  ['resource.k8s.io/resourceclaims/status', { update: statusFaults }],
+  ['resource.k8s.io/resourceclaims/status', { update: statusErrors }],
 ];

@@ -1,13 +1,13 @@
 import type { KubeObject } from '../../api/object.ts';
 import { has, part, parts, text } from '../../meta/checks.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { conditionFaults } from '../shared/conditions.ts';
+import { conditionErrors } from '../shared/conditions.ts';
 import type { Validator } from '../shared/validator.ts';
-import { driverNameFaults } from '../volumes/persistent-sources.ts';
-import { deviceTaintFaults, dnsLabelFaults, poolNameFaults } from './checks.ts';
+import { driverNameErrors } from '../volumes/persistent-sources.ts';
+import { deviceTaintErrors, dnsLabelCauses, poolNameErrors } from './checks.ts';
 
 const MAX_CONDITIONS = 8;
-const SELECTOR_RULES = Object.entries({ driver: driverNameFaults, pool: poolNameFaults, device: dnsLabelFaults });
+const SELECTOR_RULES = Object.entries({ driver: driverNameErrors, pool: poolNameErrors, device: dnsLabelCauses });
 
 function validateRule(object: KubeObject): StatusCause[] {
   const spec = part(object, 'spec');
@@ -16,7 +16,7 @@ function validateRule(object: KubeObject): StatusCause[] {
     ...SELECTOR_RULES.flatMap(([key, rule]) =>
       has(selector, key) ? rule(text(selector[key]), `spec.deviceSelector.${key}`) : [],
     ),
-    ...deviceTaintFaults(part(spec, 'taint'), 'spec.taint'),
+    ...deviceTaintErrors(part(spec, 'taint'), 'spec.taint'),
   ];
 }
 
@@ -24,7 +24,7 @@ function validateStatus(object: KubeObject): StatusCause[] {
   const status = part(object, 'status');
   const { length } = parts(status, 'conditions');
   const tooMany = length > MAX_CONDITIONS ? [causes.tooMany('status.conditions', length, MAX_CONDITIONS)] : [];
-  return [...conditionFaults(status, 'status'), ...tooMany];
+  return [...conditionErrors(status, 'status'), ...tooMany];
 }
 
 export const deviceTaintRuleValidators: readonly [string, Validator][] = [

@@ -18,18 +18,18 @@ import { labelValueErrors, qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import type { Validator } from '../shared/validator.ts';
-import { endpointAddressFaults } from './endpoints.ts';
+import { endpointAddressErrors } from './endpoints.ts';
 
 const MAX_ENDPOINTS = 1000;
 const MAX_PORTS = 20_000;
 const MAX_ADDRESSES = 100;
 const MAX_HINTS = 8;
 
-function fqdnFaults(name: string, at: string): StatusCause[] {
+function fqdnErrors(name: string, at: string): StatusCause[] {
   if (name === '') return [causes.required(at)];
   const bare = name.replace(/\.$/, '');
-  const faults = dnsSubdomainErrors(bare);
-  if (faults.length > 0) return [causes.invalid(at, bare, faults.join(','))];
+  const errors = dnsSubdomainErrors(bare);
+  if (errors.length > 0) return [causes.invalid(at, bare, errors.join(','))];
   const labels = bare.split('.');
   if (labels.length < 2) {
     return [causes.invalid(at, bare, 'should be a domain with at least two segments separated by dots')];
@@ -39,15 +39,15 @@ function fqdnFaults(name: string, at: string): StatusCause[] {
 }
 
 /** Causes in one address of an endpoint, by the type that the slice is of; `list` is the path of all of them. */
-function addressFaults(type: string, address: string, list: string, i: number): StatusCause[] {
+function addressCauses(type: string, address: string, list: string, i: number): StatusCause[] {
   const at = `${list}[${i}]`;
-  if (type === 'FQDN') return fqdnFaults(address, at);
+  if (type === 'FQDN') return fqdnErrors(address, at);
   if (type !== 'IPv4' && type !== 'IPv6') return [];
-  const faults = type === 'IPv4' ? addressErrors(address) : canonicalAddressErrors(address);
-  if (faults.length > 0) return each(at, address, faults);
+  const errors = type === 'IPv4' ? addressErrors(address) : canonicalAddressErrors(address);
+  if (errors.length > 0) return each(at, address, errors);
   const fits = isIPv4(address) === (type === 'IPv4');
   const wrong = fits ? [] : [causes.invalid(list, address, `must be an ${type} address`)];
-  return [...wrong, ...endpointAddressFaults(address, at)];
+  return [...wrong, ...endpointAddressErrors(address, at)];
 }
 
 const HINTS: readonly (readonly [key: string, rule: (name: string) => string[]])[] = [
@@ -55,7 +55,7 @@ const HINTS: readonly (readonly [key: string, rule: (name: string) => string[]])
   ['forNodes', dnsSubdomainErrors],
 ];
 
-function hintFaults(hints: JsonObject, at: string): StatusCause[] {
+function hintErrors(hints: JsonObject, at: string): StatusCause[] {
   const out: StatusCause[] = [];
   for (const [key, rule] of HINTS) {
     const names = parts(hints, key).map(({ name }) => text(name));
@@ -69,25 +69,25 @@ function hintFaults(hints: JsonObject, at: string): StatusCause[] {
   return out;
 }
 
-function endpointFaults(endpoint: JsonObject, type: string, at: string): StatusCause[] {
+function endpointErrors(endpoint: JsonObject, type: string, at: string): StatusCause[] {
   const addresses = texts(endpoint, 'addresses');
   const list = `${at}.addresses`;
   const out: StatusCause[] = [];
   if (addresses.length === 0) out.push(causes.required(list, 'must contain at least 1 address'));
   else if (addresses.length > MAX_ADDRESSES) out.push(causes.tooMany(list, addresses.length, MAX_ADDRESSES));
-  out.push(...addresses.flatMap((address, i) => addressFaults(type, address, list, i)));
+  out.push(...addresses.flatMap((address, i) => addressCauses(type, address, list, i)));
   out.push(...optionalText(endpoint, 'nodeName', at, dnsSubdomainErrors));
   out.push(...optionalText(endpoint, 'hostname', at, dnsLabelErrors));
-  return has(endpoint, 'hints') ? [...out, ...hintFaults(part(endpoint, 'hints'), `${at}.hints`)] : out;
+  return has(endpoint, 'hints') ? [...out, ...hintErrors(part(endpoint, 'hints'), `${at}.hints`)] : out;
 }
 
-function endpointsFaults(slice: KubeObject): StatusCause[] {
+function endpointsErrors(slice: KubeObject): StatusCause[] {
   const endpoints = parts(slice, 'endpoints');
   if (endpoints.length > MAX_ENDPOINTS) return [causes.tooMany('endpoints', endpoints.length, MAX_ENDPOINTS)];
-  return endpoints.flatMap((endpoint, i) => endpointFaults(endpoint, text(slice.addressType), `endpoints[${i}]`));
+  return endpoints.flatMap((endpoint, i) => endpointErrors(endpoint, text(slice.addressType), `endpoints[${i}]`));
 }
 
-function portsFaults(slice: KubeObject): StatusCause[] {
+function portsErrors(slice: KubeObject): StatusCause[] {
   const ports = parts(slice, 'ports');
   if (ports.length > MAX_PORTS) return [causes.tooMany('ports', ports.length, MAX_PORTS)];
   const names = ports.map(({ name }) => text(name));
@@ -104,17 +104,17 @@ function portsFaults(slice: KubeObject): StatusCause[] {
   });
 }
 
-const headFaults = (slice: KubeObject): StatusCause[] => [
+const headErrors = (slice: KubeObject): StatusCause[] => [
   ...requiredOneOf(slice.addressType, 'addressType', ['FQDN', 'IPv4', 'IPv6']),
-  ...portsFaults(slice),
+  ...portsErrors(slice),
 ];
 
 /** Endpoints that did not change are not checked again: older servers took others. */
 function validateUpdate(slice: KubeObject, old: KubeObject): StatusCause[] {
   const same = deepEqual(slice.endpoints ?? null, old.endpoints ?? null);
   return [
-    ...headFaults(slice),
-    ...(same ? [] : endpointsFaults(slice)),
+    ...headErrors(slice),
+    ...(same ? [] : endpointsErrors(slice)),
     ...unchanged(slice.addressType, old.addressType, 'addressType'),
   ];
 }
@@ -123,6 +123,6 @@ function validateUpdate(slice: KubeObject, old: KubeObject): StatusCause[] {
 export const endpointSliceValidators: readonly [string, Validator][] = [
   [
     'discovery.k8s.io/endpointslices',
-    { create: (slice) => [...headFaults(slice), ...endpointsFaults(slice)], update: validateUpdate },
+    { create: (slice) => [...headErrors(slice), ...endpointsErrors(slice)], update: validateUpdate },
   ],
 ];

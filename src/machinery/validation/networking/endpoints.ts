@@ -4,7 +4,7 @@ import { addressErrors, parseLeniently } from '../../meta/cidr.ts';
 import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { portFaults } from '../shared/ports.ts';
+import { portErrors } from '../shared/ports.ts';
 import type { Validator } from '../shared/validator.ts';
 
 interface Special {
@@ -27,7 +27,7 @@ const SPECIAL: readonly Special[] = [
 ];
 
 /** Causes where an address is none that an endpoint can have; `at` is its field. */
-export function endpointAddressFaults(address: string, at: string): StatusCause[] {
+export function endpointAddressErrors(address: string, at: string): StatusCause[] {
   const read = parseLeniently(address);
   if (read === undefined) return [causes.invalid(at, address, 'must be a valid IP address')];
   const four = read.family === 4 || read.mapped;
@@ -44,14 +44,14 @@ function validateAddress(address: JsonObject, at: string): StatusCause[] {
   const out = each(`${at}.ip`, ip, addressErrors(ip));
   if (host !== '') out.push(...each(`${at}.hostname`, host, dnsLabelErrors(host)));
   out.push(...optionalText(address, 'nodeName', at, dnsSubdomainErrors));
-  return [...out, ...endpointAddressFaults(ip, `${at}.ip`)];
+  return [...out, ...endpointAddressErrors(ip, `${at}.ip`)];
 }
 
 function validatePort(port: JsonObject, named: boolean, at: string): StatusCause[] {
   const name = text(port.name);
   const out = named && name === '' ? [causes.required(`${at}.name`)] : [];
   if (name !== '') out.push(...each(`${at}.name`, name, dnsLabelErrors(name)));
-  out.push(...portFaults(integer(port.port), `${at}.port`));
+  out.push(...portErrors(integer(port.port), `${at}.port`));
   out.push(...requiredOneOf(port.protocol, `${at}.protocol`, ['SCTP', 'TCP', 'UDP']));
   return [...out, ...optionalText(port, 'appProtocol', at, qualifiedNameErrors)];
 }

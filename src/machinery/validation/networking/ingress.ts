@@ -15,7 +15,7 @@ import {
 import { addressErrors, parseLeniently } from '../../meta/cidr.ts';
 import { dnsLabelErrors, dnsSubdomainErrors, pathSegment, serviceNameErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { portFaults, portNameErrors } from '../shared/ports.ts';
+import { portErrors, portNameErrors } from '../shared/ports.ts';
 import type { Validator } from '../shared/validator.ts';
 
 const CLASS_ANNOTATION = 'kubernetes.io/ingress.class';
@@ -51,7 +51,7 @@ function validateBackend(backend: JsonObject, at: string): StatusCause[] {
   const [name, number] = [text(port.name), integer(port.number)];
   if (name !== '' && number !== 0) return [...out, causes.invalid(at, '', 'cannot set both port name & port number')];
   if (name !== '') return [...out, ...each(`${at}.service.port.name`, name, portNameErrors(name))];
-  if (number !== 0) return [...out, ...portFaults(number, `${at}.service.port.number`)];
+  if (number !== 0) return [...out, ...portErrors(number, `${at}.service.port.number`)];
   return [...out, causes.required(at, 'port name or number is required')];
 }
 
@@ -63,13 +63,13 @@ function validatePath(rule: JsonObject, at: string): StatusCause[] {
   const out = oneOf(rule.pathType, `${at}.pathType`, ['Exact', 'ImplementationSpecific', 'Prefix']);
   const path = text(rule.path);
   const literal = rule.pathType === 'Exact' || rule.pathType === 'Prefix';
-  const faults: string[] = [];
-  if (out.length === 0 && !path.startsWith('/') && (literal || path !== '')) faults.push('must be an absolute path');
+  const errors: string[] = [];
+  if (out.length === 0 && !path.startsWith('/') && (literal || path !== '')) errors.push('must be an absolute path');
   if (literal) {
-    faults.push(...BAD_SEQUENCES.filter((bad) => path.includes(bad)).map((bad) => `must not contain '${bad}'`));
-    faults.push(...BAD_SUFFIXES.filter((bad) => path.endsWith(bad)).map((bad) => `cannot end with '${bad}'`));
+    errors.push(...BAD_SEQUENCES.filter((bad) => path.includes(bad)).map((bad) => `must not contain '${bad}'`));
+    errors.push(...BAD_SUFFIXES.filter((bad) => path.endsWith(bad)).map((bad) => `cannot end with '${bad}'`));
   }
-  return [...out, ...each(`${at}.path`, path, faults), ...validateBackend(part(rule, 'backend'), `${at}.backend`)];
+  return [...out, ...each(`${at}.path`, path, errors), ...validateBackend(part(rule, 'backend'), `${at}.backend`)];
 }
 
 function validateRule(rule: JsonObject, at: string, lenient: boolean): StatusCause[] {
@@ -118,7 +118,7 @@ function validateIngress(object: KubeObject, old?: KubeObject): StatusCause[] {
   return typeof name === 'string' ? [...out, ...each('spec.ingressClassName', name, dnsSubdomainErrors(name))] : out;
 }
 
-function annotationFaults(object: KubeObject): StatusCause[] {
+function annotationErrors(object: KubeObject): StatusCause[] {
   const name = part(object, 'spec').ingressClassName;
   const annotation = object.metadata.annotations?.[CLASS_ANNOTATION];
   if (annotation === undefined || typeof name !== 'string' || annotation === name) return [];
@@ -141,13 +141,13 @@ function validatePoints(object: KubeObject, old: KubeObject): StatusCause[] {
   });
 }
 
-function controllerFaults(controller: string): StatusCause[] {
+function controllerErrors(controller: string): StatusCause[] {
   const at = 'spec.controller';
   const out = controller.length > MAX_CONTROLLER ? [causes.tooLong(at, MAX_CONTROLLER)] : [];
   return [...out, ...domainPathFaults(at, controller)];
 }
 
-function parametersFaults(spec: JsonObject): StatusCause[] {
+function parametersErrors(spec: JsonObject): StatusCause[] {
   if (!has(spec, 'parameters')) return [];
   const at = 'spec.parameters';
   const parameters = part(spec, 'parameters');
@@ -167,7 +167,7 @@ function parametersFaults(spec: JsonObject): StatusCause[] {
 
 function validateClass(object: KubeObject): StatusCause[] {
   const spec = part(object, 'spec');
-  return [...controllerFaults(text(spec.controller)), ...parametersFaults(spec)];
+  return [...controllerErrors(text(spec.controller)), ...parametersErrors(spec)];
 }
 
 const controllerOf = (object: KubeObject) => text(part(object, 'spec').controller);
@@ -177,7 +177,7 @@ export const ingressValidators: readonly [string, Validator][] = [
   [
     'networking.k8s.io/ingresses',
     {
-      create: (object) => [...validateIngress(object), ...annotationFaults(object)],
+      create: (object) => [...validateIngress(object), ...annotationErrors(object)],
       update: (object, old) => validateIngress(object, old),
     },
   ],

@@ -4,8 +4,8 @@ import { each, has, oneOf, part, parts, requiredText, text, texts, unchanged } f
 import { canonicalCidrErrors, cidrErrors, isStrictSubset, parseCidr } from '../../meta/cidr.ts';
 import { dnsSubdomainErrors, pathSegment } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
-import { portFaults, portNameErrors } from '../shared/ports.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
+import { portErrors, portNameErrors } from '../shared/ports.ts';
 import { type Validator, withFixed } from '../shared/validator.ts';
 import { ingressValidators } from './ingress.ts';
 
@@ -15,11 +15,11 @@ function validatePort(port: JsonObject, at: string): StatusCause[] {
   if (has(port, 'protocol')) out.push(...oneOf(port.protocol, `${at}.protocol`, ['TCP', 'UDP', 'SCTP'], false));
   const end = `${at}.endPort`;
   if (typeof number === 'number') {
-    out.push(...portFaults(number, `${at}.port`));
+    out.push(...portErrors(number, `${at}.port`));
     if (typeof endPort !== 'number') return out;
     const shown = isOn('EndPortInError') ? endPort : number;
     if (endPort < number) out.push(causes.invalid(end, shown, 'must be greater than or equal to `port`'));
-    return [...out, ...portFaults(endPort, end)];
+    return [...out, ...portErrors(endPort, end)];
   }
   const named = typeof number === 'string';
   if (typeof endPort === 'number') {
@@ -49,7 +49,7 @@ function validateBlock(block: JsonObject, at: string, known: ReadonlySet<string>
 
 function validatePeer(peer: JsonObject, at: string, known: ReadonlySet<string>): StatusCause[] {
   const selectors = ['podSelector', 'namespaceSelector'].filter((key) => has(peer, key));
-  const out = selectors.flatMap((key) => labelSelectorFaults(peer[key], `${at}.${key}`));
+  const out = selectors.flatMap((key) => labelSelectorErrors(peer[key], `${at}.${key}`));
   const block = has(peer, 'ipBlock');
   if (block) out.push(...validateBlock(part(peer, 'ipBlock'), `${at}.ipBlock`, known));
   if (!block && selectors.length === 0) out.push(causes.required(at, 'must specify a peer'));
@@ -74,7 +74,7 @@ function rangesOf(policy: KubeObject): Set<string> {
 
 function validatePolicy(object: KubeObject, known: ReadonlySet<string>): StatusCause[] {
   const spec = part(object, 'spec');
-  const out = labelSelectorFaults(spec.podSelector, 'spec.podSelector');
+  const out = labelSelectorErrors(spec.podSelector, 'spec.podSelector');
   for (const [key, side] of directions) {
     for (const [i, rule] of parts(spec, key).entries()) {
       const at = `spec.${key}[${i}]`;

@@ -6,9 +6,9 @@ import { validateLabels } from '../../meta/metadata.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { structure } from '../../meta/structures.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { portFaults, portNameErrors } from '../shared/ports.ts';
+import { portErrors, portNameErrors } from '../shared/ports.ts';
 import type { Validator } from '../shared/validator.ts';
-import { endpointAddressFaults } from './endpoints.ts';
+import { endpointAddressErrors } from './endpoints.ts';
 
 const TYPES = ['ClusterIP', 'ExternalName', 'LoadBalancer', 'NodePort'];
 const POLICIES = ['Cluster', 'Local'];
@@ -34,11 +34,11 @@ function validatePort(port: JsonObject, named: boolean, names: Set<string>, at: 
     names.add(name);
   }
   out.push(
-    ...portFaults(port.port, `${at}.port`),
+    ...portErrors(port.port, `${at}.port`),
     ...requiredOneOf(port.protocol, `${at}.protocol`, ['SCTP', 'TCP', 'UDP']),
   );
   const { targetPort } = port;
-  if (typeof targetPort === 'number') out.push(...portFaults(targetPort, `${at}.targetPort`));
+  if (typeof targetPort === 'number') out.push(...portErrors(targetPort, `${at}.targetPort`));
   else if (typeof targetPort === 'string')
     out.push(...each(`${at}.targetPort`, targetPort, portNameErrors(targetPort)));
   return [...out, ...optionalText(port, 'appProtocol', at, qualifiedNameErrors)];
@@ -118,8 +118,8 @@ function validateExternalIPs(spec: JsonObject, old: JsonObject): StatusCause[] {
   const before = new Set(texts(old, 'externalIPs'));
   return texts(spec, 'externalIPs').flatMap((ip, i) => {
     const at = `spec.externalIPs[${i}]`;
-    const faults = before.has(ip) ? [] : each(at, ip, addressErrors(ip));
-    return faults.length > 0 ? faults : endpointAddressFaults(ip, at);
+    const errors = before.has(ip) ? [] : each(at, ip, addressErrors(ip));
+    return errors.length > 0 ? errors : endpointAddressErrors(ip, at);
   });
 }
 
@@ -131,11 +131,11 @@ function validateSourceRanges(service: KubeObject, old: KubeObject | undefined):
   if (own.length > 0) {
     const at = 'spec.LoadBalancerSourceRanges';
     const before = new Set(texts(part(old ?? {}, 'spec'), 'loadBalancerSourceRanges').map((range) => range.trim()));
-    const faults = own.flatMap((padded, i) => {
+    const errors = own.flatMap((padded, i) => {
       const range = padded.trim();
       return before.has(range) ? [] : each(`${at}[${i}]`, range, cidrErrors(range));
     });
-    return [...forbidden(at), ...faults];
+    return [...forbidden(at), ...errors];
   }
   if (annotation === undefined) return [];
   const at = `metadata.annotations[${SOURCE_RANGES}]`;
@@ -172,7 +172,7 @@ function validateTraffic(spec: JsonObject): StatusCause[] {
   const health = integer(spec.healthCheckNodePort);
   const here = 'spec.healthCheckNodePort';
   if (needsHealthCheck(spec)) {
-    out.push(...(health === 0 ? [causes.required(here)] : portFaults(health, here)));
+    out.push(...(health === 0 ? [causes.required(here)] : portErrors(health, here)));
   } else if (health !== 0) {
     const why = "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'";
     out.push(causes.invalid(here, health, why));
@@ -215,10 +215,10 @@ function validateSeries(spec: JsonObject, old: JsonObject, key: string, one: str
   const [now, before] = [texts(spec, key), texts(old, key)];
   const at = `spec.${key}`;
   const first = `${at}[0]`;
-  const fault = (field: string) => causes.invalid(field, spec[key] ?? null, 'may not change once set');
+  const error = (field: string) => causes.invalid(field, spec[key] ?? null, 'may not change once set');
   if (now.length === before.length) {
     return before.flatMap((value, i) =>
-      value === now[i] ? [] : [fault(key === 'ipFamilies' ? first : `${at}[${i}]`)],
+      value === now[i] ? [] : [error(key === 'ipFamilies' ? first : `${at}[${i}]`)],
     );
   }
   const out: StatusCause[] = [];

@@ -6,8 +6,8 @@ import { isObject, type JsonObject } from '../../api/object.ts';
 import { JsonSyntaxError, parseJson } from '../../codec/json/json.ts';
 import { has, part, text } from '../../meta/checks.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { descendingPathFaults } from '../shared/paths.ts';
-import { tolerationFaults } from './scheduling.ts';
+import { descendingPathErrors } from '../shared/paths.ts';
+import { tolerationErrors } from './scheduling.ts';
 import { containersOf } from './visit.ts';
 
 const MIRROR = 'kubernetes.io/config.mirror';
@@ -31,20 +31,20 @@ const isInt32 = (value: string) =>
 
 function writtenTolerations(annotation: string, at: string): StatusCause[] {
   try {
-    return tolerationFaults(objects(parseJson(annotation).value), `${at}.${TOLERATIONS}`);
+    return tolerationErrors(objects(parseJson(annotation).value), `${at}.${TOLERATIONS}`);
   } catch (error) {
     if (error instanceof JsonSyntaxError) return [causes.invalid(at, TOLERATIONS, error.message)];
     throw error;
   }
 }
 
-function seccompFaults(profile: string, at: string): StatusCause[] {
+function seccompErrors(profile: string, at: string): StatusCause[] {
   if (['runtime/default', 'docker/default', 'unconfined'].includes(profile)) return [];
-  if (profile.startsWith(LOCALHOST)) return descendingPathFaults(profile.slice(LOCALHOST.length), at);
+  if (profile.startsWith(LOCALHOST)) return descendingPathErrors(profile.slice(LOCALHOST.length), at);
   return [causes.invalid(at, profile, 'must be a valid seccomp profile')];
 }
 
-function appArmorFaults(key: string, profile: string, names: ReadonlySet<string>, at: string): StatusCause[] {
+function appArmorErrors(key: string, profile: string, names: ReadonlySet<string>, at: string): StatusCause[] {
   const container = key.slice(APP_ARMOR.length);
   const out = names.has(container) ? [] : [causes.invalid(`${at}[${key}]`, container, 'container not found')];
   if (['', 'runtime/default', 'unconfined'].includes(profile) || profile.startsWith(LOCALHOST)) return out;
@@ -55,7 +55,7 @@ function appArmorFaults(key: string, profile: string, names: ReadonlySet<string>
 }
 
 /** Causes in annotations that mean something to a pod with this spec; they stand at a path. */
-export function podAnnotationFaults(metadata: JsonObject, spec: JsonObject, at: string): StatusCause[] {
+export function podAnnotationErrors(metadata: JsonObject, spec: JsonObject, at: string): StatusCause[] {
   const annotations = annotationsOf(metadata);
   const keys = Object.keys(annotations);
   if (keys.length === 0) return [];
@@ -74,9 +74,9 @@ export function podAnnotationFaults(metadata: JsonObject, spec: JsonObject, at: 
   return [
     ...out,
     ...[...keys.filter((key) => key === SECCOMP_POD), ...under(SECCOMP_CONTAINER)].flatMap((key) =>
-      seccompFaults(annotations[key]!, `${at}.${key}`),
+      seccompErrors(annotations[key]!, `${at}.${key}`),
     ),
-    ...under(APP_ARMOR).flatMap((key) => appArmorFaults(key, annotations[key]!, names, at)),
+    ...under(APP_ARMOR).flatMap((key) => appArmorErrors(key, annotations[key]!, names, at)),
   ];
 }
 
@@ -92,12 +92,12 @@ export function podAnnotationChanges(metadata: JsonObject, old: JsonObject, at: 
   const [now, before] = [annotationsOf(metadata), annotationsOf(old)];
   const changed = Object.keys(before).filter((key) => now[key] !== before[key]);
   const added = Object.keys(now).filter((key) => !Object.hasOwn(before, key));
-  const refuse = (keys: string[], verb: string) =>
+  const reject = (keys: string[], verb: string) =>
     keys.flatMap((key) => {
       const what = fixedAt(key);
       return what === undefined ? [] : [causes.forbidden(`${at}[${key}]`, `may not ${verb} ${what}`)];
     });
-  return [...refuse(changed, 'remove or update'), ...refuse(added, 'add')];
+  return [...reject(changed, 'remove or update'), ...reject(added, 'add')];
 }
 
 /** How annotations name the types of profiles that are no files of the node. */
@@ -114,16 +114,16 @@ function mismatch(
   what: keyof typeof TYPES,
 ): StatusCause[] {
   if (annotation === undefined) return [];
-  const fault = (key: string, part: string) => [
+  const problem = (key: string, part: string) => [
     causes.forbidden(`${at}.${key}`, `${what} ${part} in annotation and field must match`),
   ];
   if (profile.type !== 'Localhost') {
     const known = ownValue(TYPES[what], text(profile.type));
-    return known === undefined || known.includes(annotation) ? [] : fault('type', 'type');
+    return known === undefined || known.includes(annotation) ? [] : problem('type', 'type');
   }
-  if (!annotation.startsWith(LOCALHOST)) return fault('type', 'type');
+  if (!annotation.startsWith(LOCALHOST)) return problem('type', 'type');
   const same = annotation.slice(LOCALHOST.length) === profile.localhostProfile;
-  return same ? [] : fault('localhostProfile', 'profile');
+  return same ? [] : problem('localhostProfile', 'profile');
 }
 
 /** Causes where annotations of a new pod and its fields, which are newer, do not name the same profiles. */

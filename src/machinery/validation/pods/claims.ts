@@ -14,7 +14,7 @@ const shown = (claim: JsonObject): JsonValue => ({
 });
 
 /** Causes in the resource claims of a pod, whose spec is at a path. */
-export function resourceClaimFaults(spec: JsonObject, path: string, metadata: ObjectMeta = {}): StatusCause[] {
+export function resourceClaimErrors(spec: JsonObject, path: string, metadata: ObjectMeta = {}): StatusCause[] {
   if (isMirror(metadata)) {
     return parts(spec, 'resourceClaims').map(() =>
       causes.forbidden(NO_PATH, 'static pods do not support resource claims'),

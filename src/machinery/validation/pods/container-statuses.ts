@@ -4,7 +4,7 @@ import type { JsonObject, JsonValue } from '../../api/object.ts';
 import { compareQuantities } from '../../api/quantity.ts';
 import { byName, has, integer, oneOf, part, parts, text } from '../../meta/checks.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { idFaults } from './security.ts';
+import { idErrors } from './security.ts';
 
 const HEALTH = ['Healthy', 'Unhealthy', 'Unknown'];
 const MAX_MESSAGE = 1024;
@@ -42,7 +42,7 @@ const LISTS: readonly [statuses: string, containers: string | undefined][] = [
 ];
 
 /** Causes where containers that have ended for good go on; `spec` is that of the pod before. */
-export function transitionFaults(status: JsonObject, old: JsonObject, spec: JsonObject): StatusCause[] {
+export function transitionErrors(status: JsonObject, old: JsonObject, spec: JsonObject): StatusCause[] {
   return LISTS.flatMap(([list, containers]) => {
     if (containers !== undefined && restartsAll(spec)) return [];
     const [now, declared] = [byName(parts(status, list)), byName(parts(spec, containers ?? ''))];
@@ -57,18 +57,18 @@ export function transitionFaults(status: JsonObject, old: JsonObject, spec: Json
   });
 }
 
-function groupFaults(user: JsonObject, at: string): StatusCause[] {
+function groupErrors(user: JsonObject, at: string): StatusCause[] {
   const groups = Array.isArray(user.supplementalGroups) ? user.supplementalGroups : [];
   const listed = Object.fromEntries(groups.map((id, i) => [`supplementalGroups[${i}]`, id]));
   return [
-    ...idFaults(user, ['uid'], at, isOn('ContainerStatusFullUidRange') ? MAX_UINT32 : undefined),
-    ...idFaults(user, ['gid'], at),
-    ...idFaults(listed, Object.keys(listed), at),
+    ...idErrors(user, ['uid'], at, isOn('ContainerStatusFullUidRange') ? MAX_UINT32 : undefined),
+    ...idErrors(user, ['gid'], at),
+    ...idErrors(listed, Object.keys(listed), at),
   ];
 }
 
 /** Causes in the users that containers run as. */
-export function userFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
+export function userErrors(status: JsonObject, spec: JsonObject): StatusCause[] {
   const isWindows = part(spec, 'os').name === 'windows';
   return LISTS.flatMap(([list]) =>
     parts(status, list).flatMap((container, i) => {
@@ -77,7 +77,7 @@ export function userFaults(status: JsonObject, spec: JsonObject): StatusCause[] 
       if (!has(user, 'linux')) return [];
       return isWindows
         ? [causes.forbidden(at, 'cannot be set for a windows pod')]
-        : groupFaults(part(user, 'linux'), at);
+        : groupErrors(part(user, 'linux'), at);
     }),
   );
 }
@@ -113,7 +113,7 @@ function claimNames(
 }
 
 /** A cause where a container has something that it did not ask for. */
-function allocationFaults(
+function allocationErrors(
   name: string,
   container: JsonObject | undefined,
   claims: ReadonlySet<string> | undefined,
@@ -128,7 +128,7 @@ function allocationFaults(
   return claims?.has(name) ? [] : [causes.invalid(at, name, claimRule())];
 }
 
-function healthFaults(devices: readonly JsonObject[], path: string): StatusCause[] {
+function healthErrors(devices: readonly JsonObject[], path: string): StatusCause[] {
   const seen = new Set<string>();
   return devices.flatMap((device, i) => {
     const at = `${path}.resources[${i}]`;
@@ -145,7 +145,7 @@ function healthFaults(devices: readonly JsonObject[], path: string): StatusCause
 }
 
 /** Causes in the health of the devices that containers have. */
-export function allocatedFaults(status: JsonObject, spec: JsonObject): StatusCause[] {
+export function allocatedErrors(status: JsonObject, spec: JsonObject): StatusCause[] {
   return LISTS.flatMap(([list, containers]) => {
     const declared = byName(parts(spec, containers ?? ''));
     const claims = claimNames(declared, status);
@@ -157,8 +157,8 @@ export function allocatedFaults(status: JsonObject, spec: JsonObject): StatusCau
       }
       const own = declared.get(container.name);
       return allocated.flatMap((resource, j) => [
-        ...allocationFaults(text(resource.name), own, claims.get(container.name), `${at}[${j}].name`),
-        ...healthFaults(parts(resource, 'resources'), `${at}[${j}]`),
+        ...allocationErrors(text(resource.name), own, claims.get(container.name), `${at}[${j}].name`),
+        ...healthErrors(parts(resource, 'resources'), `${at}[${j}]`),
       ]);
     });
   });

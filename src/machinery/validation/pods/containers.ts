@@ -5,12 +5,12 @@ import { each, has, oneOf, part, parts, requiredOneOf, text, textsAt } from '../
 import { dnsLabelErrors } from '../../meta/names.ts';
 import { counted } from '../../status/cause-limit.ts';
 import { causes, quote, type StatusCause } from '../../status/status.ts';
-import { containerPortFaults, hostPortFaults } from '../shared/ports.ts';
-import { allowsOvercommit, amountFaults, containerResourceNameFaults, pageFaults } from '../shared/resource-names.ts';
-import { environmentFaults } from './environment.ts';
-import { handlersFaults, LASTING_FIELDS } from './handlers.ts';
-import { deviceFaults, mountFaults, type Volumes } from './mounts.ts';
-import { containerSecurityFaults } from './security.ts';
+import { containerPortErrors, hostPortErrors } from '../shared/ports.ts';
+import { allowsOvercommit, amountErrors, containerResourceNameErrors, pageErrors } from '../shared/resource-names.ts';
+import { environmentErrors } from './environment.ts';
+import { handlersErrors, LASTING_FIELDS } from './handlers.ts';
+import { deviceErrors, mountErrors, type Volumes } from './mounts.ts';
+import { containerSecurityErrors } from './security.ts';
 
 const PULL_POLICIES = ['Always', 'IfNotPresent', 'Never'];
 const RESTART_POLICIES = ['Always', 'Never', 'OnFailure'];
@@ -20,7 +20,7 @@ const MAX_EXIT_CODES = 255;
 type NameCheck = (name: string, at: string) => StatusCause[];
 
 /** Causes in each amount; `more` looks at it beside others. */
-function amountsFaults(
+function amountsErrors(
   amounts: JsonObject,
   at: string,
   checkName: NameCheck,
@@ -28,14 +28,14 @@ function amountsFaults(
 ): StatusCause[] {
   return Object.entries(amounts).flatMap(([name, amount]) => [
     ...checkName(name, `${at}[${name}]`),
-    ...amountFaults(name, text(amount), `${at}[${name}]`),
+    ...amountErrors(name, text(amount), `${at}[${name}]`),
     ...more(name, text(amount)),
-    ...pageFaults(name, text(amount), `${at}[${name}]`),
+    ...pageErrors(name, text(amount), `${at}[${name}]`),
   ]);
 }
 
 /** What is asked for is within its limit; what nothing can be lent of is asked for as it is limited. */
-function requestFaults(name: string, amount: string, limit: string, at: string): StatusCause[] {
+function requestErrors(name: string, amount: string, limit: string, at: string): StatusCause[] {
   const lends = allowsOvercommit(name);
   if (limit === '') {
     if (lends) return [];
@@ -50,17 +50,17 @@ function requestFaults(name: string, amount: string, limit: string, at: string):
 }
 
 /** Causes in the resources of a container, of a pod, or in the overhead of one, at a path. */
-export function resourceFaults(
+export function resourceErrors(
   resources: JsonObject,
   at: string,
-  checkName: NameCheck = containerResourceNameFaults,
+  checkName: NameCheck = containerResourceNameErrors,
 ): StatusCause[] {
   const [limits, requests] = [part(resources, 'limits'), part(resources, 'requests')];
   const names = [...Object.keys(limits), ...Object.keys(requests)];
   const out = [
-    ...amountsFaults(limits, `${at}.limits`, checkName),
-    ...amountsFaults(requests, `${at}.requests`, checkName, (name, amount) =>
-      requestFaults(name, amount, text(limits[name]), at),
+    ...amountsErrors(limits, `${at}.limits`, checkName),
+    ...amountsErrors(requests, `${at}.requests`, checkName, (name, amount) =>
+      requestErrors(name, amount, text(limits[name]), at),
     ),
   ];
   const huge = names.some((name) => name.startsWith('hugepages-'));
@@ -69,7 +69,7 @@ export function resourceFaults(
 }
 
 /** Causes in the claims that a container uses: of all of one, or of one request, and each only once. */
-export function claimFaults(resources: JsonObject, known: ReadonlySet<string>, path: string): StatusCause[] {
+export function claimErrors(resources: JsonObject, known: ReadonlySet<string>, path: string): StatusCause[] {
   const used = new Set<string>();
   const requestCounts = new Map<string, number>();
   return parts(resources, 'claims').flatMap((claim, i) => {
@@ -106,7 +106,7 @@ export const claimsOf = (pod: JsonObject): Set<string> =>
     'name',
   );
 
-function resizeFaults(container: JsonObject, pod: JsonObject, path: string): StatusCause[] {
+function resizeErrors(container: JsonObject, pod: JsonObject, path: string): StatusCause[] {
   const at = `${path}.resizePolicy`;
   const seen = new Set<string>();
   return parts(container, 'resizePolicy').flatMap((policy, i) => {
@@ -123,7 +123,7 @@ function resizeFaults(container: JsonObject, pod: JsonObject, path: string): Sta
 }
 
 /** Causes in when a container is started again; rules need a policy. */
-function restartFaults(container: JsonObject, at: string, isInit = false): StatusCause[] {
+function restartErrors(container: JsonObject, at: string, isInit = false): StatusCause[] {
   const rules = parts(container, 'restartPolicyRules');
   const mayRestartAll = isOn('RestartAllContainersOnContainerExits');
   if (isInit && container.restartPolicy === 'Always' && rules.length > 0 && !mayRestartAll) {
@@ -152,7 +152,7 @@ function restartFaults(container: JsonObject, at: string, isInit = false): Statu
   return out;
 }
 
-function commonFaults(
+function commonErrors(
   container: JsonObject,
   pod: JsonObject,
   { volumes, claims }: Declared,
@@ -165,47 +165,47 @@ function commonFaults(
   return [
     ...out,
     ...oneOf(container.terminationMessagePolicy, `${at}.terminationMessagePolicy`, policies, false),
-    ...containerPortFaults(container, at),
-    ...environmentFaults(container, at),
-    ...mountFaults(container, volumes, at),
-    ...deviceFaults(container, volumes, at),
+    ...containerPortErrors(container, at),
+    ...environmentErrors(container, at),
+    ...mountErrors(container, volumes, at),
+    ...deviceErrors(container, volumes, at),
     ...oneOf(container.imagePullPolicy, `${at}.imagePullPolicy`, PULL_POLICIES),
-    ...resourceFaults(part(container, 'resources'), `${at}.resources`),
-    ...claimFaults(part(container, 'resources'), claims, `${at}.resources`),
-    ...resizeFaults(container, pod, at),
-    ...containerSecurityFaults(container, pod, at),
+    ...resourceErrors(part(container, 'resources'), `${at}.resources`),
+    ...claimErrors(part(container, 'resources'), claims, `${at}.resources`),
+    ...resizeErrors(container, pod, at),
+    ...containerSecurityErrors(container, pod, at),
   ];
 }
 
-function mainFaults(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
+function mainErrors(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
   const containers = parts(pod, 'containers');
   if (containers.length === 0) return [causes.required(path)];
   const at = (i: number) => `${path}[${i}]`;
   const names = new Set<string>();
   const own = containers.flatMap((container, i) => {
     const name = text(container.name);
-    const out = commonFaults(container, pod, declared, at(i));
+    const out = commonErrors(container, pod, declared, at(i));
     if (names.has(name)) out.push(causes.duplicate(`${at(i)}.name`, name));
     names.add(name);
-    return [...out, ...handlersFaults(container, pod, at(i)), ...restartFaults(container, at(i))];
+    return [...out, ...handlersErrors(container, pod, at(i)), ...restartErrors(container, at(i))];
   });
-  return [...own, ...hostPortFaults(containers, at)];
+  return [...own, ...hostPortErrors(containers, at)];
 }
 
-function initFaults(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
+function initErrors(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
   const names = new Set(parts(pod, 'containers').map(({ name }) => text(name)));
   return parts(pod, 'initContainers').flatMap((container, i) => {
     const at = `${path}[${i}]`;
     const name = text(container.name);
-    const out = [...commonFaults(container, pod, declared, at), ...restartFaults(container, at, true)];
+    const out = [...commonErrors(container, pod, declared, at), ...restartErrors(container, at, true)];
     if (names.has(name)) out.push(causes.duplicate(`${at}.name`, name));
     else if (name !== '') names.add(name);
-    out.push(...hostPortFaults([container], () => `${path}[0]`));
-    if (container.restartPolicy === 'Always') return [...out, ...handlersFaults(container, pod, at)];
+    out.push(...hostPortErrors([container], () => `${path}[0]`));
+    if (container.restartPolicy === 'Always') return [...out, ...handlersErrors(container, pod, at)];
     const restarting = parts(container, 'resizePolicy').flatMap(({ restartPolicy }, j) => {
       if (restartPolicy !== 'RestartContainer') return [];
-      const fault = "must not be set to 'RestartContainer' for non-sidecar initContainers";
-      return [causes.invalid(`${at}.resizePolicy[${j}].restartPolicy`, restartPolicy, fault)];
+      const error = "must not be set to 'RestartContainer' for non-sidecar initContainers";
+      return [causes.invalid(`${at}.resizePolicy[${j}].restartPolicy`, restartPolicy, error)];
     });
     const why = 'may not be set for init containers without restartPolicy=Always';
     return [
@@ -221,13 +221,13 @@ const EPHEMERAL_FORBIDDEN = [
   ...['livenessProbe', 'readinessProbe', 'startupProbe', 'lifecycle'],
 ];
 
-function ephemeralFaults(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
+function ephemeralErrors(pod: JsonObject, declared: Declared, path: string): StatusCause[] {
   const others = textsAt([...parts(pod, 'containers'), ...parts(pod, 'initContainers')], 'name');
   const names = new Set(others);
   return parts(pod, 'ephemeralContainers').flatMap((container, i) => {
     const at = `${path}[${i}]`;
     const [name, target] = [text(container.name), text(container.targetContainerName)];
-    const out = [...commonFaults(container, pod, declared, at), ...imageSpaceFaults(container, at)];
+    const out = [...commonErrors(container, pod, declared, at), ...imageSpaceErrors(container, at)];
     if (names.has(name)) out.push(causes.duplicate(`${at}.name`, name));
     names.add(name);
     if (target !== '' && !others.has(target)) out.push(causes.notFound(`${at}.targetContainerName`, target));
@@ -247,18 +247,18 @@ function ephemeralFaults(pod: JsonObject, declared: Declared, path: string): Sta
 }
 
 /** A cause where the image of a container has spaces around it, which only templates may have. */
-export function imageSpaceFaults(container: JsonObject, at: string): StatusCause[] {
+export function imageSpaceErrors(container: JsonObject, at: string): StatusCause[] {
   const image = text(container.image);
   if (image.trim() === image) return [];
   return [causes.invalid(`${at}.image`, image, 'must not have leading or trailing whitespace')];
 }
 
 /** Causes in all containers of a pod, whose spec is at a path; `volumes` are those that can be mounted. */
-export function containerFaults(pod: JsonObject, volumes: Volumes, at: string): StatusCause[] {
+export function containerErrors(pod: JsonObject, volumes: Volumes, at: string): StatusCause[] {
   const declared = { volumes, claims: claimsOf(pod) };
   return [
-    ...mainFaults(pod, declared, `${at}.containers`),
-    ...initFaults(pod, declared, `${at}.initContainers`),
-    ...ephemeralFaults(pod, declared, `${at}.ephemeralContainers`),
+    ...mainErrors(pod, declared, `${at}.containers`),
+    ...initErrors(pod, declared, `${at}.initContainers`),
+    ...ephemeralErrors(pod, declared, `${at}.ephemeralContainers`),
   ];
 }

@@ -53,7 +53,7 @@ const DIVISORS: readonly Divisors[] = [
 ];
 
 /** Causes in a reference to a field of the pod; `known` are the fields that can be shown there, sorted. */
-export function fieldReferenceFaults(ref: JsonObject, known: readonly string[], at: string): StatusCause[] {
+export function fieldReferenceErrors(ref: JsonObject, known: readonly string[], at: string): StatusCause[] {
   const [version, path] = [text(ref.apiVersion), text(ref.fieldPath)];
   const here = `${at}.fieldPath`;
   if (version === '') return [causes.required(`${at}.apiVersion`)];
@@ -70,7 +70,7 @@ export function fieldReferenceFaults(ref: JsonObject, known: readonly string[], 
 }
 
 /** Causes in a reference to a resource of a container, which volumes have to name. */
-export function resourceReferenceFaults(ref: JsonObject, at: string, inVolume: boolean): StatusCause[] {
+export function resourceReferenceErrors(ref: JsonObject, at: string, inVolume: boolean): StatusCause[] {
   const resource = text(ref.resource);
   const out: StatusCause[] = [];
   if (inVolume && text(ref.containerName) === '') out.push(causes.required(`${at}.containerName`));

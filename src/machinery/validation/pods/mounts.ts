@@ -1,7 +1,7 @@
 import type { JsonObject } from '../../api/object.ts';
 import { has, oneOf, part, parts, text, textsAt } from '../../meta/checks.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { backstepFaults, descendingPathFaults } from '../shared/paths.ts';
+import { backstepErrors, descendingPathErrors } from '../shared/paths.ts';
 
 /** Volumes of a pod by name. */
 export type Volumes = ReadonlyMap<string, JsonObject>;
@@ -33,17 +33,17 @@ function validateOptions(mount: JsonObject, container: JsonObject, at: string): 
 
 function validateSubPath(mount: JsonObject, at: string, here: string): StatusCause[] {
   const [path, expression] = [text(mount.subPath), text(mount.subPathExpr)];
-  const out = path === '' ? [] : descendingPathFaults(path, `${at}.subPath`);
+  const out = path === '' ? [] : descendingPathErrors(path, `${at}.subPath`);
   if (expression === '') return out;
   if (path !== '') {
     const why = 'subPathExpr and subPath are mutually exclusive';
     out.push(causes.invalid(`${here}.subPathExpr`, expression, why));
   }
-  return [...out, ...descendingPathFaults(expression, `${at}.subPathExpr`)];
+  return [...out, ...descendingPathErrors(expression, `${at}.subPathExpr`)];
 }
 
 /** Causes in the mounts of a container at a path. */
-export function mountFaults(container: JsonObject, volumes: Volumes, path: string): StatusCause[] {
+export function mountErrors(container: JsonObject, volumes: Volumes, path: string): StatusCause[] {
   const at = `${path}.volumeMounts`;
   const paths = new Set<string>();
   const devices = parts(container, 'volumeDevices');
@@ -68,7 +68,7 @@ export function mountFaults(container: JsonObject, volumes: Volumes, path: strin
 }
 
 /** Causes in the block devices of a container at a path. */
-export function deviceFaults(container: JsonObject, volumes: Volumes, path: string): StatusCause[] {
+export function deviceErrors(container: JsonObject, volumes: Volumes, path: string): StatusCause[] {
   const at = `${path}.volumeDevices`;
   const mounts = parts(container, 'volumeMounts');
   const [mountNames, mountPaths] = [textsAt(mounts, 'name'), textsAt(mounts, 'mountPath')];
@@ -87,7 +87,7 @@ export function deviceFaults(container: JsonObject, volumes: Volumes, path: stri
     }
     if (target === '') out.push(causes.required(pathAt));
     if (paths.has(target)) out.push(causes.invalid(pathAt, target, 'must be unique'));
-    if (backstepFaults(target, pathAt).length > 0) {
+    if (backstepErrors(target, pathAt).length > 0) {
       out.push(causes.invalid(pathAt, target, "can not contain backsteps ('..')"));
     } else paths.add(target);
     if (mountNames.has(name)) {

@@ -4,10 +4,10 @@ import { byName, copyFields, has, part, parts, text } from '../../meta/checks.ts
 import { structure, structureDiff } from '../../meta/structures.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import type { Validator } from '../shared/validator.ts';
-import { isMirror, NO_PATH, podAnnotationChanges, podAnnotationFaults, profileMismatches } from './annotations.ts';
-import { imageSpaceFaults } from './containers.ts';
+import { isMirror, NO_PATH, podAnnotationChanges, podAnnotationErrors, profileMismatches } from './annotations.ts';
+import { imageSpaceErrors } from './containers.ts';
 import { validateResize } from './resize.ts';
-import { tolerationFaults } from './scheduling.ts';
+import { tolerationErrors } from './scheduling.ts';
 import { validatePodSpec } from './spec.ts';
 import { validatePodStatus } from './status.ts';
 import { validatePodTemplate } from './template.ts';
@@ -22,7 +22,7 @@ const ALLOWED =
 function validateWholePod(pod: KubeObject, old?: KubeObject): StatusCause[] {
   const spec = part(pod, 'spec');
   const out = [
-    ...podAnnotationFaults(pod.metadata, spec, ANNOTATIONS),
+    ...podAnnotationErrors(pod.metadata, spec, ANNOTATIONS),
     ...validatePodSpec(spec, 'spec', {
       metadata: pod.metadata,
       ...(old === undefined ? {} : { old: part(old, 'spec') }),
@@ -38,7 +38,7 @@ function validateWholePod(pod: KubeObject, old?: KubeObject): StatusCause[] {
     }
   }
   const images = LISTS.flatMap((key) =>
-    parts(spec, key).flatMap((container, i) => imageSpaceFaults(container, `spec.${key}[${i}]`)),
+    parts(spec, key).flatMap((container, i) => imageSpaceErrors(container, `spec.${key}[${i}]`)),
   );
   return [...out, ...images];
 }
@@ -60,7 +60,7 @@ function validateAgain(pod: KubeObject, old: KubeObject): StatusCause[] {
   return [
     ...validateWholePod(pod, old),
     ...podAnnotationChanges(pod.metadata, old.metadata, ANNOTATIONS),
-    ...podAnnotationFaults(pod.metadata, part(pod, 'spec'), ANNOTATIONS),
+    ...podAnnotationErrors(pod.metadata, part(pod, 'spec'), ANNOTATIONS),
   ];
 }
 
@@ -68,7 +68,7 @@ function validateTolerations(spec: JsonObject, old: JsonObject): StatusCause[] {
   const keyOf = ({ tolerationSeconds: _, ...toleration }: JsonObject): string => flatKey(toleration);
   const now = new Set(parts(spec, 'tolerations').map(keyOf));
   const kept = parts(old, 'tolerations').every((before) => now.has(keyOf(before)));
-  if (kept) return tolerationFaults(parts(spec, 'tolerations'), 'spec.tolerations');
+  if (kept) return tolerationErrors(parts(spec, 'tolerations'), 'spec.tolerations');
   return [causes.forbidden('spec.tolerations', 'existing toleration can not be modified except its tolerationSeconds')];
 }
 
@@ -84,7 +84,7 @@ function validateGates(spec: JsonObject, old: JsonObject): StatusCause[] {
 }
 
 interface Deadline {
-  faults: StatusCause[];
+  errors: StatusCause[];
   /** Nothing else is looked at. */
   stop: boolean;
 }
@@ -92,14 +92,14 @@ interface Deadline {
 function validateDeadline(spec: JsonObject, old: JsonObject): Deadline {
   const at = 'spec.activeDeadlineSeconds';
   const [value, before] = [spec.activeDeadlineSeconds, old.activeDeadlineSeconds];
-  const fault = (why: string, stop: boolean) => ({ faults: [causes.invalid(at, value ?? null, why)], stop });
+  const error = (why: string, stop: boolean) => ({ errors: [causes.invalid(at, value ?? null, why)], stop });
   if (!isNumeric(value)) {
-    if (!isNumeric(before)) return { faults: [], stop: false };
-    return fault('must not update from a positive integer to nil value', false);
+    if (!isNumeric(before)) return { errors: [], stop: false };
+    return error('must not update from a positive integer to nil value', false);
   }
-  if (value < 0 || value > MAX_INT32) return fault(`must be between 0 and ${MAX_INT32}, inclusive`, true);
-  if (isNumeric(before) && value > before) return fault('must be less than or equal to previous value', true);
-  return { faults: [], stop: false };
+  if (value < 0 || value > MAX_INT32) return error(`must be between 0 and ${MAX_INT32}, inclusive`, true);
+  if (isNumeric(before) && value > before) return error('must be less than or equal to previous value', true);
+  return { errors: [], stop: false };
 }
 
 /** The spec with all that an update may change taken from the old one. */
@@ -174,11 +174,11 @@ function validatePodUpdate(pod: KubeObject, old: KubeObject): StatusCause[] {
     for (const [i, container] of containers.entries()) {
       const at = `spec.${key}[${i}]`;
       if (text(container.image) === '') out.push(causes.required(`${at}.image`));
-      out.push(...imageSpaceFaults(container, at));
+      out.push(...imageSpaceErrors(container, at));
     }
   }
   const deadline = validateDeadline(spec, before);
-  out.push(...deadline.faults);
+  out.push(...deadline.errors);
   if (deadline.stop) return out;
   out.push(...validateTolerations(spec, before), ...validateGates(spec, before), ...validateNarrowing(spec, before));
   const fixed = leveled(spec, before);

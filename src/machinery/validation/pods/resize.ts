@@ -42,7 +42,7 @@ const isSame = (now: JsonObject, before: JsonObject) =>
 
 const isSet = (resources: JsonObject): boolean => USES.some((use) => Object.keys(part(resources, use)).length > 0);
 
-function wholeFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
+function wholeErrors(spec: JsonObject, old: JsonObject): StatusCause[] {
   const [now, before] = [resourcesOf(spec), resourcesOf(old)];
   if (!isSet(now) && !isSet(before)) return [];
   if (has(old, 'resources') && !has(spec, 'resources')) {
@@ -56,7 +56,7 @@ function wholeFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
 }
 
 /** Causes where containers came, went, or stand in another order. */
-function orderFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
+function orderErrors(spec: JsonObject, old: JsonObject): StatusCause[] {
   return LISTS.flatMap((list) => {
     const [now, before] = [parts(spec, list), parts(old, list)];
     if (now.length !== before.length) {
@@ -72,7 +72,7 @@ function orderFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
 const isResizable = (initContainer: JsonObject): boolean =>
   initContainer.restartPolicy === 'Always' || isOn('InPlacePodVerticalScalingInitContainers');
 
-function removalFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
+function removalErrors(spec: JsonObject, old: JsonObject): StatusCause[] {
   return (['initContainers', 'containers'] as const).flatMap((list) => {
     const now = parts(spec, list);
     return parts(old, list).flatMap((before, i) =>
@@ -84,7 +84,7 @@ function removalFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
   });
 }
 
-function initFaults(now: JsonObject, before: JsonObject, at: string): StatusCause[] {
+function initErrors(now: JsonObject, before: JsonObject, at: string): StatusCause[] {
   if (!isResizable(now))
     return deepEqual(now, before)
       ? []
@@ -113,16 +113,16 @@ export function validateResize(pod: KubeObject, old: KubeObject, whole: StatusCa
       'resize of pods with pod-level resources is forbidden when InPlacePodLevelResourcesVerticalScalingEnabled feature gate is disabled';
     return [...out, causes.forbidden(NO_PATH, why)];
   }
-  out.push(...wholeFaults(spec, before));
-  const order = orderFaults(spec, before);
+  out.push(...wholeErrors(spec, before));
+  const order = orderErrors(spec, before);
   if (order.length > 0) return [...out, ...order];
-  out.push(...removalFaults(spec, before));
+  out.push(...removalErrors(spec, before));
   const [containers, initContainers] = [parts(before, 'containers'), parts(before, 'initContainers')];
   for (const [i, container] of parts(spec, 'containers').entries()) {
     if (!isSame(container, containers[i]!)) out.push(causes.forbidden('spec', `${ONLY} are mutable`));
   }
   for (const [i, container] of parts(spec, 'initContainers').entries()) {
-    out.push(...initFaults(container, initContainers[i]!, `spec.initContainers[${i}]`));
+    out.push(...initErrors(container, initContainers[i]!, `spec.initContainers[${i}]`));
   }
   if (out.length > 0) return out;
   const others = { ...spec };

@@ -3,11 +3,11 @@ import { podResources } from '../../api/pod-resources.ts';
 import { compareQuantities } from '../../api/quantity.ts';
 import { has, part, parts, text } from '../../meta/checks.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { podResourceNameFaults } from '../shared/resource-names.ts';
-import { claimFaults, claimsOf, resourceFaults } from './containers.ts';
+import { podResourceNameErrors } from '../shared/resource-names.ts';
+import { claimErrors, claimsOf, resourceErrors } from './containers.ts';
 
 /** Causes where the containers of a pod together have more than the pod as a whole. */
-function aggregateFaults(spec: JsonObject, at: string): StatusCause[] {
+function aggregateErrors(spec: JsonObject, at: string): StatusCause[] {
   const own = part(spec, 'resources');
   const { resources: _, ...containers } = spec;
   const all = podResources(containers);
@@ -22,7 +22,7 @@ function aggregateFaults(spec: JsonObject, at: string): StatusCause[] {
   );
 }
 
-function limitFaults(spec: JsonObject, at: string): StatusCause[] {
+function limitErrors(spec: JsonObject, at: string): StatusCause[] {
   const limits = part(part(spec, 'resources'), 'limits');
   return parts(spec, 'containers').flatMap((container, i) =>
     Object.entries(part(part(container, 'resources'), 'limits')).flatMap(([name, amount]) => {
@@ -35,7 +35,7 @@ function limitFaults(spec: JsonObject, at: string): StatusCause[] {
 }
 
 /** Causes in the resources that a pod, whose spec is at a path, has as a whole: its containers share them. */
-export function podResourceFaults(spec: JsonObject, path: string): StatusCause[] {
+export function podResourceErrors(spec: JsonObject, path: string): StatusCause[] {
   if (!has(spec, 'resources')) return [];
   const at = `${path}.resources`;
   if (part(spec, 'os').name === 'windows') return [causes.forbidden(at, 'may not be set for a windows pod')];
@@ -43,9 +43,9 @@ export function podResourceFaults(spec: JsonObject, path: string): StatusCause[]
   const why = 'claims may not be set for Resources at pod-level';
   return [
     ...(has(resources, 'claims') ? [causes.forbidden(`${at}.claims`, why)] : []),
-    ...resourceFaults(resources, at, podResourceNameFaults),
-    ...claimFaults(resources, claimsOf(spec), at),
-    ...aggregateFaults(spec, at),
-    ...limitFaults(spec, at),
+    ...resourceErrors(resources, at, podResourceNameErrors),
+    ...claimErrors(resources, claimsOf(spec), at),
+    ...aggregateErrors(spec, at),
+    ...limitErrors(spec, at),
   ];
 }

@@ -6,23 +6,23 @@ import { each, has, integer, oneOf, part, parts, text, texts, textsAt } from '..
 import { labelValueErrors, qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
-import { nodeSelectorFaults, nodeSelectorTermFaults } from '../shared/node-selector.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
+import { nodeSelectorErrors, nodeSelectorTermErrors } from '../shared/node-selector.ts';
 
 const REQUIRED = 'requiredDuringSchedulingIgnoredDuringExecution';
 const PREFERRED = 'preferredDuringSchedulingIgnoredDuringExecution';
 const EFFECTS = ['NoSchedule', 'PreferNoSchedule', 'NoExecute'];
 
-function weightFaults({ weight }: JsonObject, at: string): StatusCause[] {
+function weightErrors({ weight }: JsonObject, at: string): StatusCause[] {
   const value = integer(weight);
   return value > 0 && value <= 100 ? [] : [causes.invalid(`${at}.weight`, value, 'must be in the range 1-100')];
 }
 
-function nodeAffinityFaults(affinity: JsonObject, at: string): StatusCause[] {
-  const required = has(affinity, REQUIRED) ? nodeSelectorFaults(part(affinity, REQUIRED), `${at}.${REQUIRED}`) : [];
+function nodeAffinityErrors(affinity: JsonObject, at: string): StatusCause[] {
+  const required = has(affinity, REQUIRED) ? nodeSelectorErrors(part(affinity, REQUIRED), `${at}.${REQUIRED}`) : [];
   const preferred = parts(affinity, PREFERRED).flatMap((term, i) => [
-    ...weightFaults(term, `${at}.${PREFERRED}[${i}]`),
-    ...nodeSelectorTermFaults(part(term, 'preference'), `${at}.${PREFERRED}[${i}].preference`, false),
+    ...weightErrors(term, `${at}.${PREFERRED}[${i}]`),
+    ...nodeSelectorTermErrors(part(term, 'preference'), `${at}.${PREFERRED}[${i}].preference`, false),
   ]);
   return [...required, ...preferred];
 }
@@ -30,7 +30,7 @@ function nodeAffinityFaults(affinity: JsonObject, at: string): StatusCause[] {
 const BOTH = 'exists in both matchLabelKeys and';
 
 /** Causes in the keys whose values a selector takes from the pod itself. */
-function labelKeyFaults(term: JsonObject, at: string): StatusCause[] {
+function labelKeyErrors(term: JsonObject, at: string): StatusCause[] {
   const selector = has(term, 'labelSelector') ? part(term, 'labelSelector') : undefined;
   const out = ['matchLabelKeys', 'mismatchLabelKeys'].flatMap((list) => {
     const keys = texts(term, list);
@@ -56,35 +56,35 @@ function labelKeyFaults(term: JsonObject, at: string): StatusCause[] {
   return out;
 }
 
-function podTermFaults(term: JsonObject, at: string): StatusCause[] {
+function podTermErrors(term: JsonObject, at: string): StatusCause[] {
   const key = text(term.topologyKey);
   return [
-    ...labelSelectorFaults(term.labelSelector, `${at}.labelSelector`),
-    ...labelSelectorFaults(term.namespaceSelector, `${at}.namespaceSelector`),
+    ...labelSelectorErrors(term.labelSelector, `${at}.labelSelector`),
+    ...labelSelectorErrors(term.namespaceSelector, `${at}.namespaceSelector`),
     ...texts(term, 'namespaces').flatMap((name) => each(`${at}.namespace`, name, dnsLabelErrors(name))),
-    ...labelKeyFaults(term, at),
+    ...labelKeyErrors(term, at),
     ...(key === '' ? [causes.required(`${at}.topologyKey`, 'can not be empty')] : []),
     ...each(`${at}.topologyKey`, key, qualifiedNameErrors(key)),
   ];
 }
 
-function podAffinityFaults(affinity: JsonObject, at: string): StatusCause[] {
-  const required = parts(affinity, REQUIRED).flatMap((term, i) => podTermFaults(term, `${at}.${REQUIRED}[${i}]`));
+function podAffinityErrors(affinity: JsonObject, at: string): StatusCause[] {
+  const required = parts(affinity, REQUIRED).flatMap((term, i) => podTermErrors(term, `${at}.${REQUIRED}[${i}]`));
   const preferred = parts(affinity, PREFERRED).flatMap((term, i) => [
-    ...weightFaults(term, `${at}.${PREFERRED}[${i}]`),
-    ...podTermFaults(part(term, 'podAffinityTerm'), `${at}.${PREFERRED}[${i}].podAffinityTerm`),
+    ...weightErrors(term, `${at}.${PREFERRED}[${i}]`),
+    ...podTermErrors(part(term, 'podAffinityTerm'), `${at}.${PREFERRED}[${i}].podAffinityTerm`),
   ]);
   return [...required, ...preferred];
 }
 
 /** Causes in the affinities of a pod, whose spec is at a path. */
-export function affinityFaults(spec: JsonObject, path: string): StatusCause[] {
+export function affinityErrors(spec: JsonObject, path: string): StatusCause[] {
   const affinity = part(spec, 'affinity');
   const at = `${path}.affinity`;
   return [
-    ...nodeAffinityFaults(part(affinity, 'nodeAffinity'), `${at}.nodeAffinity`),
-    ...podAffinityFaults(part(affinity, 'podAffinity'), `${at}.podAffinity`),
-    ...podAffinityFaults(part(affinity, 'podAntiAffinity'), `${at}.podAntiAffinity`),
+    ...nodeAffinityErrors(part(affinity, 'nodeAffinity'), `${at}.nodeAffinity`),
+    ...podAffinityErrors(part(affinity, 'podAffinity'), `${at}.podAffinity`),
+    ...podAffinityErrors(part(affinity, 'podAntiAffinity'), `${at}.podAntiAffinity`),
   ];
 }
 
@@ -97,12 +97,12 @@ export function comparedValueErrors(value: string): string[] {
   return [...(/^(0|-?[1-9]\d*)$/.test(value) ? [] : [form]), ...(parseError === undefined ? [] : [parseError])];
 }
 
-function tolerationFault(toleration: JsonObject, at: string, mayCompare: boolean): StatusCause[] {
+function tolerationError(toleration: JsonObject, at: string, mayCompare: boolean): StatusCause[] {
   const [operator, value] = [text(toleration.operator), text(toleration.value)];
   const here = `${at}.operator`;
   if (operator === '' || operator === 'Equal') {
-    const faults = labelValueErrors(value);
-    return faults.length === 0 ? [] : [causes.invalid(here, value, faults.join(';'))];
+    const errors = labelValueErrors(value);
+    return errors.length === 0 ? [] : [causes.invalid(here, value, errors.join(';'))];
   }
   if (operator === 'Exists') {
     return value === '' ? [] : [causes.invalid(here, value, "value must be empty when `operator` is 'Exists'")];
@@ -113,7 +113,7 @@ function tolerationFault(toleration: JsonObject, at: string, mayCompare: boolean
 }
 
 /** Causes in tolerations, whose list is at a path. Only those of pods may ever compare numbers. */
-export function tolerationFaults(
+export function tolerationErrors(
   tolerations: readonly JsonObject[],
   path: string,
   mayCompare = isOn('TaintTolerationComparisonOperators'),
@@ -130,7 +130,7 @@ export function tolerationFaults(
       const why = "effect must be 'NoExecute' when `tolerationSeconds` is set";
       out.push(causes.invalid(`${at}.effect`, effect, why));
     }
-    out.push(...tolerationFault(toleration, at, mayCompare));
+    out.push(...tolerationError(toleration, at, mayCompare));
     return effect === '' ? out : [...out, ...oneOf(effect, `${at}.effect`, EFFECTS, false)];
   });
 }
@@ -161,7 +161,7 @@ function unmergedKeyErrors(constraint: JsonObject, path: string): StatusCause[] 
 }
 
 /** Causes in the spread constraints of a pod, whose spec is at a path. */
-export function spreadFaults(spec: JsonObject, path: string): StatusCause[] {
+export function spreadErrors(spec: JsonObject, path: string): StatusCause[] {
   const constraints = parts(spec, 'topologySpreadConstraints');
   const pairs = constraints.map((one) => JSON.stringify([one.topologyKey, one.whenUnsatisfiable]));
   const lastIndexes = new Map(pairs.map((pair, i) => [pair, i]));
@@ -186,14 +186,14 @@ export function spreadFaults(spec: JsonObject, path: string): StatusCause[] {
     }
     return [
       ...out,
-      ...(isOn('MatchLabelKeysInPodTopologySpreadSelectorMerge') ? labelKeyFaults : unmergedKeyErrors)(constraint, at),
-      ...labelSelectorFaults(constraint.labelSelector, `${at}.labelSelector`),
+      ...(isOn('MatchLabelKeysInPodTopologySpreadSelectorMerge') ? labelKeyErrors : unmergedKeyErrors)(constraint, at),
+      ...labelSelectorErrors(constraint.labelSelector, `${at}.labelSelector`),
     ];
   });
 }
 
 /** Causes in the gates of a pod, whose spec is at a path: names that are no names, and those that come twice. */
-export function gateFaults(spec: JsonObject, path: string): StatusCause[] {
+export function gateErrors(spec: JsonObject, path: string): StatusCause[] {
   const readiness = parts(spec, 'readinessGates').map(({ conditionType }) => text(conditionType));
   const scheduling = parts(spec, 'schedulingGates').map(({ name }) => text(name));
   const again = repeatedIndexes(scheduling);

@@ -4,9 +4,9 @@ import type { JsonObject } from '../../api/object.ts';
 import { has, oneOf, part, parts, text } from '../../meta/checks.ts';
 import { structure } from '../../meta/structures.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { descendingPathFaults } from '../shared/paths.ts';
+import { descendingPathErrors } from '../shared/paths.ts';
 import { isExempt } from './exemptions.ts';
-import { windowsOptionFaults } from './windows.ts';
+import { windowsOptionErrors } from './windows.ts';
 
 const MAX_ID = 2147483647;
 const MAX_PROFILE = 4095;
@@ -25,7 +25,7 @@ const labelChoices = (old: JsonObject): typeof POD_CHOICES => {
 };
 
 /** Causes in the ids of users and groups at these keys. */
-export function idFaults(context: JsonObject, keys: readonly string[], at: string, max = MAX_ID): StatusCause[] {
+export function idErrors(context: JsonObject, keys: readonly string[], at: string, max = MAX_ID): StatusCause[] {
   return keys.flatMap((key) => {
     const id = context[key];
     if (!isNumeric(id) || (id >= 0 && id <= max)) return [];
@@ -33,7 +33,7 @@ export function idFaults(context: JsonObject, keys: readonly string[], at: strin
   });
 }
 
-function seccompFaults(context: JsonObject, path: string): StatusCause[] {
+function seccompErrors(context: JsonObject, path: string): StatusCause[] {
   if (!has(context, 'seccompProfile')) return [];
   const at = `${path}.seccompProfile`;
   const profile = part(context, 'seccompProfile');
@@ -50,10 +50,10 @@ function seccompFaults(context: JsonObject, path: string): StatusCause[] {
     ];
   }
   if (file === undefined) return [...out, causes.required(here, 'must be set when seccomp type is Localhost')];
-  return [...out, ...descendingPathFaults(text(file), here)];
+  return [...out, ...descendingPathErrors(text(file), here)];
 }
 
-function appArmorFaults(context: JsonObject, path: string): StatusCause[] {
+function appArmorErrors(context: JsonObject, path: string): StatusCause[] {
   if (!has(context, 'appArmorProfile')) return [];
   const at = `${path}.appArmorProfile`;
   const { type, localhostProfile: file } = part(context, 'appArmorProfile');
@@ -70,7 +70,7 @@ function appArmorFaults(context: JsonObject, path: string): StatusCause[] {
   return name.length > MAX_PROFILE ? [causes.tooLong(here, MAX_PROFILE)] : [];
 }
 
-function escalationFaults(context: JsonObject, at: string): StatusCause[] {
+function escalationErrors(context: JsonObject, at: string): StatusCause[] {
   if (context.allowPrivilegeEscalation !== false) return [];
   const out: StatusCause[] = [];
   const clash = (other: string) => `cannot set \`allowPrivilegeEscalation\` to false and ${other}`;
@@ -84,11 +84,11 @@ function escalationFaults(context: JsonObject, at: string): StatusCause[] {
 }
 
 /** Causes in the security context of a container at a path, in a pod with this spec. */
-export function containerSecurityFaults(container: JsonObject, pod: JsonObject, path: string): StatusCause[] {
+export function containerSecurityErrors(container: JsonObject, pod: JsonObject, path: string): StatusCause[] {
   if (!has(container, 'securityContext')) return [];
   const context = part(container, 'securityContext');
   const at = `${path}.securityContext`;
-  const out = idFaults(context, ['runAsUser', 'runAsGroup'], at);
+  const out = idErrors(context, ['runAsUser', 'runAsGroup'], at);
   if (has(context, 'procMount')) {
     out.push(...oneOf(context.procMount, `${at}.procMount`, ['Default', 'Unmasked'], false));
     if (context.procMount === 'Unmasked' && pod.hostUsers !== false) {
@@ -97,14 +97,14 @@ export function containerSecurityFaults(container: JsonObject, pod: JsonObject, 
   }
   return [
     ...out,
-    ...seccompFaults(context, at),
-    ...escalationFaults(context, at),
-    ...windowsOptionFaults(context, at),
-    ...appArmorFaults(context, at),
+    ...seccompErrors(context, at),
+    ...escalationErrors(context, at),
+    ...windowsOptionErrors(context, at),
+    ...appArmorErrors(context, at),
   ];
 }
 
-function sysctlFaults(context: JsonObject, pod: JsonObject, path: string): StatusCause[] {
+function sysctlErrors(context: JsonObject, pod: JsonObject, path: string): StatusCause[] {
   const seen = new Set<string>();
   return parts(context, 'sysctls').flatMap((sysctl, i) => {
     const name = text(sysctl.name);
@@ -129,38 +129,38 @@ function sysctlFaults(context: JsonObject, pod: JsonObject, path: string): Statu
   });
 }
 
-const choiceFaults = (context: JsonObject, choices: typeof POD_CHOICES, at: string) =>
+const choiceErrors = (context: JsonObject, choices: typeof POD_CHOICES, at: string) =>
   choices.flatMap(([key, known]) => (has(context, key) ? oneOf(context[key], `${at}.${key}`, known) : []));
 
-function sharedProcessFaults(pod: JsonObject, path: string): StatusCause[] {
+function sharedProcessErrors(pod: JsonObject, path: string): StatusCause[] {
   if (pod.hostPID !== true || pod.shareProcessNamespace !== true) return [];
   const why = 'ShareProcessNamespace and HostPID cannot both be enabled';
   return [causes.invalid(`${path}.shareProcessNamespace`, true, why)];
 }
 
 /** Causes in the security context of a pod, whose spec is at a path; `old` is the spec before a change. */
-export function podSecurityFaults(pod: JsonObject, path: string, old: JsonObject = {}): StatusCause[] {
+export function podSecurityErrors(pod: JsonObject, path: string, old: JsonObject = {}): StatusCause[] {
   const context = part(pod, 'securityContext');
   const at = `${path}.securityContext`;
   const groups = Array.isArray(context.supplementalGroups) ? context.supplementalGroups : [];
   const out = [
-    ...idFaults(context, ['fsGroup', 'runAsUser', 'runAsGroup'], at),
+    ...idErrors(context, ['fsGroup', 'runAsUser', 'runAsGroup'], at),
     ...groups.flatMap((id, i) => {
       const key = `supplementalGroups[${i}]`;
-      return idFaults({ [key]: id }, [key], at);
+      return idErrors({ [key]: id }, [key], at);
     }),
   ];
   const isInSpec = isOn('HostNamespacesInPodSpec');
   return [
     ...out,
-    ...(isInSpec ? [] : sharedProcessFaults(pod, at)),
-    ...sysctlFaults(context, pod, at),
-    ...choiceFaults(context, POD_CHOICES, at),
-    ...seccompFaults(context, at),
-    ...windowsOptionFaults(context, at),
-    ...appArmorFaults(context, at),
-    ...choiceFaults(context, LATER_CHOICES, at),
-    ...choiceFaults(context, labelChoices(old), at),
-    ...(isInSpec ? sharedProcessFaults(pod, path) : []),
+    ...(isInSpec ? [] : sharedProcessErrors(pod, at)),
+    ...sysctlErrors(context, pod, at),
+    ...choiceErrors(context, POD_CHOICES, at),
+    ...seccompErrors(context, at),
+    ...windowsOptionErrors(context, at),
+    ...appArmorErrors(context, at),
+    ...choiceErrors(context, LATER_CHOICES, at),
+    ...choiceErrors(context, labelChoices(old), at),
+    ...(isInSpec ? sharedProcessErrors(pod, path) : []),
   ];
 }

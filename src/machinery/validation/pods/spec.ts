@@ -6,14 +6,14 @@ import { addressErrors } from '../../meta/cidr.ts';
 import { validateLabels } from '../../meta/metadata.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { resourceClaimFaults } from './claims.ts';
-import { containerFaults, resourceFaults } from './containers.ts';
-import { podResourceFaults } from './resources.ts';
-import { affinityFaults, gateFaults, spreadFaults, tolerationFaults } from './scheduling.ts';
-import { podSecurityFaults } from './security.ts';
+import { resourceClaimErrors } from './claims.ts';
+import { containerErrors, resourceErrors } from './containers.ts';
+import { podResourceErrors } from './resources.ts';
+import { affinityErrors, gateErrors, spreadErrors, tolerationErrors } from './scheduling.ts';
+import { podSecurityErrors } from './security.ts';
 import { containersOf } from './visit.ts';
 import { podVolumes } from './volumes.ts';
-import { hostProcessFaults, systemFaults } from './windows.ts';
+import { hostProcessErrors, systemErrors } from './windows.ts';
 
 const RESTART_POLICIES = ['Always', 'OnFailure', 'Never'];
 const DNS_POLICIES = ['ClusterFirstWithHostNet', 'ClusterFirst', 'Default', 'None'];
@@ -32,7 +32,7 @@ const HOST_NAMES: readonly [string, (name: string) => string[]][] = [
   ['subdomain', dnsLabelErrors],
 ];
 
-const nameFaults = (spec: JsonObject, names: typeof NAMES, at: string) =>
+const nameErrors = (spec: JsonObject, names: typeof NAMES, at: string) =>
   names.flatMap(([key, rule]) =>
     text(spec[key]) === '' ? [] : each(`${at}.${key}`, text(spec[key]), rule(text(spec[key]))),
   );
@@ -44,7 +44,7 @@ const SEARCH_RULE = `a lowercase RFC 1123 subdomain must consist of lower case a
 
 const searchErrors = (name: string) => (searchPattern.test(name) ? [] : [SEARCH_RULE]);
 
-function dnsFaults(spec: JsonObject, path: string): StatusCause[] {
+function dnsErrors(spec: JsonObject, path: string): StatusCause[] {
   const at = `${path}.dnsConfig`;
   const config = part(spec, 'dnsConfig');
   const [servers, searches] = [texts(config, 'nameservers'), texts(config, 'searches')];
@@ -78,7 +78,7 @@ function dnsFaults(spec: JsonObject, path: string): StatusCause[] {
 }
 
 /** A pod on the node's network has the node's ports; in a template a port may be left open. */
-function hostNetworkFaults(spec: JsonObject, at: string, isPod: boolean): StatusCause[] {
+function hostNetworkErrors(spec: JsonObject, at: string, isPod: boolean): StatusCause[] {
   if (spec.hostNetwork !== true) return [];
   return parts(spec, 'containers').flatMap((container, i) =>
     parts(container, 'ports').flatMap((port, j) => {
@@ -96,7 +96,7 @@ const HOST_SPACES: readonly [string, string][] = [
   ['hostIPC', 'HostIPC'],
 ];
 
-function userFaults(spec: JsonObject, at: string): StatusCause[] {
+function userErrors(spec: JsonObject, at: string): StatusCause[] {
   if (spec.hostUsers !== false) return [];
   const mayShareNetwork = isOn('UserNamespacesHostNetworkSupport');
   const spaces = HOST_SPACES.filter(([key]) => spec[key] === true && !(key === 'hostNetwork' && mayShareNetwork)).map(
@@ -108,7 +108,7 @@ function userFaults(spec: JsonObject, at: string): StatusCause[] {
   );
 }
 
-function hostnameFaults(spec: JsonObject, path: string): StatusCause[] {
+function hostnameErrors(spec: JsonObject, path: string): StatusCause[] {
   if (!has(spec, 'hostnameOverride')) return [];
   const at = `${path}.hostnameOverride`;
   const name = text(spec.hostnameOverride);
@@ -121,7 +121,7 @@ function hostnameFaults(spec: JsonObject, path: string): StatusCause[] {
   return [...out, ...each(at, name, dnsSubdomainErrors(name))];
 }
 
-function aliasFaults(spec: JsonObject, at: string): StatusCause[] {
+function aliasErrors(spec: JsonObject, at: string): StatusCause[] {
   return parts(spec, 'hostAliases').flatMap((alias, i) => {
     const here = `${at}.hostAliases[${i}]`;
     const ip = text(alias.ip);
@@ -134,13 +134,13 @@ function aliasFaults(spec: JsonObject, at: string): StatusCause[] {
   });
 }
 
-function deadlineFaults({ activeDeadlineSeconds: seconds }: JsonObject, at: string): StatusCause[] {
+function deadlineErrors({ activeDeadlineSeconds: seconds }: JsonObject, at: string): StatusCause[] {
   if (!isNumeric(seconds) || (seconds >= 1 && seconds <= MAX_INT32)) return [];
   return [causes.invalid(`${at}.activeDeadlineSeconds`, seconds, `must be between 1 and ${MAX_INT32}, inclusive`)];
 }
 
-function classFaults(spec: JsonObject, at: string): StatusCause[] {
-  const out = nameFaults(spec, [['priorityClassName', dnsSubdomainErrors]], at);
+function classErrors(spec: JsonObject, at: string): StatusCause[] {
+  const out = nameErrors(spec, [['priorityClassName', dnsSubdomainErrors]], at);
   out.push(...optionalText(spec, 'runtimeClassName', at, dnsSubdomainErrors));
   if (has(spec, 'preemptionPolicy')) {
     const policies = ['PreemptLowerPriority', 'Never'];
@@ -148,13 +148,13 @@ function classFaults(spec: JsonObject, at: string): StatusCause[] {
     else out.push(...oneOf(spec.preemptionPolicy, `${at}.preemptionPolicy`, policies, false));
   }
   if (has(spec, 'overhead')) {
-    out.push(...resourceFaults({ limits: part(spec, 'overhead') }, `${at}.overhead`));
+    out.push(...resourceErrors({ limits: part(spec, 'overhead') }, `${at}.overhead`));
   }
   return out;
 }
 
 /** Variables come from files of volumes that are made for the pod. */
-function fileVolumeFaults(spec: JsonObject, at: string): StatusCause[] {
+function fileVolumeErrors(spec: JsonObject, at: string): StatusCause[] {
   const volumes = new Map(parts(spec, 'volumes').map((volume) => [text(volume.name), volume]));
   return containersOf(spec, at).flatMap(([container, here]) =>
     parts(container, 'env').flatMap((env, i) => {
@@ -180,32 +180,32 @@ export interface PodContext {
 /** Causes in a pod spec at a path. */
 export function validatePodSpec(spec: JsonObject, at: string, context: PodContext = {}): StatusCause[] {
   const pod = context.metadata?.name ?? '';
-  const [volumes, volumeFaults] = podVolumes(spec, at, pod);
+  const [volumes, volumeErrors] = podVolumes(spec, at, pod);
   return [
     ...(has(spec, 'terminationGracePeriodSeconds') ? [] : [causes.required(`${at}.terminationGracePeriodSeconds`)]),
-    ...volumeFaults,
-    ...resourceClaimFaults(spec, at, context.metadata),
-    ...containerFaults(spec, volumes, at),
-    ...podResourceFaults(spec, at),
-    ...hostNetworkFaults(spec, at, context.metadata !== undefined),
+    ...volumeErrors,
+    ...resourceClaimErrors(spec, at, context.metadata),
+    ...containerErrors(spec, volumes, at),
+    ...podResourceErrors(spec, at),
+    ...hostNetworkErrors(spec, at, context.metadata !== undefined),
     ...oneOf(spec.restartPolicy, `${at}.restartPolicy`, RESTART_POLICIES, false),
     ...oneOf(spec.dnsPolicy, `${at}.dnsPolicy`, DNS_POLICIES, false),
     ...validateLabels(spec.nodeSelector, `${at}.nodeSelector`),
-    ...podSecurityFaults(spec, at, context.old),
-    ...affinityFaults(spec, at),
-    ...dnsFaults(spec, at),
-    ...gateFaults(spec, at),
-    ...spreadFaults(spec, at),
-    ...hostProcessFaults(spec, at),
-    ...userFaults(spec, at),
-    ...hostnameFaults(spec, at),
-    ...nameFaults(spec, NAMES, at),
-    ...deadlineFaults(spec, at),
-    ...nameFaults(spec, HOST_NAMES, at),
-    ...tolerationFaults(parts(spec, 'tolerations'), `${at}.tolerations`),
-    ...aliasFaults(spec, at),
-    ...classFaults(spec, at),
-    ...systemFaults(spec, at),
-    ...fileVolumeFaults(spec, at),
+    ...podSecurityErrors(spec, at, context.old),
+    ...affinityErrors(spec, at),
+    ...dnsErrors(spec, at),
+    ...gateErrors(spec, at),
+    ...spreadErrors(spec, at),
+    ...hostProcessErrors(spec, at),
+    ...userErrors(spec, at),
+    ...hostnameErrors(spec, at),
+    ...nameErrors(spec, NAMES, at),
+    ...deadlineErrors(spec, at),
+    ...nameErrors(spec, HOST_NAMES, at),
+    ...tolerationErrors(parts(spec, 'tolerations'), `${at}.tolerations`),
+    ...aliasErrors(spec, at),
+    ...classErrors(spec, at),
+    ...systemErrors(spec, at),
+    ...fileVolumeErrors(spec, at),
   ];
 }

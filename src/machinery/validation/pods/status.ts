@@ -21,8 +21,8 @@ import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { structure } from '../../meta/structures.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { podAnnotationChanges, podAnnotationFaults } from './annotations.ts';
-import { allocatedFaults, transitionFaults, userFaults } from './container-statuses.ts';
+import { podAnnotationChanges, podAnnotationErrors } from './annotations.ts';
+import { allocatedErrors, transitionErrors, userErrors } from './container-statuses.ts';
 
 const SYSTEM_CONDITIONS = ['PodScheduled', 'Ready', 'Initialized'];
 const NOT_NEGATIVE = 'must be a non-negative integer';
@@ -156,7 +156,7 @@ export function validatePodStatus(pod: KubeObject, old: KubeObject): StatusCause
   const [status, before] = [part(pod, 'status'), part(old, 'status')];
   const out = [
     ...podAnnotationChanges(pod.metadata, old.metadata, 'metadata.annotations'),
-    ...podAnnotationFaults(pod.metadata, part(pod, 'spec'), 'metadata.annotations'),
+    ...podAnnotationErrors(pod.metadata, part(pod, 'spec'), 'metadata.annotations'),
     ...validateConditions(status),
     ...validateNomination(pod, old),
   ];
@@ -166,15 +166,15 @@ export function validatePodStatus(pod: KubeObject, old: KubeObject): StatusCause
   return [
     ...out,
     ...unchanged(text(status.qosClass), text(before.qosClass), 'status.qosClass'),
-    ...transitionFaults(status, before, part(old, 'spec')),
+    ...transitionErrors(status, before, part(old, 'spec')),
     ...validateClaims(status, spec),
     ...validateExtendedClaim(status, spec),
     ...validateIPs(status, before, 'podIPs'),
     ...validatePodIP(status),
     ...validateHostIP(status),
     ...validateIPs(status, before, 'hostIPs'),
-    ...userFaults(status, spec),
-    ...allocatedFaults(status, spec),
+    ...userErrors(status, spec),
+    ...allocatedErrors(status, spec),
     ...imageVolumeErrors(status),
   ];
 }

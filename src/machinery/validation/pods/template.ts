@@ -4,17 +4,17 @@ import { isObject, type JsonObject, type JsonValue, membersInOrder } from '../..
 import { part } from '../../meta/checks.ts';
 import { validateAnnotations, validateLabels } from '../../meta/metadata.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
-import { podAnnotationFaults, profileMismatches } from './annotations.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
+import { podAnnotationErrors, profileMismatches } from './annotations.ts';
 import { validatePodSpec } from './spec.ts';
 
 /** Causes in the labels and annotations of a pod template; they are named without `metadata`, as upstream does. */
-export function templateMapFaults(template: JsonObject, at: string): StatusCause[] {
+export function templateMapErrors(template: JsonObject, at: string): StatusCause[] {
   const metadata = part(template, 'metadata');
   return [
     ...validateLabels(metadata.labels, `${at}.labels`),
     ...validateAnnotations(metadata.annotations, `${at}.annotations`),
-    ...podAnnotationFaults(metadata, part(template, 'spec'), `${at}.annotations`),
+    ...podAnnotationErrors(metadata, part(template, 'spec'), `${at}.annotations`),
   ];
 }
 
@@ -23,7 +23,7 @@ export function validatePodTemplate(template: JsonObject, at: string): StatusCau
   const metadata = part(template, 'metadata');
   const spec = part(template, 'spec');
   const out = [
-    ...templateMapFaults(template, at),
+    ...templateMapErrors(template, at),
     ...validatePodSpec(spec, `${at}.spec`),
     ...profileMismatches(metadata, spec, `${at}.spec`),
   ];
@@ -33,9 +33,9 @@ export function validatePodTemplate(template: JsonObject, at: string): StatusCau
   return out;
 }
 
-/** A cause where a selector does not select the pods of a template; none where the selector itself is at fault. */
+/** A cause where a selector does not select the pods of a template; none where the selector itself is invalid. */
 export function validateSelection(selector: JsonValue | undefined, template: JsonObject, at: string): StatusCause[] {
-  if (isObject(selector) && labelSelectorFaults(selector, '').length > 0) return [];
+  if (isObject(selector) && labelSelectorErrors(selector, '').length > 0) return [];
   const { labels } = part(template, 'metadata');
   if (isObject(selector) && matchesLabelSelector(selector, mapOf(labels) as Record<string, string>)) return [];
   return [causes.invalid(`${at}.metadata.labels`, shownLabels(labels), '`selector` does not match template `labels`')];

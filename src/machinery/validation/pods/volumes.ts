@@ -19,26 +19,26 @@ import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
 import { checkPodCertificateProjection } from '../certificates/pod-certificate-projection.ts';
 import { trustBundleProjectionErrors } from '../certificates/trust-bundles.ts';
-import { fileModeFaults, filePathFaults } from '../shared/paths.ts';
+import { fileModeErrors, filePathErrors } from '../shared/paths.ts';
 import {
-  azureDiskFaults,
-  cephFaults,
-  cinderFaults,
-  fibreChannelFaults,
-  flexFaults,
-  flockerFaults,
-  iscsiFaults,
-  nfsFaults,
-  partitionFaults,
-  quobyteFaults,
-  rbdFaults,
-  storageOsFaults,
+  azureDiskErrors,
+  cephErrors,
+  cinderErrors,
+  fibreChannelErrors,
+  flexErrors,
+  flockerErrors,
+  iscsiErrors,
+  nfsErrors,
+  partitionErrors,
+  quobyteErrors,
+  rbdErrors,
+  storageOsErrors,
   withKeys,
 } from '../volumes/network-volumes.ts';
-import { driverNameFaults, hostPathFaults } from '../volumes/persistent-sources.ts';
-import { claimSpecFaults } from '../volumes/volumes.ts';
+import { driverNameErrors, hostPathErrors } from '../volumes/persistent-sources.ts';
+import { claimSpecErrors } from '../volumes/volumes.ts';
 import { isExempt } from './exemptions.ts';
-import { fieldReferenceFaults, resourceReferenceFaults, VOLUME_FIELDS } from './field-references.ts';
+import { fieldReferenceErrors, resourceReferenceErrors, VOLUME_FIELDS } from './field-references.ts';
 
 const PULL_POLICIES = ['Always', 'IfNotPresent', 'Never'];
 
@@ -54,11 +54,11 @@ interface VolumeContext {
   pod: string;
 }
 
-function itemFaults(source: JsonObject, at: string): StatusCause[] {
+function itemErrors(source: JsonObject, at: string): StatusCause[] {
   return parts(source, 'items').flatMap((item, i) => [
     ...missing(item, `${at}.items[${i}]`, ['key', 'path']),
-    ...filePathFaults(text(item.path), `${at}.items[${i}].path`),
-    ...fileModeFaults(item.mode, `${at}.items[${i}].mode`),
+    ...filePathErrors(text(item.path), `${at}.items[${i}].path`),
+    ...fileModeErrors(item.mode, `${at}.items[${i}].mode`),
   ]);
 }
 
@@ -66,38 +66,38 @@ const files =
   (name: string): Check =>
   (source, at) => [
     ...missing(source, at, [name]),
-    ...fileModeFaults(source.defaultMode, `${at}.defaultMode`),
-    ...itemFaults(source, at),
+    ...fileModeErrors(source.defaultMode, `${at}.defaultMode`),
+    ...itemErrors(source, at),
   ];
 
-function downwardFaults(source: JsonObject, at: string): StatusCause[] {
+function downwardErrors(source: JsonObject, at: string): StatusCause[] {
   return parts(source, 'items').flatMap((item) => {
-    const out = [...missing(item, at, ['path']), ...filePathFaults(text(item.path), `${at}.path`)];
+    const out = [...missing(item, at, ['path']), ...filePathErrors(text(item.path), `${at}.path`)];
     const [field, resource] = [has(item, 'fieldRef'), has(item, 'resourceFieldRef')];
-    if (field) out.push(...fieldReferenceFaults(part(item, 'fieldRef'), VOLUME_FIELDS, `${at}.fieldRef`));
+    if (field) out.push(...fieldReferenceErrors(part(item, 'fieldRef'), VOLUME_FIELDS, `${at}.fieldRef`));
     if (field && resource) {
       const why = 'fieldRef and resourceFieldRef can not be specified simultaneously';
       out.push(causes.invalid(at, 'resource', why));
     } else if (resource) {
-      out.push(...resourceReferenceFaults(part(item, 'resourceFieldRef'), `${at}.resourceFieldRef`, true));
+      out.push(...resourceReferenceErrors(part(item, 'resourceFieldRef'), `${at}.resourceFieldRef`, true));
     } else if (!field) out.push(causes.required(at, 'one of fieldRef and resourceFieldRef is required'));
-    return [...out, ...fileModeFaults(item.mode, `${at}.mode`)];
+    return [...out, ...fileModeErrors(item.mode, `${at}.mode`)];
   });
 }
 
-function tokenFaults(token: JsonObject, at: string, here: string): StatusCause[] {
+function tokenErrors(token: JsonObject, at: string, here: string): StatusCause[] {
   const seconds = isNumeric(token.expirationSeconds) ? token.expirationSeconds : 0;
   const out = tokenLifetimeFaults(seconds, `${here}.expirationSeconds`);
   const path = text(token.path);
-  return [...out, ...(path === '' ? [causes.required(`${at}.path`)] : filePathFaults(path, `${at}.path`))];
+  return [...out, ...(path === '' ? [causes.required(`${at}.path`)] : filePathErrors(path, `${at}.path`))];
 }
 
 const PROJECTED = ['secret', 'configMap', 'downwardAPI', 'serviceAccountToken', 'clusterTrustBundle', 'podCertificate'];
 
 /** Causes in what a volume brings together: its parts, and paths that several of them fill. */
-function projectedFaults(volume: JsonObject, at: string): StatusCause[] {
+function projectedErrors(volume: JsonObject, at: string): StatusCause[] {
   const paths = new Set<string>();
-  const out = fileModeFaults(volume.defaultMode, `${at}.defaultMode`);
+  const out = fileModeErrors(volume.defaultMode, `${at}.defaultMode`);
   const collide = (path: string, shown: string) => {
     if (path !== '' && paths.has(path)) out.push(causes.invalid(at, shown, 'conflicting duplicate paths'));
     paths.add(path);
@@ -107,14 +107,14 @@ function projectedFaults(volume: JsonObject, at: string): StatusCause[] {
     for (const key of ['secret', 'configMap']) {
       if (!has(source, key)) continue;
       const own = part(source, key);
-      out.push(...missing(own, `${here}.${key}`, ['name']), ...itemFaults(own, `${here}.${key}`));
+      out.push(...missing(own, `${here}.${key}`, ['name']), ...itemErrors(own, `${here}.${key}`));
       for (const { path } of parts(own, 'items')) collide(text(path), text(own.name));
     }
     const downward = part(source, 'downwardAPI');
-    out.push(...downwardFaults(downward, `${here}.downwardAPI`));
+    out.push(...downwardErrors(downward, `${here}.downwardAPI`));
     for (const { path } of parts(downward, 'items')) collide(text(path), text(path));
     if (has(source, 'serviceAccountToken')) {
-      out.push(...tokenFaults(part(source, 'serviceAccountToken'), at, `${here}.serviceAccountToken`));
+      out.push(...tokenErrors(part(source, 'serviceAccountToken'), at, `${here}.serviceAccountToken`));
     }
     if (has(source, 'clusterTrustBundle')) {
       const bundle = part(source, 'clusterTrustBundle');
@@ -133,15 +133,15 @@ function projectedFaults(volume: JsonObject, at: string): StatusCause[] {
   return out;
 }
 
-function csiFaults(source: JsonObject, at: string): StatusCause[] {
-  const out = driverNameFaults(text(source.driver), `${at}.driver`);
+function csiErrors(source: JsonObject, at: string): StatusCause[] {
+  const out = driverNameErrors(text(source.driver), `${at}.driver`);
   if (!has(source, 'nodePublishSecretRef')) return out;
   const name = text(part(source, 'nodePublishSecretRef').name);
   if (name === '') return [...out, causes.required(`${at}.nodePublishSecretRef.name`)];
   return [...out, ...each(`${at}.name`, name, dnsSubdomainErrors(name))];
 }
 
-function ephemeralFaults(source: JsonObject, at: string, { name, pod }: VolumeContext): StatusCause[] {
+function ephemeralErrors(source: JsonObject, at: string, { name, pod }: VolumeContext): StatusCause[] {
   const here = `${at}.volumeClaimTemplate`;
   const out: StatusCause[] = [];
   if (!has(source, 'volumeClaimTemplate')) out.push(causes.required(here));
@@ -149,16 +149,16 @@ function ephemeralFaults(source: JsonObject, at: string, { name, pod }: VolumeCo
     const template = part(source, 'volumeClaimTemplate');
     out.push(
       ...templateMetadataFaults(part(template, 'metadata'), `${here}.metadata`),
-      ...claimSpecFaults(part(template, 'spec'), `${here}.spec`),
+      ...claimSpecErrors(part(template, 'spec'), `${here}.spec`),
     );
   }
   if (pod === '' || name === '') return out;
   const shown = JSON.stringify(`${pod}-${name}`);
-  const faults = dnsSubdomainErrors(`${pod}-${name}`).map((why) => `PVC name ${shown}: ${why}`);
-  return [...out, ...each(`${at.slice(0, at.lastIndexOf('.'))}.name`, name, faults)];
+  const errors = dnsSubdomainErrors(`${pod}-${name}`).map((why) => `PVC name ${shown}: ${why}`);
+  return [...out, ...each(`${at.slice(0, at.lastIndexOf('.'))}.name`, name, errors)];
 }
 
-function imageFaults(source: JsonObject, at: string, { pod }: VolumeContext): StatusCause[] {
+function imageErrors(source: JsonObject, at: string, { pod }: VolumeContext): StatusCause[] {
   const isRequired = isOn('TemplateImageReferenceRequired') ? !isExempt('emptyImageReference') : pod !== '';
   const out = isRequired ? missing(source, at, ['reference']) : [];
   return [...out, ...oneOf(source.pullPolicy, `${at}.pullPolicy`, PULL_POLICIES)];
@@ -173,60 +173,60 @@ const sources: ReadonlyMap<string, Check> = new Map<string, Check>([
         ? [causes.forbidden(`${at}.sizeLimit`, 'SizeLimit field must be a valid resource quantity')]
         : [],
   ],
-  ['hostPath', hostPathFaults],
+  ['hostPath', hostPathErrors],
   [
     'gitRepo',
     (source, at) => [
       ...missing(source, at, ['repository']),
-      ...filePathFaults(text(source.directory), `${at}.directory`),
+      ...filePathErrors(text(source.directory), `${at}.directory`),
     ],
   ],
   [
     'gcePersistentDisk',
-    (source, at) => partitionFaults('pdName')(source, at.replace(/gcePersistentDisk$/, 'persistentDisk')),
+    (source, at) => partitionErrors('pdName')(source, at.replace(/gcePersistentDisk$/, 'persistentDisk')),
   ],
-  ['awsElasticBlockStore', partitionFaults('volumeID')],
+  ['awsElasticBlockStore', partitionErrors('volumeID')],
   ['secret', files('secretName')],
-  ['nfs', nfsFaults],
+  ['nfs', nfsErrors],
   [
     'iscsi',
     (source, at, { name }) => {
-      const out = iscsiFaults(source, at, false);
+      const out = iscsiErrors(source, at, false);
       const long = has(source, 'initiatorName') && `${name}:${text(source.targetPortal)}`.length > MAX_ISCSI_DEVICE;
       return long ? [...out, causes.invalid(at.replace(/iscsi$/, 'name'), name, ISCSI_DEVICE_RULE)] : out;
     },
   ],
   ['glusterfs', withKeys('endpoints', 'path')],
-  ['flocker', flockerFaults],
+  ['flocker', flockerErrors],
   ['persistentVolumeClaim', withKeys('claimName')],
-  ['rbd', rbdFaults],
-  ['cinder', cinderFaults],
-  ['cephfs', cephFaults],
-  ['quobyte', quobyteFaults],
+  ['rbd', rbdErrors],
+  ['cinder', cinderErrors],
+  ['cephfs', cephErrors],
+  ['quobyte', quobyteErrors],
   [
     'downwardAPI',
-    (source, at) => [...fileModeFaults(source.defaultMode, `${at}.defaultMode`), ...downwardFaults(source, at)],
+    (source, at) => [...fileModeErrors(source.defaultMode, `${at}.defaultMode`), ...downwardErrors(source, at)],
   ],
-  ['fc', fibreChannelFaults],
-  ['flexVolume', flexFaults],
+  ['fc', fibreChannelErrors],
+  ['flexVolume', flexErrors],
   ['configMap', files('name')],
   ['azureFile', withKeys('secretName', 'shareName')],
   ['vsphereVolume', withKeys('volumePath')],
   ['photonPersistentDisk', withKeys('pdID')],
   ['portworxVolume', withKeys('volumeID')],
-  ['azureDisk', azureDiskFaults],
-  ['storageos', storageOsFaults],
-  ['projected', projectedFaults],
+  ['azureDisk', azureDiskErrors],
+  ['storageos', storageOsErrors],
+  ['projected', projectedErrors],
   ['scaleIO', withKeys('gateway', 'system', 'volumeName')],
-  ['csi', csiFaults],
-  ['ephemeral', ephemeralFaults],
-  ['image', imageFaults],
+  ['csi', csiErrors],
+  ['ephemeral', ephemeralErrors],
+  ['image', imageErrors],
 ]);
 
 /** Upstream misspells two of the fields that are one too many. */
 const SHOWN: Readonly<Record<string, string>> = { cephfs: 'cephFS', downwardAPI: 'downwarAPI' };
 
-function sourceFaults(volume: JsonObject, at: string, context: VolumeContext): StatusCause[] {
+function sourceErrors(volume: JsonObject, at: string, context: VolumeContext): StatusCause[] {
   const [first, ...others] = [...sources.keys()].filter((key) => has(volume, key));
   if (first === undefined) return [causes.required(at, 'must specify a volume type')];
   return [
@@ -251,11 +251,11 @@ export function podVolumes(
   for (const [i, volume] of volumes.entries()) {
     const at = `${path}.volumes[${i}]`;
     const name = text(volume.name);
-    const faults = sourceFaults(volume, at, { name, pod });
-    faults.push(...requiredText(name, `${at}.name`, dnsLabelErrors));
-    if (good.has(name)) faults.push(causes.duplicate(`${at}.name`, name));
-    if (faults.length === 0) good.set(name, volume);
-    out.push(...faults);
+    const errors = sourceErrors(volume, at, { name, pod });
+    errors.push(...requiredText(name, `${at}.name`, dnsLabelErrors));
+    if (good.has(name)) errors.push(causes.duplicate(`${at}.name`, name));
+    if (errors.length === 0) good.set(name, volume);
+    out.push(...errors);
     const claim = text(part(volume, 'persistentVolumeClaim').claimName);
     if (pod === '' || !claim.startsWith(`${pod}-`) || !created.has(claim.slice(pod.length + 1))) continue;
     const why = 'must not reference a PVC that gets created for an ephemeral volume';

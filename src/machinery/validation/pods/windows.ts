@@ -9,7 +9,7 @@ import { containersOf } from './visit.ts';
 const MAX_SPEC_KIB = 64;
 const MAX_DOMAIN = 256;
 const MAX_USER = 104;
-// biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is refused
+// biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what is rejected
 const CONTROL = /[\u0000-\u001f\u007f]/;
 const NET_BIOS = /^[^\\/:*?"<>|.][^\\/:*?"<>|]{0,14}$/;
 const DNS_LABEL = '[a-zA-Z0-9](?:[a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?';
@@ -24,7 +24,7 @@ function userNameErrors(name: string): string[] {
   if (segments.length > 2) return ['runAsUserName cannot contain more than one backslash'];
   const user = segments.at(-1)!;
   const domain = segments.length === 2 ? segments[0]! : undefined;
-  const faults: [boolean, string][] = [
+  const messages: [boolean, string][] = [
     [(domain ?? '').length >= MAX_DOMAIN, `runAsUserName's Domain length must be under ${MAX_DOMAIN} characters`],
     [
       domain !== undefined && !NET_BIOS.test(domain) && !DNS.test(domain),
@@ -38,7 +38,7 @@ function userNameErrors(name: string): string[] {
       `runAsUserName's User cannot contain the following characters: ${FORBIDDEN}`,
     ],
   ];
-  return faults.filter(([found]) => found).map(([, why]) => why);
+  return messages.filter(([found]) => found).map(([, why]) => why);
 }
 
 function credentialErrors(spec: string): string[] {
@@ -54,7 +54,7 @@ const OPTIONS: readonly [string, (value: string) => string[]][] = [
 ];
 
 /** Causes in the options for Windows of a security context at a path. */
-export function windowsOptionFaults(context: JsonObject, path: string): StatusCause[] {
+export function windowsOptionErrors(context: JsonObject, path: string): StatusCause[] {
   const options = part(context, 'windowsOptions');
   return OPTIONS.filter(([key]) => has(options, key)).flatMap(([key, errors]) =>
     each(`${path}.windowsOptions.${key}`, pointer(options[key]!), errors(text(options[key]))),
@@ -64,7 +64,7 @@ export function windowsOptionFaults(context: JsonObject, path: string): StatusCa
 const isHostProcess = (owner: JsonObject) => part(part(owner, 'securityContext'), 'windowsOptions').hostProcess;
 
 /** Causes where some containers of a pod, whose spec is at a path, are processes of their host: all must be so then. */
-export function hostProcessFaults(spec: JsonObject, path: string): StatusCause[] {
+export function hostProcessErrors(spec: JsonObject, path: string): StatusCause[] {
   const whole = isHostProcess(spec);
   const containers = containersOf(spec, path);
   const out: StatusCause[] = [];
@@ -114,19 +114,19 @@ const isSet = (value: JsonValue | undefined, key: string): boolean => {
   return value !== undefined && value !== null;
 };
 
-const faultsOf = (owner: JsonObject, keys: readonly string[], path: string) =>
+const errorsOf = (owner: JsonObject, keys: readonly string[], path: string) =>
   keys
     .filter((key) => isSet(at(owner, ...key.split('.')), key))
     .map((key) => causes.forbidden(`${path}.${key}`, 'cannot be set for a windows pod'));
 
-const windowsFaults = (spec: JsonObject, path: string): StatusCause[] => [
-  ...faultsOf(spec, isOn('HostNamespacesInPodSpec') ? contextFirst(POD_SETTINGS) : POD_SETTINGS, path),
+const windowsErrors = (spec: JsonObject, path: string): StatusCause[] => [
+  ...errorsOf(spec, isOn('HostNamespacesInPodSpec') ? contextFirst(POD_SETTINGS) : POD_SETTINGS, path),
   ...containersOf(spec, path).flatMap(([container, here]) =>
-    faultsOf(part(container, 'securityContext'), CONTAINER_SETTINGS, `${here}.securityContext`),
+    errorsOf(part(container, 'securityContext'), CONTAINER_SETTINGS, `${here}.securityContext`),
   ),
 ];
 
-function linuxFaults(spec: JsonObject, path: string): StatusCause[] {
+function linuxErrors(spec: JsonObject, path: string): StatusCause[] {
   return [[spec, path] as const, ...containersOf(spec, path)]
     .filter(([owner]) => has(part(owner, 'securityContext'), 'windowsOptions'))
     .map(([, here]) =>
@@ -135,12 +135,12 @@ function linuxFaults(spec: JsonObject, path: string): StatusCause[] {
 }
 
 /** Causes in the operating system of a pod, whose spec is at a path, and in settings that this system has not. */
-export function systemFaults(spec: JsonObject, path: string): StatusCause[] {
+export function systemErrors(spec: JsonObject, path: string): StatusCause[] {
   if (!has(spec, 'os')) return [];
   const name = text(part(spec, 'os').name);
   if (name === '') return [causes.required(`${path}.os.name`)];
-  if (name === 'linux') return linuxFaults(spec, path);
+  if (name === 'linux') return linuxErrors(spec, path);
   return name === 'windows'
-    ? windowsFaults(spec, path)
+    ? windowsErrors(spec, path)
     : [causes.notSupported(`${path}.os`, name, ['linux', 'windows'])];
 }

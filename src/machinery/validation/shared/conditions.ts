@@ -19,7 +19,7 @@ function validateReason(condition: JsonObject, at: string): StatusCause[] {
 }
 
 /** Causes in the metav1.Conditions of a status at `path`. */
-export function conditionFaults(status: JsonObject, path: string): StatusCause[] {
+export function conditionErrors(status: JsonObject, path: string): StatusCause[] {
   const isRevised = isOn('RevisedConditionErrors');
   const seen = new Set<string>();
   return parts(status, 'conditions').flatMap((condition, i) => {

@@ -3,12 +3,12 @@ import { each, parts, text, texts } from '../../meta/checks.ts';
 import { labelValueErrors, qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { operatorFaults } from './label-selector.ts';
+import { operatorErrors } from './label-selector.ts';
 
 const BAD_OPERATOR = 'not a valid selector operator';
 
-function nodeOperatorFaults(operator: string, values: readonly string[], at: string): StatusCause[] {
-  if (operator !== 'Gt' && operator !== 'Lt') return operatorFaults(operator, values, at);
+function nodeOperatorErrors(operator: string, values: readonly string[], at: string): StatusCause[] {
+  if (operator !== 'Gt' && operator !== 'Lt') return operatorErrors(operator, values, at);
   if (values.length === 1) return [];
   return [causes.required(`${at}.values`, "must be specified single value when `operator` is 'Lt' or 'Gt'")];
 }
@@ -16,7 +16,7 @@ function nodeOperatorFaults(operator: string, values: readonly string[], at: str
 function validateExpression(expression: JsonObject, at: string, required: boolean): StatusCause[] {
   const [key, values] = [text(expression.key), texts(expression, 'values')];
   return [
-    ...nodeOperatorFaults(text(expression.operator), values, at),
+    ...nodeOperatorErrors(text(expression.operator), values, at),
     ...each(`${at}.key`, key, qualifiedNameErrors(key)),
     ...(required ? values.flatMap((value, i) => each(`${at}.values[${i}]`, value, labelValueErrors(value))) : []),
   ];
@@ -35,7 +35,7 @@ function validateField(expression: JsonObject, at: string): StatusCause[] {
 }
 
 /** Causes in one term of a NodeSelector; terms that only prefer nodes may have values that no label can have. */
-export function nodeSelectorTermFaults(term: JsonObject, at: string, required = true): StatusCause[] {
+export function nodeSelectorTermErrors(term: JsonObject, at: string, required = true): StatusCause[] {
   return [
     ...parts(term, 'matchExpressions').flatMap((one, j) =>
       validateExpression(one, `${at}.matchExpressions[${j}]`, required),
@@ -45,9 +45,9 @@ export function nodeSelectorTermFaults(term: JsonObject, at: string, required = 
 }
 
 /** Causes in a core/v1 NodeSelector at `path`, which has to have a term. */
-export function nodeSelectorFaults(selector: JsonObject, path: string): StatusCause[] {
+export function nodeSelectorErrors(selector: JsonObject, path: string): StatusCause[] {
   const terms = parts(selector, 'nodeSelectorTerms');
   const here = `${path}.nodeSelectorTerms`;
   if (terms.length === 0) return [causes.required(here, 'must have at least one node selector term')];
-  return terms.flatMap((term, i) => nodeSelectorTermFaults(term, `${here}[${i}]`));
+  return terms.flatMap((term, i) => nodeSelectorTermErrors(term, `${here}[${i}]`));
 }

@@ -15,33 +15,33 @@ export function portNameErrors(name: string): string[] {
 }
 
 /** A cause where a number is no port. */
-export function portFaults(value: JsonValue | undefined, at: string): StatusCause[] {
+export function portErrors(value: JsonValue | undefined, at: string): StatusCause[] {
   const port = Number(value ?? 0);
   return port >= 1 && port <= 65535 ? [] : [causes.invalid(at, port, PORT_RULE)];
 }
 
 /** Causes in the ports of a container at a path. */
-export function containerPortFaults(container: JsonObject, at: string): StatusCause[] {
+export function containerPortErrors(container: JsonObject, at: string): StatusCause[] {
   const seen = new Set<string>();
   return parts(container, 'ports').flatMap((port, i) => {
     const here = `${at}.ports[${i}]`;
     const out: StatusCause[] = [];
     const name = text(port.name);
     if (name !== '') {
-      const faults = portNameErrors(name);
-      for (const why of faults) out.push(causes.invalid(`${here}.name`, name, why));
-      if (faults.length === 0 && seen.has(name)) out.push(causes.duplicate(`${here}.name`, name));
-      else if (faults.length === 0) seen.add(name);
+      const errors = portNameErrors(name);
+      for (const why of errors) out.push(causes.invalid(`${here}.name`, name, why));
+      if (errors.length === 0 && seen.has(name)) out.push(causes.duplicate(`${here}.name`, name));
+      else if (errors.length === 0) seen.add(name);
     }
     if (!port.containerPort) out.push(causes.required(`${here}.containerPort`));
-    else out.push(...portFaults(port.containerPort, `${here}.containerPort`));
-    if (integer(port.hostPort) !== 0) out.push(...portFaults(port.hostPort, `${here}.hostPort`));
+    else out.push(...portErrors(port.containerPort, `${here}.containerPort`));
+    if (integer(port.hostPort) !== 0) out.push(...portErrors(port.hostPort, `${here}.hostPort`));
     return [...out, ...oneOf(port.protocol, `${here}.protocol`, ['SCTP', 'TCP', 'UDP'])];
   });
 }
 
 /** A cause for each port of the node that several of the containers ask for; `at` gives the path of one of them. */
-export function hostPortFaults(containers: readonly JsonObject[], at: (index: number) => string): StatusCause[] {
+export function hostPortErrors(containers: readonly JsonObject[], at: (index: number) => string): StatusCause[] {
   const seen = new Set<string>();
   return containers.flatMap((container, i) =>
     parts(container, 'ports').flatMap(({ hostPort, protocol, hostIP }, j) => {

@@ -39,39 +39,39 @@ const containerStandard: Standard = [
 ];
 const quotaStandard: Standard = [isQuotaName, 'must be a standard resource for quota'];
 
-const standardFaults = (name: string, at: string, [test, why]: Standard): StatusCause[] =>
+const standardErrors = (name: string, at: string, [test, why]: Standard): StatusCause[] =>
   name.includes('/') || test(name) ? [] : [causes.invalid(at, name, why)];
 
 /** Causes in the name of any resource. */
-export function resourceNameFaults(name: string, at: string): StatusCause[] {
-  const faults = each(at, name, qualifiedNameErrors(name));
-  return faults.length > 0 ? faults : standardFaults(name, at, anyStandard);
+export function resourceNameErrors(name: string, at: string): StatusCause[] {
+  const errors = each(at, name, qualifiedNameErrors(name));
+  return errors.length > 0 ? errors : standardErrors(name, at, anyStandard);
 }
 
 /** Causes in the name of a resource that containers use. */
-export function containerResourceNameFaults(name: string, at: string): StatusCause[] {
-  const faults = resourceNameFaults(name, at);
+export function containerResourceNameErrors(name: string, at: string): StatusCause[] {
+  const errors = resourceNameErrors(name, at);
   if (name.includes('/')) {
     const why = "doesn't follow extended resource name standard";
-    return isNativeResource(name) || isExtendedResource(name) ? faults : [...faults, causes.invalid(at, name, why)];
+    return isNativeResource(name) || isExtendedResource(name) ? errors : [...errors, causes.invalid(at, name, why)];
   }
-  return [...faults, ...standardFaults(name, at, containerStandard)];
+  return [...errors, ...standardErrors(name, at, containerStandard)];
 }
 
 /** Causes in the name of a resource that a pod as a whole can have. */
-export function podResourceNameFaults(name: string, at: string): StatusCause[] {
-  const faults = resourceNameFaults(name, at);
-  if (faults.length > 0 || name === 'cpu' || name === 'memory' || name.startsWith(HUGE_PAGES)) return faults;
+export function podResourceNameErrors(name: string, at: string): StatusCause[] {
+  const errors = resourceNameErrors(name, at);
+  if (errors.length > 0 || name === 'cpu' || name === 'memory' || name.startsWith(HUGE_PAGES)) return errors;
   return [causes.notSupported(at, name, ['cpu', HUGE_PAGES, 'memory'])];
 }
 
 /** Causes in the name of a resource that a quota bounds. */
-export function quotaNameFaults(name: string, at: string): StatusCause[] {
-  return [...resourceNameFaults(name, at), ...standardFaults(name, at, quotaStandard)];
+export function quotaNameErrors(name: string, at: string): StatusCause[] {
+  return [...resourceNameErrors(name, at), ...standardErrors(name, at, quotaStandard)];
 }
 
 /** A cause where huge pages are asked for by the part; the name says how large one is. */
-export function pageFaults(name: string, value: string, at: string): StatusCause[] {
+export function pageErrors(name: string, value: string, at: string): StatusCause[] {
   if (!name.startsWith(HUGE_PAGES)) return [];
   const size = pageSize(name.slice(HUGE_PAGES.length));
   if (size > 0n && unitsOf(value, 0) % size === 0n) return [];
@@ -94,7 +94,7 @@ const isWhole = (value: string) => {
 };
 
 /** Causes in an amount of a resource: none is negative, and things are counted in whole numbers. */
-export function amountFaults(name: string, value: string, at: string): StatusCause[] {
+export function amountErrors(name: string, value: string, at: string): StatusCause[] {
   const out: StatusCause[] = [];
   if (compareQuantities(value, '0') < 0) {
     out.push(causes.invalid(at, value, 'must be greater than or equal to 0'));

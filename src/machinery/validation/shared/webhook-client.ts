@@ -10,7 +10,7 @@ import { causes, type StatusCause } from '../../status/status.ts';
 const FORM = '; desired format: https://host[/path]';
 const URL_PARTS = /^(?:([a-zA-Z][a-zA-Z0-9+.-]*):)?(?:\/\/([^/?#]*))?[^?#]*(?:\?([^#]*))?(?:#(.*))?$/s;
 
-function urlFaults(url: string, at: string): StatusCause[] {
+function urlErrors(url: string, at: string): StatusCause[] {
   const why = urlError(url);
   if (why !== undefined) return [causes.required(at, `url must be a valid URL: ${why}${FORM}`)];
   const [, scheme = '', authority = '', query = '', fragment = ''] = URL_PARTS.exec(url) ?? [];
@@ -28,7 +28,7 @@ function urlFaults(url: string, at: string): StatusCause[] {
   return out;
 }
 
-function pathFaults(path: string, at: string): StatusCause[] {
+function pathErrors(path: string, at: string): StatusCause[] {
   if (path === '' || path === '/') return [];
   if (path === '//') return [causes.invalid(at, path, 'segment[0] may not be empty')];
   const segments = path.slice(1).replace(/\/$/, '').split('/');
@@ -41,7 +41,7 @@ function pathFaults(path: string, at: string): StatusCause[] {
   ];
 }
 
-function serviceFaults(service: JsonObject, at: string): StatusCause[] {
+function serviceErrors(service: JsonObject, at: string): StatusCause[] {
   const out: StatusCause[] = [];
   // Upstream says "name" where the namespace is missing, and the reverse.
   if (text(service.namespace) === '') out.push(causes.required(`${at}.name`));
@@ -50,16 +50,16 @@ function serviceFaults(service: JsonObject, at: string): StatusCause[] {
   if (port < 1 || port > 65535) {
     out.push(causes.invalid(`${at}.port`, port, 'port is not valid: must be between 1 and 65535, inclusive'));
   }
-  return [...out, ...pathFaults(text(service.path), `${at}.path`)];
+  return [...out, ...pathErrors(text(service.path), `${at}.path`)];
 }
 
 /** Causes in a WebhookClientConfig, which names a URL or a Service. */
-export function webhookClientFaults(client: JsonObject, at: string): StatusCause[] {
+export function webhookClientErrors(client: JsonObject, at: string): StatusCause[] {
   if (has(client, 'url') === has(client, 'service')) {
     return [causes.required(at, 'exactly one of url or service is required')];
   }
-  if (has(client, 'url')) return urlFaults(text(client.url), `${at}.url`);
-  return serviceFaults(part(client, 'service'), `${at}.service`);
+  if (has(client, 'url')) return urlErrors(text(client.url), `${at}.url`);
+  return serviceErrors(part(client, 'service'), `${at}.service`);
 }
 
 const REVIEWS = ['v1', 'v1beta1'];
@@ -68,7 +68,7 @@ const REVIEWS = ['v1', 'v1beta1'];
 export const hasKnownReview = (versions: readonly string[]): boolean => versions.some((v) => REVIEWS.includes(v));
 
 /** Causes in the versions of reviews that a webhook takes; one of them has to be known. `why`: what to tell if there are none. */
-export function reviewVersionFaults(versions: readonly string[], at: string, why: string, known = true): StatusCause[] {
+export function reviewVersionErrors(versions: readonly string[], at: string, why: string, known = true): StatusCause[] {
   if (versions.length === 0) return [causes.required(at, why)];
   const again = repeatedIndexes(versions);
   const out = versions.flatMap((version, i) => {

@@ -6,10 +6,10 @@ import { causes, type StatusCause } from '../../status/status.ts';
 /** Causes in what a volume of one kind is made from, at a path. */
 type Check = (source: JsonObject, at: string) => StatusCause[];
 
-const secretFaults = (source: JsonObject, at: string): StatusCause[] =>
+const secretErrors = (source: JsonObject, at: string): StatusCause[] =>
   has(source, 'secretRef') ? missing(part(source, 'secretRef'), `${at}.secretRef`, ['name']) : [];
 
-const byteFaults = (value: JsonValue | undefined, at: string, least: number): StatusCause[] => {
+const byteErrors = (value: JsonValue | undefined, at: string, least: number): StatusCause[] => {
   const number = integer(value);
   if (number >= 0 && number <= 255) return [];
   return [causes.invalid(at, number, `must be between ${least} and 255, inclusive`)];
@@ -29,7 +29,7 @@ const ISCSI_NAMES: Readonly<Record<string, (name: string) => boolean>> = {
   naa: (name) => /^naa.[A-Za-z0-9]{32}$/.test(name),
 };
 
-function iscsiNameFaults(name: string, at: string, brief: boolean): StatusCause[] {
+function iscsiNameErrors(name: string, at: string, brief: boolean): StatusCause[] {
   const form = ISCSI_NAMES[name.slice(0, 3)];
   const rule = brief ? 'must be valid format' : 'must be valid format starting with iqn, eui, or naa';
   if (form === undefined) return [causes.invalid(at, name, rule)];
@@ -37,23 +37,23 @@ function iscsiNameFaults(name: string, at: string, brief: boolean): StatusCause[
 }
 
 /** Causes in an iSCSI volume; a persistent one needs the name of its secret. */
-export const iscsiFaults = (source: JsonObject, at: string, persistent: boolean): StatusCause[] => {
+export const iscsiErrors = (source: JsonObject, at: string, persistent: boolean): StatusCause[] => {
   const iqn = text(source.iqn);
   const authenticated = source.chapAuthDiscovery === true || source.chapAuthSession === true;
   return [
     ...missing(source, at, ['targetPortal', 'iqn']),
-    ...(iqn === '' ? [] : iscsiNameFaults(iqn, `${at}.iqn`, persistent)),
-    ...byteFaults(source.lun, `${at}.lun`, 0),
+    ...(iqn === '' ? [] : iscsiNameErrors(iqn, `${at}.iqn`, persistent)),
+    ...byteErrors(source.lun, `${at}.lun`, 0),
     ...(authenticated && !has(source, 'secretRef') ? [causes.required(`${at}.secretRef`)] : []),
-    ...(persistent ? secretFaults(source, at) : []),
+    ...(persistent ? secretErrors(source, at) : []),
     ...(has(source, 'initiatorName')
-      ? iscsiNameFaults(text(source.initiatorName), `${at}.initiatorname`, persistent)
+      ? iscsiNameErrors(text(source.initiatorName), `${at}.initiatorname`, persistent)
       : []),
   ];
 };
 
 /** Causes in a Fibre Channel volume. */
-export const fibreChannelFaults: Check = (source, at) => {
+export const fibreChannelErrors: Check = (source, at) => {
   const [targets, ids] = [texts(source, 'targetWWNs'), texts(source, 'wwids')];
   const here = `${at}.targetWWNs`;
   const out: StatusCause[] = [];
@@ -64,14 +64,14 @@ export const fibreChannelFaults: Check = (source, at) => {
   if (ids.length > 0) {
     out.push(causes.invalid(here, targets, 'targetWWNs and wwids can not be specified simultaneously'));
   }
-  if (has(source, 'lun')) return [...out, ...byteFaults(source.lun, `${at}.lun`, 0)];
+  if (has(source, 'lun')) return [...out, ...byteErrors(source.lun, `${at}.lun`, 0)];
   return [...out, causes.required(`${at}.lun`, 'lun is required if targetWWNs is specified')];
 };
 
 const HOST_PORTS = 'must be a host:port pair or multiple pairs separated by commas';
 
 /** Causes in a Quobyte volume. */
-export const quobyteFaults: Check = (source, at) => {
+export const quobyteErrors: Check = (source, at) => {
   const registry = text(source.registry);
   const out: StatusCause[] = [];
   if (registry === '') out.push(causes.required(`${at}.registry`, HOST_PORTS));
@@ -88,7 +88,7 @@ const MANAGED = '/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/m
 const BLOB = 'https://{account-name}.blob.core.windows.net/{container-name}/{disk-name}.vhd';
 
 /** Causes in an Azure disk. */
-export const azureDiskFaults: Check = (source, at) => {
+export const azureDiskErrors: Check = (source, at) => {
   const uri = text(source.diskURI);
   const out = missing(source, at, ['diskName', 'diskURI']);
   if (has(source, 'cachingMode')) {
@@ -101,18 +101,18 @@ export const azureDiskFaults: Check = (source, at) => {
 };
 
 /** Causes in a StorageOS volume. */
-export const storageOsFaults: Check = (source, at) => {
+export const storageOsErrors: Check = (source, at) => {
   const [name, namespace] = [text(source.volumeName), text(source.volumeNamespace)];
   return [
     ...missing(source, at, ['volumeName']),
     ...(name === '' ? [] : each(`${at}.volumeName`, name, dnsLabelErrors(name))),
     ...(namespace === '' ? [] : each(`${at}.volumeNamespace`, namespace, dnsLabelErrors(namespace))),
-    ...secretFaults(source, at),
+    ...secretErrors(source, at),
   ];
 };
 
 /** Causes in a Flocker volume. */
-export const flockerFaults: Check = (source, at) => {
+export const flockerErrors: Check = (source, at) => {
   const [name, uuid] = [text(source.datasetName), text(source.datasetUUID)];
   const out: StatusCause[] = [];
   if (name === '' && uuid === '') out.push(causes.required(at, 'one of datasetName and datasetUUID is required'));
@@ -123,10 +123,10 @@ export const flockerFaults: Check = (source, at) => {
 };
 
 /** Causes in a Cinder volume. */
-export const cinderFaults: Check = (source, at) => [...missing(source, at, ['volumeID']), ...secretFaults(source, at)];
+export const cinderErrors: Check = (source, at) => [...missing(source, at, ['volumeID']), ...secretErrors(source, at)];
 
 /** Causes in a flex volume. */
-export const flexFaults: Check = (source, at) => {
+export const flexErrors: Check = (source, at) => {
   const reserved = Object.keys(part(source, 'options')).filter((key) =>
     /\.(kubernetes|k8s)\.io$/.test(`.${key.split('/')[0]!.toLowerCase()}`),
   );
@@ -139,21 +139,21 @@ export const flexFaults: Check = (source, at) => {
 };
 
 /** Causes in a disk of AWS or GCE, whose name stands in a field. */
-export const partitionFaults =
+export const partitionErrors =
   (name: string): Check =>
-  (source, at) => [...missing(source, at, [name]), ...byteFaults(source.partition, `${at}.partition`, 1)];
+  (source, at) => [...missing(source, at, [name]), ...byteErrors(source.partition, `${at}.partition`, 1)];
 
 export const withKeys =
   (...keys: string[]): Check =>
   (source, at) =>
     missing(source, at, keys);
 
-export const cephFaults: Check = (source, at) =>
+export const cephErrors: Check = (source, at) =>
   texts(source, 'monitors').length === 0 ? [causes.required(`${at}.monitors`)] : [];
 
-export const rbdFaults: Check = (source, at) => [...cephFaults(source, at), ...missing(source, at, ['image'])];
+export const rbdErrors: Check = (source, at) => [...cephErrors(source, at), ...missing(source, at, ['image'])];
 
-export function nfsFaults(source: JsonObject, at: string): StatusCause[] {
+export function nfsErrors(source: JsonObject, at: string): StatusCause[] {
   const out = missing(source, at, ['server', 'path']);
   const path = text(source.path);
   return path.startsWith('/') ? out : [...out, causes.invalid(`${at}.path`, path, 'must be an absolute path')];

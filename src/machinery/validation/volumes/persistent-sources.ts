@@ -2,20 +2,20 @@ import type { JsonObject } from '../../api/object.ts';
 import { each, has, missing, oneOf, part, requiredText, text } from '../../meta/checks.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { backstepFaults } from '../shared/paths.ts';
+import { backstepErrors } from '../shared/paths.ts';
 import {
-  azureDiskFaults,
-  cephFaults,
-  cinderFaults,
-  fibreChannelFaults,
-  flexFaults,
-  flockerFaults,
-  iscsiFaults,
-  nfsFaults,
-  partitionFaults,
-  quobyteFaults,
-  rbdFaults,
-  storageOsFaults,
+  azureDiskErrors,
+  cephErrors,
+  cinderErrors,
+  fibreChannelErrors,
+  flexErrors,
+  flockerErrors,
+  iscsiErrors,
+  nfsErrors,
+  partitionErrors,
+  quobyteErrors,
+  rbdErrors,
+  storageOsErrors,
   withKeys,
 } from './network-volumes.ts';
 
@@ -30,7 +30,7 @@ const HOST_PATH_TYPES = [
 ];
 
 /** Causes in the name of a CSI driver. */
-export function driverNameFaults(name: string, at: string): StatusCause[] {
+export function driverNameErrors(name: string, at: string): StatusCause[] {
   if (name === '') return [causes.required(at)];
   const out = name.length > MAX_DRIVER ? [causes.tooLong(at, MAX_DRIVER)] : [];
   return [...out, ...each(at, name, dnsSubdomainErrors(name.toLowerCase()))];
@@ -44,19 +44,19 @@ const withSecretNamespace =
     ...(has(source, 'secretRef') ? missing(part(source, 'secretRef'), `${at}.secretRef`, ['namespace']) : []),
   ];
 
-function pathFaults(source: JsonObject, at: string): StatusCause[] {
+function pathErrors(source: JsonObject, at: string): StatusCause[] {
   const path = text(source.path);
   if (path === '') return [causes.required(`${at}.path`)];
-  return backstepFaults(path, `${at}.path`);
+  return backstepErrors(path, `${at}.path`);
 }
 
-export function hostPathFaults(source: JsonObject, at: string): StatusCause[] {
-  const out = pathFaults(source, at);
+export function hostPathErrors(source: JsonObject, at: string): StatusCause[] {
+  const out = pathErrors(source, at);
   if (text(source.path) === '' || !has(source, 'type')) return out;
   return [...out, ...oneOf(source.type, `${at}.type`, HOST_PATH_TYPES)];
 }
 
-function glusterFaults(source: JsonObject, at: string): StatusCause[] {
+function glusterErrors(source: JsonObject, at: string): StatusCause[] {
   const out = missing(source, at, ['endpoints', 'path']);
   const key = 'endpointsNamespace';
   if (!has(source, key)) return out;
@@ -65,47 +65,47 @@ function glusterFaults(source: JsonObject, at: string): StatusCause[] {
   return [...out, ...each(`${at}.${key}`, namespace, namespace === '' ? [why] : dnsLabelErrors(namespace))];
 }
 
-function iscsiVolumeFaults(source: JsonObject, at: string, name: string): StatusCause[] {
+function iscsiVolumeErrors(source: JsonObject, at: string, name: string): StatusCause[] {
   const portal = text(source.targetPortal);
   const out = portal === '' ? [causes.required(`${at}.targetPortal`)] : [];
   if (has(source, 'initiatorName') && `${name}:${portal}`.length > MAX_PORTAL) {
     const why = `Total length of <volume name>:<iscsi.targetPortal> must be under ${MAX_PORTAL} characters if iscsi.initiatorName is specified.`;
     out.push(causes.invalid(`${at}.targetportal`, portal, why));
   }
-  return [...out, ...iscsiFaults({ ...source, targetPortal: portal || '-' }, at, true)];
+  return [...out, ...iscsiErrors({ ...source, targetPortal: portal || '-' }, at, true)];
 }
 
 const CSI_SECRETS: readonly string[] = ['controllerPublish', 'controllerExpand', 'nodePublish', 'nodeExpand'];
 
-const secretFaults = (reference: JsonObject, at: string): StatusCause[] => [
+const secretErrors = (reference: JsonObject, at: string): StatusCause[] => [
   ...requiredText(reference.name, `${at}.name`, dnsSubdomainErrors),
   ...requiredText(reference.namespace, `${at}.namespace`, dnsLabelErrors),
 ];
 
-function csiFaults(source: JsonObject, at: string): StatusCause[] {
+function csiErrors(source: JsonObject, at: string): StatusCause[] {
   const secrets = CSI_SECRETS.map((use) => `${use}SecretRef`).filter((key) => has(source, key));
   return [
-    ...driverNameFaults(text(source.driver), `${at}.driver`),
+    ...driverNameErrors(text(source.driver), `${at}.driver`),
     ...missing(source, at, ['volumeHandle']),
-    ...secrets.flatMap((key) => secretFaults(part(source, key), `${at}.${key}`)),
+    ...secrets.flatMap((key) => secretErrors(part(source, key), `${at}.${key}`)),
   ];
 }
 
 /** Kinds of volumes in the order in which upstream looks for them: key in the API, and what is checked. */
 export const persistentSources: ReadonlyMap<string, Check> = new Map<string, Check>([
-  ['hostPath', hostPathFaults],
-  ['gcePersistentDisk', (source, at) => partitionFaults('pdName')(source, at.replace(/gceP/, 'p'))],
-  ['awsElasticBlockStore', partitionFaults('volumeID')],
-  ['glusterfs', glusterFaults],
-  ['flocker', flockerFaults],
-  ['nfs', nfsFaults],
-  ['rbd', rbdFaults],
-  ['quobyte', quobyteFaults],
-  ['cephfs', cephFaults],
-  ['iscsi', iscsiVolumeFaults],
-  ['cinder', withSecretNamespace(cinderFaults)],
-  ['fc', fibreChannelFaults],
-  ['flexVolume', flexFaults],
+  ['hostPath', hostPathErrors],
+  ['gcePersistentDisk', (source, at) => partitionErrors('pdName')(source, at.replace(/gceP/, 'p'))],
+  ['awsElasticBlockStore', partitionErrors('volumeID')],
+  ['glusterfs', glusterErrors],
+  ['flocker', flockerErrors],
+  ['nfs', nfsErrors],
+  ['rbd', rbdErrors],
+  ['quobyte', quobyteErrors],
+  ['cephfs', cephErrors],
+  ['iscsi', iscsiVolumeErrors],
+  ['cinder', withSecretNamespace(cinderErrors)],
+  ['fc', fibreChannelErrors],
+  ['flexVolume', flexErrors],
   [
     'azureFile',
     (source, at) => [
@@ -116,15 +116,15 @@ export const persistentSources: ReadonlyMap<string, Check> = new Map<string, Che
   ['vsphereVolume', withKeys('volumePath')],
   ['photonPersistentDisk', withKeys('pdID')],
   ['portworxVolume', withKeys('volumeID')],
-  ['azureDisk', azureDiskFaults],
+  ['azureDisk', azureDiskErrors],
   ['scaleIO', withKeys('gateway', 'system', 'volumeName')],
-  ['local', pathFaults],
-  ['storageos', withSecretNamespace(storageOsFaults)],
-  ['csi', csiFaults],
+  ['local', pathErrors],
+  ['storageos', withSecretNamespace(storageOsErrors)],
+  ['csi', csiErrors],
 ]);
 
 /** Causes in the one source that the spec of a volume has to have. */
-export function sourceFaults(spec: JsonObject, at: string, name: string): StatusCause[] {
+export function sourceErrors(spec: JsonObject, at: string, name: string): StatusCause[] {
   const present = [...persistentSources.keys()].filter((key) => has(spec, key));
   if (present.length === 0) return [causes.required(at, 'must specify a volume type')];
   return present.flatMap((key, i) => {

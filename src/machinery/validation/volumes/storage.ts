@@ -21,10 +21,10 @@ import {
 import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsSubdomainErrors } from '../../meta/names.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
 import { type Validator, withFixed } from '../shared/validator.ts';
-import { driverNameFaults } from './persistent-sources.ts';
-import { inlineVolumeFaults } from './volumes.ts';
+import { driverNameErrors } from './persistent-sources.ts';
+import { inlineVolumeErrors } from './volumes.ts';
 
 const MAX_PARAMETERS = 512;
 const MAX_PARAMETER_BYTES = 262144;
@@ -39,12 +39,12 @@ const sizeOf = (map: JsonObject) =>
     0,
   );
 
-function provisionerFaults(name: string, at: string): StatusCause[] {
+function provisionerErrors(name: string, at: string): StatusCause[] {
   if (name === '') return [causes.required(at)];
   return each(at, name.toLowerCase(), qualifiedNameErrors(name.toLowerCase()));
 }
 
-function parameterFaults(object: KubeObject, mayBeEmpty: boolean): StatusCause[] {
+function parameterErrors(object: KubeObject, mayBeEmpty: boolean): StatusCause[] {
   const parameters = part(object, 'parameters');
   const keys = Object.keys(parameters);
   if (keys.length > MAX_PARAMETERS) return [causes.tooLong('parameters', MAX_PARAMETERS)];
@@ -54,7 +54,7 @@ function parameterFaults(object: KubeObject, mayBeEmpty: boolean): StatusCause[]
   return [...out, causes.required('parameters', 'must contain at least one key/value pair')];
 }
 
-function termFaults(term: JsonObject, at: string): StatusCause[] {
+function termErrors(term: JsonObject, at: string): StatusCause[] {
   const seen = new Set<string>();
   return parts(term, 'matchLabelExpressions').flatMap((expression, i) => {
     const here = `${at}.matchLabelExpressions[${i}]`;
@@ -74,7 +74,7 @@ const bagOf = (term: JsonObject): JsonObject =>
     parts(term, 'matchLabelExpressions').map((one) => [text(one.key), [...new Set(texts(one, 'values'))].sort()]),
   );
 
-function topologyFaults(object: KubeObject): StatusCause[] {
+function topologyErrors(object: KubeObject): StatusCause[] {
   const terms = parts(object, 'allowedTopologies');
   // Upstream compares each term with as many empty ones as there are terms, and with those before.
   const counts = new Map([['{}', terms.length]]);
@@ -84,38 +84,38 @@ function topologyFaults(object: KubeObject): StatusCause[] {
     const twins = counts.get(bag) ?? 0;
     counts.set(bag, twins + 1);
     return [
-      ...termFaults(term, at),
+      ...termErrors(term, at),
       ...Array.from({ length: twins }, () => causes.duplicate(`${at}.matchLabelExpressions`, '')),
     ];
   });
 }
 
 function validateClass(object: KubeObject): StatusCause[] {
-  const out = [...provisionerFaults(text(object.provisioner), 'provisioner'), ...parameterFaults(object, true)];
+  const out = [...provisionerErrors(text(object.provisioner), 'provisioner'), ...parameterErrors(object, true)];
   if (text(object.reclaimPolicy) !== '') {
     out.push(...oneOf(object.reclaimPolicy, 'reclaimPolicy', ['Delete', 'Retain']));
   }
   const modes = ['Immediate', 'WaitForFirstConsumer'];
   if (has(object, 'volumeBindingMode')) out.push(...oneOf(object.volumeBindingMode, 'volumeBindingMode', modes));
   else out.push(causes.required('volumeBindingMode'));
-  return [...out, ...topologyFaults(object)];
+  return [...out, ...topologyErrors(object)];
 }
 
 /** Fields of a class that decide how its volumes are made. */
 const FIXED = ['parameters', 'provisioner', 'reclaimPolicy', 'volumeBindingMode'];
 
-function attachmentSourceFaults(source: JsonObject): StatusCause[] {
+function attachmentSourceErrors(source: JsonObject): StatusCause[] {
   const at = 'spec.source';
   const why = 'must specify exactly one of inlineVolumeSpec and persistentVolumeName';
   const [inline, named] = [has(source, 'inlineVolumeSpec'), has(source, 'persistentVolumeName')];
   if (!inline && !named) return [causes.required(at, why)];
   if (inline && named) return [causes.forbidden(at, why)];
-  if (inline) return inlineVolumeFaults(part(source, 'inlineVolumeSpec'), `${at}.inlineVolumeSpec`);
+  if (inline) return inlineVolumeErrors(part(source, 'inlineVolumeSpec'), `${at}.inlineVolumeSpec`);
   if (text(source.persistentVolumeName) !== '') return [];
   return [causes.required(`${at}.persistentVolumeName`, 'must specify non empty persistentVolumeName')];
 }
 
-function errorFaults(status: JsonObject, key: string): StatusCause[] {
+function errorErrors(status: JsonObject, key: string): StatusCause[] {
   const error = part(status, key);
   const code = error.errorCode;
   const out: StatusCause[] = [];
@@ -125,13 +125,13 @@ function errorFaults(status: JsonObject, key: string): StatusCause[] {
   return [...out, causes.invalid(`status.${key}.errorCode`, code, `must be between 0 and ${MAX_INT32}, inclusive`)];
 }
 
-function attachmentStatusFaults(object: KubeObject): StatusCause[] {
+function attachmentStatusErrors(object: KubeObject): StatusCause[] {
   const status = part(object, 'status');
   const tooBig = sizeOf(part(status, 'attachmentMetadata')) > MAX_PARAMETER_BYTES;
   return [
     ...(tooBig ? [causes.tooLong('status.attachmentMetadata', MAX_PARAMETER_BYTES)] : []),
-    ...errorFaults(status, 'attachError'),
-    ...errorFaults(status, 'detachError'),
+    ...errorErrors(status, 'attachError'),
+    ...errorErrors(status, 'detachError'),
   ];
 }
 
@@ -140,18 +140,18 @@ function validateAttachment(object: KubeObject): StatusCause[] {
   const source = part(spec, 'source');
   const [node, volume] = [text(spec.nodeName), source.persistentVolumeName];
   const out = [
-    ...driverNameFaults(text(spec.attacher), 'spec.attacher'),
-    ...attachmentSourceFaults(source),
+    ...driverNameErrors(text(spec.attacher), 'spec.attacher'),
+    ...attachmentSourceErrors(source),
     ...each('spec.nodeName', node, dnsSubdomainErrors(node)),
-    ...attachmentStatusFaults(object),
+    ...attachmentStatusErrors(object),
   ];
   if (typeof volume !== 'string') return out;
   return [...out, ...each('spec.source.persistentVolumeName', volume, dnsSubdomainErrors(volume))];
 }
 
-function driverFaults(driver: JsonObject, at: string, isDuplicate: boolean): StatusCause[] {
+function driverErrors(driver: JsonObject, at: string, isDuplicate: boolean): StatusCause[] {
   const id = text(driver.nodeID);
-  const out = driverNameFaults(text(driver.name), `${at}.name`);
+  const out = driverNameErrors(text(driver.name), `${at}.name`);
   if (id === '') out.push(causes.required(`${at}.nodeID`));
   if (id.length > MAX_NODE_ID) {
     out.push(causes.invalid(`${at}.nodeID`, id, `must be ${MAX_NODE_ID} characters or less`));
@@ -173,7 +173,7 @@ function driverFaults(driver: JsonObject, at: string, isDuplicate: boolean): Sta
 function validateNode(object: KubeObject): StatusCause[] {
   const drivers = parts(part(object, 'spec'), 'drivers');
   const repeated = repeatedIndexes(drivers.map(({ name }) => text(name)));
-  return drivers.flatMap((driver, i) => driverFaults(driver, `spec.drivers[${i}]`, repeated.has(i)));
+  return drivers.flatMap((driver, i) => driverErrors(driver, `spec.drivers[${i}]`, repeated.has(i)));
 }
 
 function validateNodeChange(object: KubeObject, old: KubeObject): StatusCause[] {
@@ -188,7 +188,7 @@ function validateNodeChange(object: KubeObject, old: KubeObject): StatusCause[] 
   return out;
 }
 
-function tokenFaults(spec: JsonObject): StatusCause[] {
+function tokenErrors(spec: JsonObject): StatusCause[] {
   const seen = new Set<string>();
   return parts(spec, 'tokenRequests').flatMap((request, i) => {
     const at = `spec.tokenRequests[${i}]`;
@@ -212,7 +212,7 @@ function validateDriver(object: KubeObject): StatusCause[] {
   ] as const;
   const out = required.filter(([key]) => !has(spec, key)).map(([, shown]) => causes.required(`spec.${shown}`));
   if (has(spec, 'fsGroupPolicy')) out.push(...oneOf(spec.fsGroupPolicy, 'spec.fsGroupPolicy', POLICIES));
-  out.push(...tokenFaults(spec));
+  out.push(...tokenErrors(spec));
   out.push(
     ...texts(spec, 'volumeLifecycleModes').flatMap((mode) =>
       oneOf(mode, 'spec.volumeLifecycleModes', LIFECYCLES, false),
@@ -232,7 +232,7 @@ function validateDriver(object: KubeObject): StatusCause[] {
 function validateCapacity(object: KubeObject): StatusCause[] {
   const name = text(object.storageClassName);
   const out = [
-    ...labelSelectorFaults(object.nodeTopology, 'nodeTopology'),
+    ...labelSelectorErrors(object.nodeTopology, 'nodeTopology'),
     ...each('storageClassName', name, dnsSubdomainErrors(name)),
   ];
   const { capacity } = object;
@@ -241,7 +241,7 @@ function validateCapacity(object: KubeObject): StatusCause[] {
 }
 
 function validateAttributes(object: KubeObject): StatusCause[] {
-  return [...provisionerFaults(text(object.driverName), 'driverName'), ...parameterFaults(object, false)];
+  return [...provisionerErrors(text(object.driverName), 'driverName'), ...parameterErrors(object, false)];
 }
 
 const fixedAttributes = (object: KubeObject, old: KubeObject) =>
@@ -261,7 +261,7 @@ export const storageValidators: readonly [string, Validator][] = [
     'storage.k8s.io/volumeattachments',
     withFixed(validateAttachment, (object, old) => unchanged(object.spec, old.spec, 'spec', 'VolumeAttachmentSpec')),
   ],
-  ['storage.k8s.io/volumeattachments/status', { update: attachmentStatusFaults }],
+  ['storage.k8s.io/volumeattachments/status', { update: attachmentStatusErrors }],
   ['storage.k8s.io/csinodes', { create: validateNode, update: validateNodeChange }],
   [
     'storage.k8s.io/csidrivers',

@@ -6,16 +6,16 @@ import { qualifiedNameErrors } from '../../meta/labels.ts';
 import { dnsLabelErrors, dnsSubdomainErrors } from '../../meta/names.ts';
 import { structure, structureDiff } from '../../meta/structures.ts';
 import { causes, type StatusCause } from '../../status/status.ts';
-import { labelSelectorFaults } from '../shared/label-selector.ts';
-import { nodeSelectorFaults } from '../shared/node-selector.ts';
+import { labelSelectorErrors } from '../shared/label-selector.ts';
+import { nodeSelectorErrors } from '../shared/node-selector.ts';
 import { isNativeResource } from '../shared/resource-names.ts';
 import type { Validator } from '../shared/validator.ts';
-import { persistentSources, sourceFaults } from './persistent-sources.ts';
+import { persistentSources, sourceErrors } from './persistent-sources.ts';
 
 const ACCESS_MODES = ['ReadOnlyMany', 'ReadWriteMany', 'ReadWriteOnce', 'ReadWriteOncePod'];
 const VOLUME_MODES = ['Block', 'Filesystem'];
 
-function accessModeFaults(spec: JsonObject, at: string): StatusCause[] {
+function accessModeErrors(spec: JsonObject, at: string): StatusCause[] {
   const modes = texts(spec, 'accessModes');
   const here = `${at}.accessModes`;
   const out = modes.flatMap((mode) => oneOf(mode, here, ACCESS_MODES));
@@ -24,7 +24,7 @@ function accessModeFaults(spec: JsonObject, at: string): StatusCause[] {
   return [...out, causes.forbidden(here, 'may not use ReadWriteOncePod with other access modes')];
 }
 
-function capacityFaults(spec: JsonObject, at: string): StatusCause[] {
+function capacityErrors(spec: JsonObject, at: string): StatusCause[] {
   const capacity = part(spec, 'capacity');
   const here = `${at}.capacity`;
   const keys = Object.keys(capacity);
@@ -32,35 +32,35 @@ function capacityFaults(spec: JsonObject, at: string): StatusCause[] {
   if (keys.length !== 1 || keys[0] !== 'storage') {
     out.push(causes.notSupported(here, spec.capacity ?? null, ['storage']));
   }
-  const amountFaults = (amount: string, place: string) => [
-    ...wholeFaults(amount, place),
-    ...positiveFaults(amount, place),
+  const amountErrors = (amount: string, place: string) => [
+    ...wholeErrors(amount, place),
+    ...positiveErrors(amount, place),
   ];
-  return [...out, ...keys.flatMap((key) => amountFaults(text(capacity[key]), `${here}[${key}]`))];
+  return [...out, ...keys.flatMap((key) => amountErrors(text(capacity[key]), `${here}[${key}]`))];
 }
 
-const positiveFaults = (amount: string, at: string) =>
+const positiveErrors = (amount: string, at: string) =>
   compareQuantities(amount, '0') > 0 ? [] : [causes.invalid(at, amount, 'must be greater than zero')];
 
-function affinityFaults(spec: JsonObject, at: string): StatusCause[] {
+function affinityErrors(spec: JsonObject, at: string): StatusCause[] {
   if (!has(spec, 'nodeAffinity')) return [];
   const { required } = part(spec, 'nodeAffinity');
   const here = `${at}.nodeAffinity.required`;
   if (!isObject(required)) return [causes.required(here, 'must specify required node constraints')];
-  return nodeSelectorFaults(required, here);
+  return nodeSelectorErrors(required, here);
 }
 
-function classFaults(spec: JsonObject, key: string, at: string): StatusCause[] {
+function classErrors(spec: JsonObject, key: string, at: string): StatusCause[] {
   const name = text(spec[key]);
   return name === '' ? [] : each(`${at}.${key}`, name, dnsSubdomainErrors(name));
 }
 
 const rootPath = (spec: JsonObject) => /^\/[/.]*$/.test(text(part(spec, 'hostPath').path));
 
-function attributesClassFaults(spec: JsonObject, at: string): StatusCause[] {
+function attributesClassErrors(spec: JsonObject, at: string): StatusCause[] {
   const key = 'volumeAttributesClassName';
   if (!has(spec, key)) return [];
-  const out = classFaults(spec, key, at);
+  const out = classErrors(spec, key, at);
   if (text(spec[key]) === '') out.push(causes.required(`${at}.${key}`, 'an empty string is disallowed'));
   if (has(spec, 'csi')) return out;
   return [...out, causes.required(`${at}.csi`, `has to be specified when using ${key}`)];
@@ -71,33 +71,33 @@ function validateVolume(object: KubeObject): StatusCause[] {
   const at = 'spec';
   const policy = text(spec.persistentVolumeReclaimPolicy);
   const out = texts(spec, 'accessModes').length === 0 ? [causes.required('spec.accessModes')] : [];
-  out.push(...accessModeFaults(spec, at), ...capacityFaults(spec, at));
+  out.push(...accessModeErrors(spec, at), ...capacityErrors(spec, at));
   if (policy !== '') out.push(...oneOf(policy, 'spec.persistentVolumeReclaimPolicy', ['Delete', 'Recycle', 'Retain']));
-  out.push(...affinityFaults(spec, at), ...sourceFaults(spec, at, text(object.metadata.name)));
+  out.push(...affinityErrors(spec, at), ...sourceErrors(spec, at, text(object.metadata.name)));
   if (policy === 'Recycle' && rootPath(spec)) {
     const why = "may not be 'recycle' for a hostPath mount of '/'";
     out.push(causes.forbidden('spec.persistentVolumeReclaimPolicy', why));
   }
-  out.push(...classFaults(spec, 'storageClassName', at));
+  out.push(...classErrors(spec, 'storageClassName', at));
   if (has(spec, 'volumeMode')) out.push(...oneOf(spec.volumeMode, 'spec.volumeMode', VOLUME_MODES));
-  return [...out, ...attributesClassFaults(spec, at)];
+  return [...out, ...attributesClassErrors(spec, at)];
 }
 
 /** Causes in the spec of a volume that an attachment describes itself: it is one of CSI and nothing else. */
-export function inlineVolumeFaults(spec: JsonObject, at: string): StatusCause[] {
+export function inlineVolumeErrors(spec: JsonObject, at: string): StatusCause[] {
   const context = 'in the context of inline volumes';
   const never = (key: string) => causes.forbidden(`${at}.${key}`, `may not be specified ${context}`);
   const out = has(spec, 'claimRef') ? [never('claimRef')] : [];
   if (Object.keys(part(spec, 'capacity')).length > 0) out.push(never('capacity'));
   if (!has(spec, 'csi')) out.push(causes.required(`${at}.csi`, `has to be specified ${context}`));
   if (texts(spec, 'accessModes').length === 0) out.push(causes.required(`${at}.accessModes`));
-  out.push(...accessModeFaults(spec, at));
+  out.push(...accessModeErrors(spec, at));
   const policy = text(spec.persistentVolumeReclaimPolicy);
   if (policy !== '' && policy !== 'Retain') {
     out.push(causes.forbidden(`${at}.persistentVolumeReclaimPolicy`, `may only be Retain ${context}`));
   }
   if (has(spec, 'nodeAffinity')) out.push(never('nodeAffinity'));
-  out.push(...sourceFaults(spec, at, ''));
+  out.push(...sourceErrors(spec, at, ''));
   if (text(spec.storageClassName) !== '') out.push(never('storageClassName'));
   if (has(spec, 'volumeMode') && spec.volumeMode !== 'Filesystem') {
     out.push(causes.forbidden(`${at}.volumeMode`, `may not specify volumeMode other than Filesystem ${context}`));
@@ -137,7 +137,7 @@ function sameButNames(value: JsonValue | undefined, old: JsonValue | undefined):
   );
 }
 
-function affinityChangeFaults(spec: JsonObject, old: JsonObject): StatusCause[] {
+function affinityChangeErrors(spec: JsonObject, old: JsonObject): StatusCause[] {
   if (!has(old, 'nodeAffinity') || isOn('MutablePVNodeAffinity')) return [];
   if (sameButNames(spec.nodeAffinity, old.nodeAffinity)) return [];
   const why = 'field is immutable, except for updating from beta label to GA';
@@ -151,7 +151,7 @@ const MOUNTED = [
   ...['azureFile', 'vsphereVolume', 'azureDisk', 'photonPersistentDisk'],
 ];
 
-function mountOptionFaults(object: KubeObject): StatusCause[] {
+function mountOptionErrors(object: KubeObject): StatusCause[] {
   const spec = part(object, 'spec');
   if (object.metadata.annotations?.[MOUNT_OPTIONS] === undefined || MOUNTED.some((key) => has(spec, key))) return [];
   const at = `metadata.annotations.${MOUNT_OPTIONS}`;
@@ -160,21 +160,21 @@ function mountOptionFaults(object: KubeObject): StatusCause[] {
 
 function validateVolumeChange(object: KubeObject, previous: KubeObject): StatusCause[] {
   const [spec, old] = [part(object, 'spec'), part(previous, 'spec')];
-  const faults = validateVolume(object);
-  const out = [...faults, ...mountOptionFaults(object), ...faults];
+  const errors = validateVolume(object);
+  const out = [...errors, ...mountOptionErrors(object), ...errors];
   const [source, before] = [sourceOf(spec, old), sourceOf(old, old)];
   if (!deepEqual(source, before)) {
     const why = 'spec.persistentvolumesource is immutable after creation';
     const difference = structureDiff('PersistentVolumeSource', before, source);
     out.push(causes.forbidden('spec.persistentvolumesource', `${why}\n${difference}`));
   }
-  out.push(...unchanged(spec.volumeMode, old.volumeMode, 'volumeMode'), ...affinityChangeFaults(spec, old));
+  out.push(...unchanged(spec.volumeMode, old.volumeMode, 'volumeMode'), ...affinityChangeErrors(spec, old));
   if (!has(old, 'volumeAttributesClassName') || has(spec, 'volumeAttributesClassName')) return out;
   return [...out, causes.forbidden('spec.volumeAttributesClassName', 'update from non-nil value to nil is forbidden')];
 }
 
 /** `old` is the spec that is changed: once there was a group, its form is not looked at again. */
-function dataSourceFaults(spec: JsonObject, path: string, key: string, old: JsonObject): StatusCause[] {
+function dataSourceErrors(spec: JsonObject, path: string, key: string, old: JsonObject): StatusCause[] {
   if (!has(spec, key)) return [];
   const source = part(spec, key);
   const at = `${path}.${key}`;
@@ -188,8 +188,8 @@ function dataSourceFaults(spec: JsonObject, path: string, key: string, old: Json
   return namespace === '' ? out : [...out, ...each(`${at}.namespace`, namespace, dnsLabelErrors(namespace))];
 }
 
-function dataSourcesFaults(spec: JsonObject, at: string, old: JsonObject): StatusCause[] {
-  const out = ['dataSource', 'dataSourceRef'].flatMap((key) => dataSourceFaults(spec, at, key, old));
+function dataSourcesErrors(spec: JsonObject, at: string, old: JsonObject): StatusCause[] {
+  const out = ['dataSource', 'dataSourceRef'].flatMap((key) => dataSourceErrors(spec, at, key, old));
   if (!has(spec, 'dataSource') || !has(spec, 'dataSourceRef')) return out;
   const [source, ref] = [part(spec, 'dataSource'), part(spec, 'dataSourceRef')];
   if (text(ref.namespace) !== '') {
@@ -200,22 +200,22 @@ function dataSourcesFaults(spec: JsonObject, at: string, old: JsonObject): Statu
 }
 
 /** Causes in the spec of a claim at a path; `old` is the spec that is changed. */
-export function claimSpecFaults(spec: JsonObject, at: string, old: JsonObject = {}): StatusCause[] {
+export function claimSpecErrors(spec: JsonObject, at: string, old: JsonObject = {}): StatusCause[] {
   const out: StatusCause[] = [];
   if (texts(spec, 'accessModes').length === 0) {
     out.push(causes.required(`${at}.accessModes`, 'at least 1 access mode is required'));
   }
-  out.push(...labelSelectorFaults(spec.selector, `${at}.selector`), ...accessModeFaults(spec, at));
+  out.push(...labelSelectorErrors(spec.selector, `${at}.selector`), ...accessModeErrors(spec, at));
   const { storage } = part(part(spec, 'resources'), 'requests');
   const here = `${at}.resources[storage]`;
   if (storage === undefined) out.push(causes.required(here));
-  else out.push(...positiveFaults(text(storage), here));
-  out.push(...classFaults(spec, 'storageClassName', at));
+  else out.push(...positiveErrors(text(storage), here));
+  out.push(...classErrors(spec, 'storageClassName', at));
   if (has(spec, 'volumeMode')) out.push(...oneOf(spec.volumeMode, `${at}.volumeMode`, VOLUME_MODES));
-  return [...out, ...dataSourcesFaults(spec, at, old), ...classFaults(spec, 'volumeAttributesClassName', at)];
+  return [...out, ...dataSourcesErrors(spec, at, old), ...classErrors(spec, 'volumeAttributesClassName', at)];
 }
 
-const validateClaim = (claim: KubeObject) => claimSpecFaults(part(claim, 'spec'), 'spec');
+const validateClaim = (claim: KubeObject) => claimSpecErrors(part(claim, 'spec'), 'spec');
 
 const BETA_CLASS = 'volume.beta.kubernetes.io/storage-class';
 
@@ -235,7 +235,7 @@ function leveledClaims(object: KubeObject, previous: KubeObject): [old: JsonObje
   return [old, spec];
 }
 
-function shrinkFaults(spec: JsonObject, previous: KubeObject): StatusCause[] {
+function shrinkErrors(spec: JsonObject, previous: KubeObject): StatusCause[] {
   const storageOf = (from: JsonObject) => text(part(part(from, 'resources'), 'requests').storage) || '0';
   const [now, before] = [storageOf(spec), storageOf(part(previous, 'spec'))];
   const real = text(part(part(previous, 'status'), 'capacity').storage) || '0';
@@ -246,7 +246,7 @@ function shrinkFaults(spec: JsonObject, previous: KubeObject): StatusCause[] {
 const CLAIM_RULE =
   'spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims';
 
-function attributesChangeFaults(spec: JsonObject, previous: KubeObject): StatusCause[] {
+function attributesChangeErrors(spec: JsonObject, previous: KubeObject): StatusCause[] {
   const key = 'volumeAttributesClassName';
   const current = 'currentVolumeAttributesClassName';
   if (!has(part(previous, 'status'), current) || text(spec[key]) !== '') return [];
@@ -257,7 +257,7 @@ function attributesChangeFaults(spec: JsonObject, previous: KubeObject): StatusC
 
 function validateClaimChange(object: KubeObject, previous: KubeObject): StatusCause[] {
   const [spec, old] = [part(object, 'spec'), part(previous, 'spec')];
-  const out = claimSpecFaults(spec, 'spec', old);
+  const out = claimSpecErrors(spec, 'spec', old);
   const [now, before] = [object, previous].map(({ metadata }) => metadata.annotations?.[BETA_CLASS] ?? '');
   const upgrades = before !== '' && now === '' && !has(old, 'storageClassName') && spec.storageClassName === before;
   if (!upgrades) out.push(...unchanged(now, before, `metadata.annotations[${BETA_CLASS}]`));
@@ -268,9 +268,9 @@ function validateClaimChange(object: KubeObject, previous: KubeObject): StatusCa
   }
   return [
     ...out,
-    ...shrinkFaults(spec, previous),
+    ...shrinkErrors(spec, previous),
     ...unchanged(spec.volumeMode, old.volumeMode, 'volumeMode'),
-    ...attributesChangeFaults(spec, previous),
+    ...attributesChangeErrors(spec, previous),
   ];
 }
 
@@ -279,15 +279,15 @@ const RESIZES = [
   ...['NodeResizeInProgress', 'NodeResizeInfeasible', 'NodeResizePending'],
 ].sort();
 
-const wholeFaults = (amount: string, at: string): StatusCause[] =>
+const wholeErrors = (amount: string, at: string): StatusCause[] =>
   compareQuantities(amount, '0') < 0
     ? [causes.invalid(at, Number(unitsOf(amount, 0)), 'must be a valid resource quantity')]
     : [];
 
 /** Causes in the name of a resource of a claim: of those that Kubernetes knows, it is storage. */
-function claimResourceFaults(name: string, at: string): StatusCause[] {
-  const faults = each(at, name, qualifiedNameErrors(name));
-  if (faults.length > 0 || !isNativeResource(name) || name === 'storage') return faults;
+function claimResourceErrors(name: string, at: string): StatusCause[] {
+  const errors = each(at, name, qualifiedNameErrors(name));
+  if (errors.length > 0 || !isNativeResource(name) || name === 'storage') return errors;
   return [causes.notSupported(at, name, ['storage'])];
 }
 
@@ -297,14 +297,14 @@ function validateClaimStatus(object: KubeObject): StatusCause[] {
     Object.entries(part(status, key)).map(([name, value]) => [name, text(value)] as const);
   const [statuses, allocated] = ['status.allocatedResourceStatuses', 'status.allocatedResources'];
   return [
-    ...entries('capacity').flatMap(([name, amount]) => wholeFaults(amount, `status.capacity[${name}]`)),
+    ...entries('capacity').flatMap(([name, amount]) => wholeErrors(amount, `status.capacity[${name}]`)),
     ...entries('allocatedResourceStatuses').flatMap(([name, state]) => [
-      ...claimResourceFaults(name, statuses),
+      ...claimResourceErrors(name, statuses),
       ...(RESIZES.includes(state) ? [] : [causes.notSupported(statuses, name, RESIZES)]),
     ]),
     ...entries('allocatedResources').flatMap(([name, amount]) => {
-      const faults = claimResourceFaults(name, allocated);
-      return faults.length > 0 ? faults : wholeFaults(amount, `${allocated}[${name}]`);
+      const errors = claimResourceErrors(name, allocated);
+      return errors.length > 0 ? errors : wholeErrors(amount, `${allocated}[${name}]`);
     }),
   ];
 }
@@ -313,7 +313,7 @@ function validateClaimStatus(object: KubeObject): StatusCause[] {
 export const volumeValidators: readonly [string, Validator][] = [
   [
     '/persistentvolumes',
-    { create: (object) => [...validateVolume(object), ...mountOptionFaults(object)], update: validateVolumeChange },
+    { create: (object) => [...validateVolume(object), ...mountOptionErrors(object)], update: validateVolumeChange },
   ],
   ['/persistentvolumeclaims', { create: validateClaim, update: validateClaimChange }],
   ['/persistentvolumeclaims/status', { update: validateClaimStatus }],

@@ -87,7 +87,7 @@ function defaultLocations(spec: JsonObject, { locations }: Placement): string[] 
   return preferred.slice(0, Math.max(1, int(spec.replicas)));
 }
 
-/** Restores what a client removed rather than refusing it, because `kubectl replace` sends none of it. */
+/** Restores what a client removed rather than rejecting it, because `kubectl replace` sends none of it. */
 async function setMetadata({ metadata }: KubeObject, old: KubeObject | undefined, user: UserInfo): Promise<void> {
   const before = old?.metadata.annotations ?? {};
   const { [SOURCE_ANNOTATION]: _, ...annotations } = metadata.annotations ?? {};

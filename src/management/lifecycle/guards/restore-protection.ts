@@ -36,7 +36,7 @@ async function isUnused(tenant: Tenant): Promise<boolean> {
 }
 
 /**
- * Why the protection refuses this restore now, if it does. It lets a cluster that was created for a snapshot have its first
+ * Why the protection rejects this restore now, if it does. It lets a cluster that was created for a snapshot have its first
  * restore, while that would lose nothing. Call it when a restore begins, and again when it commits.
  */
 export async function restoreRejection(

@@ -101,8 +101,8 @@ export function jurisdictionErrors(
   old: ClusterObject | undefined,
 ): StatusCause[] {
   const isNew = spec.snapshots !== undefined && differs(spec.snapshots, old?.spec.snapshots);
-  const refusal = isNew ? scheduleRefusal(deployment, spec) : undefined;
-  return refusal === undefined ? [] : [causes.forbidden('spec.snapshots', refusal)];
+  const rejection = isNew ? scheduleRefusal(deployment, spec) : undefined;
+  return rejection === undefined ? [] : [causes.forbidden('spec.snapshots', rejection)];
 }
 
 function durationErrors(field: string, text: string): StatusCause[] {
@@ -210,18 +210,18 @@ const rangesOf = (settings: ClusterSpec['settings']): string[] =>
   serviceRanges(String(settings?.serviceClusterIPRange ?? ''));
 
 function changeErrors(spec: ClusterSpec, old: ClusterObject): StatusCause[] {
-  const refuseChange = (fields: (keyof ClusterSpec)[], why: string): StatusCause[] =>
+  const rejectChange = (fields: (keyof ClusterSpec)[], why: string): StatusCause[] =>
     fields
       .filter((field) => differs(spec[field], old.spec[field]))
       .map((field) => causes.forbidden(`spec.${field}`, why));
   const obstacle = obstacleIn(old);
-  const errors = refuseChange(['from', 'jurisdiction'], 'field is immutable');
+  const errors = rejectChange(['from', 'jurisdiction'], 'field is immutable');
   if (old.spec.nodes && !spec.nodes && isDeletionProtected(old))
     errors.push(
       causes.forbidden('spec.nodes', `0 would erase the volumes of a protected cluster: ${protectionRemedy(old)}`),
     );
   if (old.metadata.name === 'system')
-    errors.push(...refuseChange(['replicas', 'locations', 'egress'], 'cannot be changed for "system"'));
-  else if (obstacle !== undefined) errors.push(...refuseChange(['replicas', 'locations'], obstacle));
+    errors.push(...rejectChange(['replicas', 'locations', 'egress'], 'cannot be changed for "system"'));
+  else if (obstacle !== undefined) errors.push(...rejectChange(['replicas', 'locations'], obstacle));
   return errors;
 }

@@ -23,7 +23,7 @@ export function takeVersionSetting(spec: JsonObject, old: KubeObject | undefined
 /** The requests that may have put up a fence, with its generation. */
 const fences = new WeakMap<RequestContext['info'], number>();
 
-/** Throws 422. From here on a fence refuses the objects that would prevent the change. */
+/** Throws 422. From here on a fence rejects the objects that would prevent the change. */
 export async function checkVersion(
   { ctx, object, old: before, dryRun }: Attributes,
   deployment: Deployment,

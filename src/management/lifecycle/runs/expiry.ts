@@ -16,7 +16,7 @@ export const expiryOf = (cluster: ClusterObject): number =>
 export const isExpired = (deployment: Deployment, cluster: ClusterObject): boolean =>
   expiryOf(cluster) <= deployment.now().getTime();
 
-/** The precondition lets an extension win that was admitted in time. Admission refuses the owner's later writes. */
+/** The precondition lets an extension win that was admitted in time. Admission rejects the owner's later writes. */
 export async function expire(deployment: Deployment, cluster: ClusterObject): Promise<RunResult> {
   await retryOnConflict(deployment, cluster, async (current) => {
     const { name, uid, resourceVersion } = current.metadata;

@@ -85,7 +85,7 @@ async function applyChange(managed: ClusterRun, change: Change): Promise<StepRes
 }
 
 /**
- * A version that is refused, waits or is still being checked holds back no other setting, and no setting holds back the operator's
+ * A version that is rejected, waits or is still being checked holds back no other setting, and no setting holds back the operator's
  * limits. The status has what is in force.
  */
 export async function applySettings(managed: ClusterRun): Promise<StepResult> {

@@ -39,7 +39,7 @@ const MAX_HEAD_BYTES = 4 * LIMITS.headerBytes;
 const MAX_DRAINED_BYTES = 32 * 1024;
 /** Node.js would close an idle connection after 6 s, and reset a request that reuses it at that moment. */
 const KEEP_ALIVE_MS = 3_600_000;
-const REMEMBERED_REQUESTS = 100_000;
+const CACHED_REQUESTS = 100_000;
 
 export class EdgeProxy {
   readonly coupled = new CoupledSockets();
@@ -203,7 +203,7 @@ export class EdgeProxy {
     await new Promise((resolve) => client.once('close', resolve));
     this.#open.delete(id);
     this.#endedAt.set(id, Date.now());
-    if (this.#endedAt.size > REMEMBERED_REQUESTS) this.#endedAt.delete(this.#endedAt.keys().next().value!);
+    if (this.#endedAt.size > CACHED_REQUESTS) this.#endedAt.delete(this.#endedAt.keys().next().value!);
   }
 
   #workerFor(request: Http2ServerRequest, id: number): Party {

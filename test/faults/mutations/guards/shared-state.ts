@@ -82,7 +82,7 @@ export const guards: Guard[] = [
   {
     guard: "a Binding's annotations are validated with the pod's",
     file: 'src/apiserver/registry/subresources/binding.ts',
-    find: "    ...podAnnotationFaults(pod.metadata, objectAt(pod, 'spec'), ANNOTATIONS),\n",
+    find: "    ...podAnnotationErrors(pod.metadata, objectAt(pod, 'spec'), ANNOTATIONS),\n",
     replace: '',
     test: `${BINDING} > pods/p/binding > refuses a wrong deletion cost`,
   },

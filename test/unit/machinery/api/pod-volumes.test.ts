@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { JsonObject } from '../../../../src/machinery/api/object.ts';
-import { resourceClaimFaults } from '../../../../src/machinery/validation/pods/claims.ts';
+import { resourceClaimErrors } from '../../../../src/machinery/validation/pods/claims.ts';
 import { podVolumes } from '../../../../src/machinery/validation/pods/volumes.ts';
 
 const faultsOf = (source: JsonObject) => podVolumes({ volumes: [{ name: 'v', ...source }] }, 'spec', 'p')[1];
@@ -61,7 +61,7 @@ test.each(recorded)('volume %j', (source, expected) => {
 
 test('a resource claim of a pod names one source, and each claim its own name', () => {
   const claims = [{ name: 'a' }, { name: 'a', resourceClaimName: 'x' }, { name: 'b', resourceClaimTemplateName: 'T' }];
-  const faults = resourceClaimFaults({ resourceClaims: claims }, 'spec');
+  const faults = resourceClaimErrors({ resourceClaims: claims }, 'spec');
   expect(faults.map(({ field, reason }) => [field, reason])).toEqual([
     ['spec.resourceClaims[0]', 'FieldValueInvalid'],
     ['spec.resourceClaims[1].name', 'FieldValueDuplicate'],

@@ -4,7 +4,7 @@ import { parseTokenFile } from '../../../../src/apiserver/config/authn/token-fil
 import { volumeWarnings } from '../../../../src/apiserver/registry/warnings/volumes.ts';
 import { keyPairFault } from '../../../../src/machinery/certificates/key-pair.ts';
 import { scheduleError } from '../../../../src/machinery/validation/batch/cron.ts';
-import { iscsiFaults } from '../../../../src/machinery/validation/volumes/network-volumes.ts';
+import { iscsiErrors } from '../../../../src/machinery/validation/volumes/network-volumes.ts';
 import { pemBlocks } from '../../../../src/util/pem.ts';
 
 test('PEM blocks without an end', () => {
@@ -33,7 +33,7 @@ test.each([
   ['iqn.2001-04.a:b c', false],
   ['iqn.2001-04.a'.repeat(200_000), false],
 ])('iSCSI name %#', (iqn, valid) => {
-  expect(iscsiFaults({ targetPortal: 'a', iqn }, 'at', false)).toHaveLength(valid ? 0 : 1);
+  expect(iscsiErrors({ targetPortal: 'a', iqn }, 'at', false)).toHaveLength(valid ? 0 : 1);
 });
 
 const overlaps = (paths: string[]): string[] =>
