@@ -2,7 +2,7 @@
 
 import { installQuietClients } from '../clients/programs.ts';
 import { LATER_RELEASES } from '../reference/release.ts';
-import { CLI, LOCAL, MANAGEMENT, WORKER } from '../runner/areas.ts';
+import { CLI, EXAMPLES, LOCAL, MANAGEMENT, WORKER } from '../runner/areas.ts';
 import type { Command } from '../runner/execute.ts';
 import { networkNamespace, program, python, type Requirement } from '../runner/requirements.ts';
 import { mostlyWaiting, node, type Suite, sharing, suite, vitest } from '../runner/suite.ts';
@@ -97,11 +97,14 @@ export function edgeShort(): Suite[] {
 /** A rig has one thread, so two fit side by side. */
 function edgeShared(): Suite[] {
   return [
-    edgeTests(
-      'edge-features',
-      'Each feature works in the deploy bundle, and the rig enforces its rules',
-      testFiles('edge', FEATURES),
-    ),
+    {
+      ...edgeTests(
+        'edge-features',
+        'Each feature works in the deploy bundle, and the rig enforces its rules',
+        testFiles('edge', FEATURES),
+      ),
+      covers: [...DEPLOYED, ...EXAMPLES],
+    },
     edgeTests('edge-deploy', 'gunwale deploy works against a mock of Cloudflare', ['test/edge/deploy.slow.ts']),
     edgeTests('edge-deletion', 'A large collection is deleted within the limits of an isolate', [DELETION]),
     isolated('edge-isolated', 'Tenants are kept apart with an isolate per cluster', [

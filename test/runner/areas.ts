@@ -39,8 +39,17 @@ export const MANUAL: readonly string[] = [...CLI, ...LOCAL, 'docs', 'README.md']
 
 export const ACTION: readonly string[] = ['src/action', 'action.yml'];
 
-/** The way from the server to a node or pod. */
-export const NODES: readonly string[] = [...CLI, 'src/apiserver', 'src/protocol', 'durable-objects/tunnel'];
+/** The manifests, charts and units that tests apply as users do. */
+export const EXAMPLES: readonly string[] = ['docs/examples'];
+
+/** The way from the server to a node or pod, and the add-ons that nodes run. */
+export const NODES: readonly string[] = [
+  ...CLI,
+  ...EXAMPLES,
+  'src/apiserver',
+  'src/protocol',
+  'durable-objects/tunnel',
+];
 
 /** A change here selects every suite. */
 export const SHARED: readonly string[] = [

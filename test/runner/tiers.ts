@@ -29,7 +29,19 @@ import {
   workloadComparison,
   workloadMutations,
 } from '../upstream/suites.ts';
-import { ACTION, API, CHECKS, CLI, CONTROLLERS, LOCAL, MANAGEMENT, MANUAL, STORAGE, WORKER } from './areas.ts';
+import {
+  ACTION,
+  API,
+  CHECKS,
+  CLI,
+  CONTROLLERS,
+  EXAMPLES,
+  LOCAL,
+  MANAGEMENT,
+  MANUAL,
+  STORAGE,
+  WORKER,
+} from './areas.ts';
 import { checks } from './check.ts';
 import { chromium } from './chromium.ts';
 import { CHECKOUT } from './execute.ts';
@@ -58,7 +70,7 @@ const RELEASE_AREAS = [...QUICK_AREAS, 'authn', 'builtin', 'rest'];
 const SERVER = [...WORKER, ...LOCAL];
 const PROCESSES = [...STORAGE, ...LOCAL];
 const LIFECYCLE = [...STORAGE, ...MANAGEMENT];
-const IN_MEMORY = [...SERVER, ...CLI];
+const IN_MEMORY = [...SERVER, ...CLI, ...EXAMPLES];
 const RELEASED = [...SERVER, ...MANUAL, ...ACTION, 'src/testing', 'src/egress', 'CHANGELOG.md'];
 
 /** The names of suites that another has absorbed still select that one. */
@@ -108,7 +120,8 @@ export function transcripts(name: string, description: string, args: readonly st
 }
 
 export function endToEnd(name: string, description: string, args: readonly string[]): Suite {
-  return suite(name, description, [...SERVER, ...CLI], withCluster([], vitest('e2e', ...args)));
+  const covers = [...SERVER, ...CLI, 'docs/gitops.md', 'docs/clusters.md'];
+  return suite(name, description, covers, withCluster([], vitest('e2e', ...args)));
 }
 
 export function webConsole(name: string, description: string, filters: readonly string[]): Suite {

@@ -1,7 +1,7 @@
 /** The suites of the commands, the package, the action and the manual's examples. */
 import { join } from 'node:path';
 import { helmSource, ROLLOUT } from '../../edge/acceptance/helm.ts';
-import { ACTION, API, CLI, CONTROLLERS, LOCAL, MANAGEMENT, MANUAL, STORAGE } from '../../runner/areas.ts';
+import { ACTION, API, CLI, CONTROLLERS, EXAMPLES, LOCAL, MANAGEMENT, MANUAL, STORAGE } from '../../runner/areas.ts';
 import { CHECKOUT } from '../../runner/execute.ts';
 import { networkNamespace, program } from '../../runner/requirements.ts';
 import { dialing, node, type Suite, suite, vitest, withCluster } from '../../runner/suite.ts';
@@ -132,7 +132,7 @@ export const cliFull = (): Suite[] => [
   cliSuite(
     'action',
     'The GitHub Action handles its rarer inputs and failures on a simulated runner',
-    [...ACTION, ...CLI],
+    [...ACTION, ...CLI, ...EXAMPLES, 'docs/previews.md'],
     'action.slow.ts',
   ),
   online(cliSuite('package', 'The packed package has the right files, installs and runs', PACKAGE, 'package.slow.ts')),
@@ -151,7 +151,7 @@ export const cliFull = (): Suite[] => [
     cliSuite(
       'action-install',
       'The GitHub Action installs itself as a runner downloads it',
-      [...ACTION, ...LOCAL],
+      [...ACTION, ...LOCAL, 'docs/previews.md'],
       'action-install.slow.ts',
     ),
   ),

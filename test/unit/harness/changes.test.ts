@@ -51,6 +51,15 @@ test('a source file selects the suites that cover its folder, at any depth', () 
   expect(storage).not.toContain('console');
 });
 
+test.each([
+  ['docs/gitops.md', ['e2e']],
+  ['docs/previews.md', ['previews', 'action', 'action-install']],
+  ['docs/examples/ci-clusters.yaml', ['scenarios', 'action', 'edge-features']],
+  ['docs/examples/node/kube-proxy.yaml', ['node', 'systemd', 'node-local']],
+])('%s selects the suites that run what it says', (file, names) => {
+  expect(selectedBy(file)).toEqual(expect.arrayContaining(names));
+});
+
 test('a test file selects only the suites that run it', () => {
   expect(selectedBy('test/edge/isolation.scenario.ts')).toEqual(['edge', 'edge-isolated']);
   expect(selectedBy('test/edge/deleted.slow.ts')).toEqual([]);
