@@ -1,11 +1,12 @@
 /**
  * A cluster deployed on a model of Cloudflare; see test/edge/README.md. Each rule is implemented in platform/ or
- * runtime/, beside the address of the page that documents it. rules.feature.slow.ts and limit-rules.feature.slow.ts show each firing.
+ * runtime/, beside the address of the page that documents it. In the folder above, rules.feature.slow.ts and
+ * limit-rules.feature.slow.ts show each firing.
  *
  * Cloudflare does not publish how it counts call depth. Here a Worker request and an alarm have depth 1, an object has
  * the depth of its newest incoming call, and WebSocket messages change nothing.
  *
- * Where the model departs from Cloudflare, besides what test/README.md lists:
+ * Where the model departs from Cloudflare, besides what that README lists:
  * - Memory is sampled, so a short peak can be missed. CPU time includes the rig's wrapper.
  * - An injected error never reaches the object.
  * - A cluster's own isolate is never evicted, has no limit on connections, and its CPU time is not billed.
