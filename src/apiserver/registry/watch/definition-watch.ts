@@ -12,7 +12,7 @@ const definitions = builtinRow('apiextensions.k8s.io/v1', 'customresourcedefinit
 const definitionKey = ({ resource, group }: Resource): string => keyOf(definitions, '', `${resource}.${group}`);
 
 /**
- * Waits until the definition of a custom resource is another than the one that made this resource: its schema changed, the
+ * Waits until the definition of a custom resource differs from the one that it was built from: its schema changed, the
  * version is not served any more, or it is gone. Resolves with the revision of that change; with `undefined` when the
  * signal says so, or the stream ends, before.
  */

@@ -115,7 +115,7 @@ function attachmentSourceErrors(source: JsonObject): StatusCause[] {
   return [causes.required(`${at}.persistentVolumeName`, 'must specify non empty persistentVolumeName')];
 }
 
-function errorErrors(status: JsonObject, key: string): StatusCause[] {
+function volumeErrorCauses(status: JsonObject, key: string): StatusCause[] {
   const error = part(status, key);
   const code = error.errorCode;
   const out: StatusCause[] = [];
@@ -130,8 +130,8 @@ function attachmentStatusErrors(object: KubeObject): StatusCause[] {
   const tooBig = sizeOf(part(status, 'attachmentMetadata')) > MAX_PARAMETER_BYTES;
   return [
     ...(tooBig ? [causes.tooLong('status.attachmentMetadata', MAX_PARAMETER_BYTES)] : []),
-    ...errorErrors(status, 'attachError'),
-    ...errorErrors(status, 'detachError'),
+    ...volumeErrorCauses(status, 'attachError'),
+    ...volumeErrorCauses(status, 'detachError'),
   ];
 }
 
