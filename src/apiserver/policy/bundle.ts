@@ -30,10 +30,8 @@ import {
   SETTINGS_KEY,
   type StoredRecord,
 } from '../../protocol/storage/keyspace.ts';
-import { within } from '../../protocol/within.ts';
 import { heapSize } from '../../util/heap-size.ts';
 import { isolateMemory } from '../../util/memory-budget.ts';
-import { Settlement } from '../../util/settled-elsewhere.ts';
 import { type AdmissionPolicies, admissionPolicies, isAdmissionPolicy } from './admission-policies.ts';
 import { customResources, poolDefinition } from './custom-resources.ts';
 import { sharedRbacEntry } from './default-rbac.ts';
@@ -42,6 +40,7 @@ import { CREDENTIALS_PREFIX, type IssuedCredential, parseCredential } from './is
 import { AGENTS_PREFIX, type NodeAgent, parseAgent } from './node-agents.ts';
 import { quotaOfMark } from './quota-marks.ts';
 import { indexBytes, type RbacEntry, RbacIndex, rbacEntry } from './rbac-index.ts';
+import { SharedLoads } from './shared-loads.ts';
 import { TenantCache } from './tenant-cache.ts';
 
 /** The parts of a bundle that are made of policy records. */
@@ -149,9 +148,7 @@ interface Cached {
  */
 const cache = new TenantCache<Cached>(isolateMemory);
 
-/** Loads in flight, which other requests wait for before they start their own. */
-const loading = new Map<TenantUid, Settlement>();
-const SHARED_LOAD_MS = 3_000;
+const loading = new SharedLoads<TenantUid>();
 
 const decoder = new TextDecoder();
 
@@ -358,23 +355,14 @@ export async function policyAsOf(tenant: TenantUid, keyspace: KeyspaceView, revi
     const bundle = cache.get(tenant)?.bundle;
     return bundle !== undefined && bundle.revision >= revision ? bundle : undefined;
   };
-  const shared = loading.get(tenant);
-  if (shared !== undefined && cached() === undefined)
-    await within(SHARED_LOAD_MS, shared.wait()).catch(() => undefined);
-  return cached() ?? loadShared(tenant, keyspace, revision);
-}
-
-/** Needs no quorum as a rule: every later response says whether the bundle is still in force. */
-async function loadShared(tenant: TenantUid, keyspace: KeyspaceView, revision: Revision): Promise<PolicyBundle> {
-  const done = new Settlement();
-  loading.set(tenant, done);
-  try {
-    const bundle = await passivePolicy(tenant, keyspace);
-    return bundle.revision >= revision ? bundle : await currentPolicy(tenant, keyspace);
-  } finally {
-    if (loading.get(tenant) === done) loading.delete(tenant);
-    done.resolve();
-  }
+  return (
+    cached() ??
+    // It needs no quorum as a rule: every later response says whether the bundle is still in force.
+    loading.get(tenant, cached, async () => {
+      const bundle = await passivePolicy(tenant, keyspace);
+      return bundle.revision >= revision ? bundle : currentPolicy(tenant, keyspace);
+    })
+  );
 }
 
 /** The bundle that one replica has applied, normally the leader. Does not wake an idle cluster. */
