@@ -7,6 +7,7 @@ import { authentication, impersonation } from './authn/stage.ts';
 import { authorization, policy } from './authz/stage.ts';
 import { limits } from './flowcontrol/limits/stage.ts';
 import { fairness } from './flowcontrol/stage.ts';
+import { watchPacing } from './flowcontrol/watch-stage.ts';
 import { observation } from './metrics/stage.ts';
 import { browserHeaders } from './request/browser-headers.ts';
 import { auditId, deadline, info, responseHeaders } from './request/stage.ts';
@@ -27,6 +28,7 @@ export const stages = Object.entries<Stage>({
   deadline,
   authentication,
   audit,
+  watchPacing,
   limits,
   policy,
   impersonation,

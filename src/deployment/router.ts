@@ -2,6 +2,7 @@
 
 import { isSameSecret } from '../apiserver/authn/static-token.ts';
 import { bootstrap, isBootstrapped } from '../apiserver/bootstrap/index.ts';
+import { paceArrival } from '../apiserver/flowcontrol/watch-stage.ts';
 import type { ClientRequest } from '../apiserver/request/client-request.ts';
 import { answerError } from '../apiserver/request/error-response.ts';
 import { requestInfo } from '../apiserver/request/info.ts';
@@ -89,7 +90,8 @@ export class Router {
     const redirect = consoleRedirect(original, name);
     if (redirect !== undefined) return Promise.resolve(redirect);
     const shard = info?.route === '/gunwale/shards/{shard}/replicas' ? info.params.shard : undefined;
-    const response = this.#serve(name, new ReplayableRequest(original), shard !== undefined);
+    const serve = (): Promise<Response> => this.#serve(name, new ReplayableRequest(original), shard !== undefined);
+    const response = paceArrival(original, name ?? 'default', serve);
     if (shard === undefined) return response;
     return response.then(async (done) =>
       withCodeVersion(this.deployment.env, await this.#noteMembers(name, shard, done)),

@@ -4,6 +4,9 @@ import { OPERATIONS, operationNamed, responseTo } from '../../protocol/wire/oper
 
 /** Calls that follow each other this closely are worth a socket. Leader election renews its lease every 2 s. */
 const BUSY_MS = 3_000;
+/** Every watch that opens confirms the policy. While this many plain calls do that, further ones wait for the socket. */
+const PLAIN_CONFIRMATIONS = 4;
+const CONFIRMATIONS = [OPERATIONS.policy.name, OPERATIONS.nearbyPolicy.name];
 
 /**
  * An isolate's calls to one replica. Under load they share a socket, whose messages are billed at a twentieth of a request.
@@ -15,6 +18,8 @@ export class SharedLink implements ReplicaLink {
   /** Passive lists come by the dozen. Those of one microtask share a call. */
   #batch: { bodies: Uint8Array[]; responses: Promise<readonly Uint8Array[]> } | undefined;
   #busyUntil = 0;
+  /** Those of the current run of calls. A cancelled request never ends its own. */
+  #confirmations = { count: 0 };
 
   constructor(direct: () => ReplicaLink, keep: Keep) {
     this.#direct = direct;
@@ -29,11 +34,22 @@ export class SharedLink implements ReplicaLink {
     const now = Date.now();
     const passive = operationNamed(operation)?.isPassive;
     if (!passive && (now < this.#busyUntil || this.#channel.isOpen)) this.#channel.connect();
+    if (now >= this.#busyUntil) this.#confirmations = { count: 0 };
     if (!passive) this.#busyUntil = now + BUSY_MS;
     if (this.#channel.isOpen) return this.#channel.call(operation, body, timeoutMs);
+    if (CONFIRMATIONS.includes(operation)) return this.#confirm(operation, body, timeoutMs);
     return operation === OPERATIONS.passiveList.name
       ? this.#list(body, timeoutMs)
       : this.#direct().call(operation, body, timeoutMs);
+  }
+
+  #confirm(operation: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const running = this.#confirmations;
+    if (running.count >= PLAIN_CONFIRMATIONS) return this.#channel.call(operation, body, timeoutMs);
+    running.count++;
+    return this.#direct()
+      .call(operation, body, timeoutMs)
+      .finally(() => running.count--);
   }
 
   async #list(body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {

@@ -10,6 +10,7 @@ export const STATE: Readonly<Record<string, readonly string[]>> = {
   'src/apiserver/flowcontrol/limits/seats.ts': ['isolateSeats'],
   'src/apiserver/flowcontrol/limits/shares.ts': ['groupMemory'],
   'src/apiserver/flowcontrol/limits/stage.ts': ['delayedRejections'],
+  'src/apiserver/flowcontrol/watch-stage.ts': ['arrivals', 'openings'],
   'src/management/snapshots/jobs.ts': ['paused'],
   'src/apiserver/ingress/budgets.ts': ['held', 'debts'],
   'src/apiserver/policy/bundle.ts': ['cache', 'loading'],

@@ -94,3 +94,15 @@ it('a follower keeps its socket to the leader between sparse reads, until it qui
   await vi.advanceTimersByTimeAsync(0);
   expect([replica.sockets[0]!.closedAt, vi.getTimerCount()]).toEqual([Date.now(), 0]);
 });
+
+it('a burst of policy confirmations waits for the socket after four plain calls', async () => {
+  const replica = new MockReplica();
+  const link = new SharedLink(
+    () => replica,
+    () => undefined,
+  );
+  const responses = Promise.all(Array.from({ length: 64 }, () => link.call('policy', BODY, 1_000)));
+  await vi.advanceTimersByTimeAsync(HANDSHAKE_MS);
+  expect(await responses).toHaveLength(64);
+  expect([replica.plainCalls, replica.sockets.length]).toEqual([4, 1]);
+});

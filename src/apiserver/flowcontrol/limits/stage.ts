@@ -89,7 +89,9 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
     const releaseSeat = isolateSeats.takeFor(account, holder, group);
     if (releaseSeat === undefined) return reject(c.get('observed'), shareExceeded('concurrent requests'));
     const release = endsOnce(signal, releaseSeat);
-    const ticket = throttle.reserve(account, now().getTime());
+    // Watches are a class of their own, so that a node's lease does not wait behind that node's watches.
+    const paced = c.get('info').verb === 'watch' ? ['watches', ...account] : account;
+    const ticket = throttle.reserve(paced, now().getTime());
     if (ticket.startsAt !== ticket.arrivedAt) await waitFor(ticket);
     if (ticket.startsAt === undefined) {
       release();

@@ -20,6 +20,7 @@ it('runs its stages in this order', () => {
     'deadline',
     'authentication',
     'audit',
+    'watchPacing',
     'limits',
     'policy',
     'impersonation',
