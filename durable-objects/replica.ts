@@ -23,6 +23,7 @@ import { serveChannel } from '../src/protocol/wire/channel.ts';
 import { encodeFailure } from '../src/protocol/wire/messages.ts';
 import { call, OPERATIONS, operationNamed } from '../src/protocol/wire/operations.ts';
 import { CALL_HEADER, decodeCallHeader, PROTOCOL_VERSION } from '../src/protocol/wire/version.ts';
+import { SHARED_WATCHES, SINGLE_WATCH } from '../src/protocol/wire/watch-streams.ts';
 import { isolateMemory } from '../src/util/memory-budget.ts';
 import { Driver } from './replica/driver/driver.ts';
 import type { Host } from './replica/driver/host.ts';
@@ -146,7 +147,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
 
   constructor(ctx: DurableObjectState, env: Bindings) {
     super(ctx, env);
-    this.#sockets = new WatchSockets(ctx);
+    this.#sockets = new WatchSockets(ctx, () => this.#activate());
     this.#identity = new IdentityStore(ctx.storage.sql);
     const identity = this.#identity.read();
     this.#tombstone = identity?.tombstone;
@@ -160,7 +161,9 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
     const address = parseReplicaUrl(request.url);
     if (address === undefined || address.name !== this.ctx.id.name)
       return new Response('wrong address', { status: 421 });
-    if (address.operation === 'watch' && this.#running !== undefined) return this.#sockets.accept();
+    const isShared = address.operation === SHARED_WATCHES;
+    if ((isShared || address.operation === SINGLE_WATCH) && this.#running !== undefined)
+      return this.#sockets.accept(isShared);
     if (address.operation === 'calls') return this.#serveCalls();
     return new Response(await this.#serve(address.operation, new Uint8Array(await request.arrayBuffer())));
   }
@@ -250,7 +253,6 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   override async webSocketMessage(socket: WebSocket, data: ArrayBuffer | string): Promise<void> {
-    this.#activate();
     this.#usage.messages();
     await this.#sockets.message(socket, data).catch((error) => this.#fail(error));
   }
@@ -538,7 +540,7 @@ export class Replica extends DurableObject<Bindings> implements ReplicaCalls {
   }
 
   #sleep(peers: Peers, alarm: number | undefined): void {
-    this.#sockets.save();
+    this.#sockets.sleep();
     peers.disconnect();
     this.#clock.save();
     if (alarm !== undefined) this.#alarm.schedule(this.#clock.toSystem(alarm));

@@ -1,44 +1,63 @@
 /** Finds the watches that a change may concern without visiting the others. */
 import type { RecordMeta, Requirement, Selector } from '../../src/protocol/storage/keyspace.ts';
 import { metaOf } from '../../src/protocol/storage/records.ts';
+import { type Few, membersOf, sizeOf, withMember, withoutMember } from './few.ts';
 
-/** The term of selectors without an equality. Every record has it. */
-const ANY = '';
 const labelTerm = (key: string, value: string): string => `l${key}=${value}`;
 const fieldTerm = (key: string, value: string): string => `f${key}=${value}`;
 
-/** Entries by key prefix, then by one equality requirement of their selector. */
-export class WatchIndex<T> {
-  readonly #prefixes = new Map<string, Map<string, Set<T>>>();
+type Buckets<T extends object> = Map<string, Few<T>>;
 
-  /** Returns the terms to pass to {@link delete}. Of several equalities it takes the one that fewest entries use. */
-  add(entry: T, prefix: string, selector: Selector | undefined): string[] {
-    const buckets = this.#prefixes.get(prefix) ?? new Map<string, Set<T>>();
-    this.#prefixes.set(prefix, buckets);
-    const load = (terms: string[]) => terms.reduce((sum, term) => sum + (buckets.get(term)?.size ?? 0), 0);
-    const terms = (selector && equalitiesOf(selector).sort((a, b) => load(a) - load(b))[0]) ?? [ANY];
-    for (const term of terms) buckets.set(term, (buckets.get(term) ?? new Set<T>()).add(entry));
-    return terms;
+function addTo<T extends object>(buckets: Buckets<T>, key: string, entry: T): void {
+  buckets.set(key, withMember(buckets.get(key), entry));
+}
+
+function deleteFrom<T extends object>(buckets: Buckets<T>, key: string, entry: T): void {
+  const rest = withoutMember(buckets.get(key), entry);
+  if (rest === undefined) buckets.delete(key);
+  else buckets.set(key, rest);
+}
+
+/** Entries by key prefix, then by one equality requirement of their selector. */
+export class WatchIndex<T extends object> {
+  readonly #withEquality = new Map<string, Buckets<T>>();
+  readonly #others: Buckets<T> = new Map();
+
+  /** Of several equalities it takes the one that fewest entries use, and returns its position for {@link delete}. */
+  add(entry: T, prefix: string, selector: Selector | undefined): number {
+    const equalities = selector === undefined ? [] : equalitiesOf(selector);
+    if (equalities.length === 0) {
+      addTo(this.#others, prefix, entry);
+      return -1;
+    }
+    const buckets: Buckets<T> = this.#withEquality.get(prefix) ?? new Map();
+    this.#withEquality.set(prefix, buckets);
+    const loads = equalities.map((terms) => terms.reduce((sum, term) => sum + sizeOf(buckets.get(term)), 0));
+    const chosen = loads.reduce((best, load, at) => (load < loads[best]! ? at : best), 0);
+    for (const term of equalities[chosen]!) addTo(buckets, term, entry);
+    return chosen;
   }
 
-  delete(entry: T, prefix: string, terms: readonly string[]): void {
-    const buckets = this.#prefixes.get(prefix);
-    if (buckets === undefined) return;
-    for (const term of terms) {
-      const bucket = buckets.get(term);
-      if (bucket?.delete(entry) && bucket.size === 0) buckets.delete(term);
+  delete(entry: T, prefix: string, selector: Selector | undefined, equality: number): void {
+    const terms = selector && equalitiesOf(selector)[equality];
+    if (terms === undefined) {
+      deleteFrom(this.#others, prefix, entry);
+      return;
     }
-    if (buckets.size === 0) this.#prefixes.delete(prefix);
+    const buckets = this.#withEquality.get(prefix)!;
+    for (const term of terms) deleteFrom(buckets, term, entry);
+    if (buckets.size === 0) this.#withEquality.delete(prefix);
   }
 
   /** A superset of the entries that cover `key` and select any of the stored `records`. */
   candidates(key: string, records: readonly Uint8Array[]): Set<T> {
     const found = new Set<T>();
     for (const prefix of prefixesOf(key)) {
-      const buckets = this.#prefixes.get(prefix);
+      for (const entry of membersOf(this.#others.get(prefix))) found.add(entry);
+      const buckets = this.#withEquality.get(prefix);
       if (buckets === undefined) continue;
-      const terms = buckets.size === 1 && buckets.has(ANY) ? [] : records.map(metaOf).flatMap(selectableTerms);
-      for (const term of [ANY, ...terms]) for (const entry of buckets.get(term) ?? []) found.add(entry);
+      for (const term of records.map(metaOf).flatMap(selectableTerms))
+        for (const entry of membersOf(buckets.get(term))) found.add(entry);
     }
     return found;
   }

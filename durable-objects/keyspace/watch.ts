@@ -5,6 +5,7 @@
  */
 import type { Revision, Selector } from '../../src/protocol/storage/keyspace.ts';
 import { encodeFrame, FRAME_BYTES, WATCH_WINDOW } from '../../src/protocol/wire/watch.ts';
+import { membersOf, withMember, withoutMember } from './few.ts';
 import type { Change, StateMachine } from './state.ts';
 import {
   changeBytes,
@@ -12,11 +13,10 @@ import {
   eventType,
   historyFrame,
   type MatchedChange,
-  type Scope,
   stateFrame,
   takeFrame,
 } from './watch-frames.ts';
-import { WatchIndex } from './watch-index.ts';
+import { type Group as GroupOf, Groups, scopeOf } from './watch-groups.ts';
 
 /** Bytes that one pump reads for lagging watchers, and bytes of changes that may wait for it. */
 const PUMP_BYTES = 1 << 20;
@@ -29,26 +29,16 @@ const PROGRESS_BATCH = 256;
 /** Where a watcher stands: reading the state of `revision` (keys above `after` are missing), or events above `revision`. */
 export type Cursor = { phase: 'state'; revision: Revision; after: string } | { phase: 'events'; revision: Revision };
 
-/** What of a watcher outlives a sleep. */
-export interface WatcherState {
-  id: string;
-  cursor: Cursor;
-  credit: number;
-  /** It has everything, also what was committed after `cursor`, until {@link Hub.takeChanged} returns it again. */
-  live?: boolean;
-}
+/** Whatever the hub's owner knows a watcher by. */
+export type WatcherId = string | object;
 
-interface Group extends Scope {
-  name: string;
-  terms: string[];
-  members: number;
-  live: Set<Watcher>;
-}
+type Group = GroupOf<Watcher>;
 
 interface Watcher {
-  id: string;
+  id: WatcherId;
   group: Group;
-  cursor: Cursor;
+  /** Undefined while it is live. */
+  cursor: Cursor | undefined;
   credit: number;
   /** Revision that the watcher knows to be complete. */
   told: Revision;
@@ -57,9 +47,11 @@ interface Watcher {
 
 /** What the hub asks its owner to do. */
 export interface HubSink {
-  send(id: string, frame: Uint8Array): void;
+  send(id: WatcherId, frame: Uint8Array): void;
   /** The stream ends after what was sent. */
-  end(id: string): void;
+  end(id: WatcherId): void;
+  /** The state has changed in a way that watchers may need to know. */
+  changed?(): void;
   /** Something could go out at once; call {@link Hub.pump} soon, which is asked for once until then. */
   wake(): void;
   /** No memory is left for frames. The hub tries again at the next pump. */
@@ -69,12 +61,12 @@ export interface HubSink {
 export class Hub {
   readonly #state: StateMachine;
   readonly #sink: HubSink;
-  readonly #watchers = new Map<string, Watcher>();
-  readonly #groups = new Map<string, Group>();
-  readonly #index = new WatchIndex<Group>();
+  readonly #watchers = new Map<WatcherId, Watcher>();
+  readonly #groups = new Groups<Watcher>();
   /** Lagging watchers that have credit, in the order of their turns. */
   readonly #ready = new Set<Watcher>();
-  readonly #changed = new Set<Watcher>();
+  /** Bytes read for lagging watchers since the last pump. */
+  #spent = 0;
   /** Changes that live watchers have not been sent: those of a moment share a frame. */
   #held: Change[] = [];
   #heldBytes = 0;
@@ -96,44 +88,41 @@ export class Hub {
   }
 
   /** Adds a watcher and sends it its first frame. `cursor.revision` must not lie ahead of the state. */
-  open(id: string, prefix: string, selector: Selector | undefined, cursor: Cursor, credit = WATCH_WINDOW): void {
-    this.#resume(this.#add({ prefix, selector }, { id, cursor, credit }));
-  }
-
-  /** Adds a watcher as it was saved before the replica was evicted. */
-  restore(scope: Scope, saved: WatcherState): void {
-    const watcher = this.#add(scope, saved);
-    if (saved.live) watcher.group.live.add(watcher);
-    else this.#schedule(watcher);
+  open(id: WatcherId, prefix: string, selector: Selector | undefined, cursor: Cursor, credit = WATCH_WINDOW): void {
+    this.close(id);
+    this.#release();
+    const group = this.#groups.join({ prefix, selector });
+    const told = cursor.phase === 'events' ? cursor.revision : 0;
+    const watcher = { id, group, cursor, credit, told, wantsProgress: false };
+    this.#watchers.set(id, watcher);
+    this.#resume(watcher);
   }
 
   /** Forgets a watcher. */
-  close(id: string): void {
+  close(id: WatcherId): void {
     const watcher = this.#watchers.get(id);
     if (watcher === undefined) return;
     this.#watchers.delete(id);
     this.#ready.delete(watcher);
-    this.#changed.delete(watcher);
     const { group } = watcher;
-    group.live.delete(watcher);
-    if (--group.members > 0) return;
-    this.#groups.delete(group.name);
-    this.#index.delete(group, group.prefix, group.terms);
+    group.live = withoutMember(group.live, watcher);
+    // A round of progress frames may still have it.
+    watcher.told = Infinity;
+    this.#groups.leave(group);
   }
 
   /** Gives bytes of credit back. */
-  credit(id: string, bytes: number): void {
+  credit(id: WatcherId, bytes: number): void {
     const watcher = this.#watchers.get(id);
     if (watcher === undefined) return;
     watcher.credit = Math.min(watcher.credit + bytes, WATCH_WINDOW);
-    this.#changed.add(watcher);
     if (isLive(watcher)) return;
     this.#release();
     this.#resume(watcher);
   }
 
   /** Tells a watcher how far it is complete, as soon as it has everything. */
-  progress(id: string): void {
+  progress(id: WatcherId): void {
     this.#release();
     const watcher = this.#watchers.get(id);
     if (watcher === undefined) return;
@@ -158,6 +147,7 @@ export class Hub {
   publish(changes: readonly Change[]): void {
     if (this.#state.advancedTo > this.#advancedTo) this.#expireAll();
     if (changes.length === 0) return;
+    this.#sink.changed?.();
     if (this.#period() > this.#roundPeriod) this.#startRound();
     if (this.#watchers.size === 0) return;
     for (const change of changes) {
@@ -172,45 +162,14 @@ export class Hub {
   pump(): void {
     this.#woken = false;
     this.#release();
-    let bytes = 0;
+    this.#spent = 0;
     for (const watcher of this.#ready) {
-      if (bytes >= PUMP_BYTES || this.#sink.isFull) break;
-      bytes += this.#feed(watcher);
+      if (!this.#canFeed) break;
+      this.#feed(watcher);
     }
     for (const watcher of this.#round.splice(0, PROGRESS_BATCH))
       if (watcher.told < this.#roundRevision && isLive(watcher)) this.#tell(watcher);
     if (this.#ready.size > 0 || this.#round.length > 0) this.#wake();
-  }
-
-  /** The watchers whose state has changed since the last call, to be saved before the replica sleeps. */
-  takeChanged(): WatcherState[] {
-    this.#release();
-    const states = Array.from(this.#changed, stateOf);
-    this.#changed.clear();
-    return states;
-  }
-
-  #add(scope: Scope, { id, cursor, credit }: WatcherState): Watcher {
-    this.close(id);
-    this.#release();
-    const group = this.#group(scope);
-    group.members++;
-    const told = cursor.phase === 'events' ? cursor.revision : 0;
-    const watcher = { id, group, cursor, credit, told, wantsProgress: false };
-    this.#watchers.set(id, watcher);
-    return watcher;
-  }
-
-  #group({ prefix, selector: given }: Scope): Group {
-    const selector = given !== undefined && given.labels.length + given.fields.length > 0 ? given : undefined;
-    const name = JSON.stringify([prefix, selector]);
-    let group = this.#groups.get(name);
-    if (group === undefined) {
-      group = { name, prefix, selector, terms: [], members: 0, live: new Set() };
-      group.terms = this.#index.add(group, prefix, selector);
-      this.#groups.set(name, group);
-    }
-    return group;
   }
 
   #period(): number {
@@ -234,18 +193,21 @@ export class Hub {
   #release(): void {
     if (this.#held.length === 0) return;
     const touched = new Map<Group, MatchedChange[]>();
-    for (const change of this.#held) this.#match(change, touched);
+    const selectors = new Map<Group, Selector | undefined>();
+    for (const change of this.#held) this.#match(change, touched, selectors);
     this.#held = [];
     this.#heldBytes = 0;
     for (const [group, changes] of touched) while (changes.length > 0) this.#deliver(group, changes);
   }
 
-  #match(change: Change, touched: Map<Group, MatchedChange[]>): void {
+  #match(change: Change, touched: Map<Group, MatchedChange[]>, selectors: Map<Group, Selector | undefined>): void {
     const { version, replaced } = change;
     const records = version.deleted ? [] : [version.record];
     if (replaced !== undefined) records.push(replaced.record);
-    for (const group of this.#index.candidates(version.key, records)) {
-      const type = group.live.size > 0 ? eventType(change, group.selector) : undefined;
+    for (const group of this.#groups.candidates(version.key, records)) {
+      if (group.live === undefined) continue;
+      if (!selectors.has(group)) selectors.set(group, scopeOf(group).selector);
+      const type = eventType(change, selectors.get(group));
       if (type === undefined) continue;
       const changes = touched.get(group) ?? [];
       changes.push({ version, replaced, type });
@@ -259,12 +221,12 @@ export class Hub {
     const before = changes[0]!.version.revision - 1;
     const through = pending.length > 0 ? changes.at(-1)!.version.revision : this.#state.scalars.revision;
     let frame: Uint8Array | undefined;
-    for (const watcher of group.live) {
+    for (const watcher of membersOf(group.live)) {
       if (watcher.credit > 0 && !this.#sink.isFull) {
         frame ??= eventsFrame(changes, through);
         this.#send(watcher, frame, through);
       } else {
-        group.live.delete(watcher);
+        group.live = withoutMember(group.live, watcher);
         watcher.cursor = { phase: 'events', revision: before };
         this.#schedule(watcher);
       }
@@ -273,6 +235,7 @@ export class Hub {
 
   #expireAll(): void {
     this.#advancedTo = this.#state.advancedTo;
+    this.#sink.changed?.();
     for (const watcher of this.#watchers.values()) this.#expire(watcher);
   }
 
@@ -291,44 +254,47 @@ export class Hub {
   #send(watcher: Watcher, frame: Uint8Array, told = watcher.told): void {
     watcher.credit -= frame.length;
     watcher.told = told;
-    this.#changed.add(watcher);
     this.#sink.send(watcher.id, frame);
   }
 
-  /** Serves a lagging watcher at once unless others wait for their turn. */
+  get #canFeed(): boolean {
+    return this.#spent < PUMP_BYTES && !this.#sink.isFull;
+  }
+
+  /** Serves a lagging watcher at once, unless others wait for their turn or one message opens thousands. */
   #resume(watcher: Watcher): void {
     const others = this.#ready.size - (this.#ready.has(watcher) ? 1 : 0);
-    if (others === 0 && watcher.credit > 0 && !this.#sink.isFull) this.#feed(watcher);
+    if (others === 0 && watcher.credit > 0 && this.#canFeed) this.#feed(watcher);
     else this.#schedule(watcher);
   }
 
   #schedule(watcher: Watcher): void {
-    this.#changed.add(watcher);
     if (watcher.credit <= 0 || isLive(watcher)) return;
     this.#ready.add(watcher);
     this.#wake();
   }
 
-  /** Sends a lagging watcher its next frame. Returns the cost in bytes read. */
-  #feed(watcher: Watcher): number {
-    const { cursor } = watcher;
+  /** Sends a lagging watcher its next frame. */
+  #feed(watcher: Watcher): void {
+    const cursor = watcher.cursor!;
     const { compacted, revision } = this.#state.scalars;
     this.#ready.delete(watcher);
+    this.#spent += QUERY_BYTES;
     if (cursor.revision < compacted) {
       this.#expire(watcher);
-      return QUERY_BYTES;
+      return;
     }
-    const bytes = cursor.phase === 'state' ? this.#feedState(watcher, cursor) : this.#feedEvents(watcher, cursor);
-    if (watcher.cursor.phase === 'events' && watcher.cursor.revision === revision) {
-      watcher.group.live.add(watcher);
+    this.#spent += cursor.phase === 'state' ? this.#feedState(watcher, cursor) : this.#feedEvents(watcher, cursor);
+    if (watcher.cursor?.phase === 'events' && watcher.cursor.revision === revision) {
+      watcher.cursor = undefined;
+      watcher.group.live = withMember(watcher.group.live, watcher);
       if (watcher.wantsProgress || watcher.told < this.#roundRevision) this.#tell(watcher);
     }
     this.#schedule(watcher);
-    return QUERY_BYTES + bytes;
   }
 
   #feedState(watcher: Watcher, { revision, after }: Extract<Cursor, { phase: 'state' }>): number {
-    const { frame, next } = stateFrame(this.#state, watcher.group, revision, after);
+    const { frame, next } = stateFrame(this.#state, scopeOf(watcher.group), revision, after);
     if (frame !== undefined) this.#send(watcher, frame);
     if (next !== undefined) watcher.cursor = { phase: 'state', revision, after: next };
     else {
@@ -340,17 +306,11 @@ export class Hub {
   }
 
   #feedEvents(watcher: Watcher, { revision }: Cursor): number {
-    const { frame, through, scanned } = historyFrame(this.#state, watcher.group, revision);
+    const { frame, through, scanned } = historyFrame(this.#state, scopeOf(watcher.group), revision);
     if (frame !== undefined) this.#send(watcher, frame, through);
     watcher.cursor = { phase: 'events', revision: through };
     return scanned;
   }
 }
 
-const isLive = (watcher: Watcher): boolean => watcher.group.live.has(watcher);
-
-function stateOf(watcher: Watcher): WatcherState {
-  const { id, credit, cursor, told } = watcher;
-  const live = isLive(watcher);
-  return { id, credit, live, cursor: live ? { phase: 'events', revision: told } : cursor };
-}
+const isLive = (watcher: Watcher): boolean => watcher.cursor === undefined;

@@ -2,8 +2,7 @@
  * One budget for the data that an isolate holds: request bodies, pages and events in flight, and caches.
  *
  * It does not cover the outbox during a state transfer, a conversion webhook's copies for each watch, or the last batch for a
- * stalled WebSocket client. It also leaves out the 32 KiB that workerd counts for a watch's stub until garbage collection. If
- * Cloudflare's limit includes that, about 2,300 different watches that start in one isolate within 10 s would exceed 128 MB.
+ * stalled WebSocket client. It also leaves out the watches that wait to open, whose number is bounded.
  */
 import { MemoryShare } from './memory-share.ts';
 import { settledElsewhere } from './settled-elsewhere.ts';

@@ -1,14 +1,11 @@
 /** One watch per node of the largest cluster, all through one Worker isolate. */
 import { expect, onTestFinished, test } from 'vitest';
-import { DEFAULT_LIMITS } from './rig/model.ts';
 import { startRig } from './rig/rig.ts';
 import { CORE, named } from './rig/support/api.ts';
 import { MEMORY_BOUND } from './rig/support/memory.ts';
 import { WatchClient } from './rig/support/watches.ts';
 
 const NODES = 5_000;
-/** What the rig keeps for each open request, to apply its limits. */
-const RIG_BYTES = 1_200;
 const PODS = '/api/v1/pods';
 const ofNode = (node: number): string => `allowWatchBookmarks=true&fieldSelector=spec.nodeName%3Dnode-${node}`;
 
@@ -29,9 +26,7 @@ test('5,000 per-node watches are accepted, an event reaches one, and further wat
   expect(last).toMatchObject({ status: 429, retryAfter: expect.stringMatching(/^\d+$/) });
   await rig.resetCounts();
   const largest = async () => Math.max(...Object.values(await rig.liveMemory()));
-  expect(await largest(), 'right after the burst').toBeLessThan(DEFAULT_LIMITS.memoryBytes);
-  // The runtime counts each collected stub until its request next runs.
-  await expect.poll(largest, { interval: 4_000, timeout: 40_000 }).toBeLessThan(MEMORY_BOUND + NODES * RIG_BYTES);
+  expect(await largest(), 'right after the burst').toBeLessThan(MEMORY_BOUND);
   console.log('live bytes at the limit', await largest());
 
   const spec = { nodeName: 'node-7', serviceAccountName: 'runner', containers: [{ name: 'c', image: 'app' }] };
@@ -39,6 +34,6 @@ test('5,000 per-node watches are accepted, an event reaches one, and further wat
   await expect.poll(() => watches[7]!.events, { timeout: 60_000 }).toEqual(['ADDED pod']);
   expect(watches.flatMap(({ events }) => events)).toHaveLength(1);
   expect(watches.filter(({ stream }) => stream.closed)).toHaveLength(0);
-  const frames = await rig.trace({ kind: 'reply', operation: 'watch' });
+  const frames = await rig.trace({ kind: 'reply', operation: 'watches' });
   expect(frames.filter(({ bytes = 0 }) => bytes > 100)).toHaveLength(1);
 });

@@ -69,8 +69,8 @@ class Memory implements MemoryKeyspace {
 
   constructor() {
     this.#hub = new Hub(this.#state, {
-      send: (id, frame) => this.#streams.get(id)?.push(frame),
-      end: (id) => this.#streams.get(id)?.end(),
+      send: (id, frame) => this.#streams.get(String(id))?.push(frame),
+      end: (id) => this.#streams.get(String(id))?.end(),
       wake: () => queueMicrotask(() => this.#hub.pump()),
     });
   }

@@ -1,61 +1,53 @@
 import { traitsOf } from '../../../src/protocol/cluster-traits.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
-import { STATUSES } from '../../../src/protocol/wire/messages.ts';
 import {
   decodeControl,
   decodeSpec,
   encodeFrame,
   PING,
   PONG,
-  WATCH_CLOSE,
-  WATCH_WINDOW,
   type WatchSpec,
 } from '../../../src/protocol/wire/watch.ts';
+import { REQUEST, type StreamEnd, type StreamRecord } from '../../../src/protocol/wire/watch-streams.ts';
 import { isolateMemory } from '../../../src/util/memory-budget.ts';
 import { WatchLease, watchQuota } from '../../../src/util/watch-quota.ts';
-import type { Cursor, Hub, HubSink, WatcherState } from '../../keyspace/watch.ts';
+import type { Cursor, HubSink } from '../../keyspace/watch.ts';
+import { watcherBytes } from '../../keyspace/watch-groups.ts';
 import { requireOpen } from '../driver/closed.ts';
 import type { Driver } from '../driver/driver.ts';
 import { Rejection } from '../driver/rejection.ts';
-import { blob, firstRow, type Sql } from '../sql/sql.ts';
 import { SendBacklog } from './send-backlog.ts';
+import { closeQuietly, GOING_AWAY, type PeerStream, WatchPeer } from './watch-peer.ts';
 
-/** The part of a watch that survives hibernation, in its socket's attachment (at most 16 KiB). */
-interface Attachment extends WatcherState {
-  /** Absent: kept in SQL. */
-  spec?: Uint8Array;
-}
-
-/** Longest spec that goes into the attachment. */
-const MAX_ATTACHED_SPEC = 12 << 10;
-const GOING_AWAY = 1012;
 /** Least time between two frames of a live watch: under load, events share the cost of a message. */
 const FRAME_MS = 5;
-const OPEN = 1;
-
-/** Measured heap of an idle watch with a selector of its own. */
-const watchBytes = (spec: Uint8Array): number => 1_200 + 8 * spec.length;
+const PROTOCOL_ERROR = 1002;
+/** Measured heap of a socket that has one watch, besides that watch. */
+const PEER_BYTES = 1_000;
 
 /**
- * Connects watch sockets to the hub. Each cursor is saved in its socket's attachment before the replica can hibernate,
- * or the next instance would send events twice.
+ * Connects watch sockets to the hub. The sockets outlive a hibernation, but their streams do not: the Worker has the only
+ * lasting copy of each cursor. The next instance asks for the streams when it first has something to tell them.
  */
 export class WatchSockets implements HubSink {
   readonly #ctx: DurableObjectState;
-  readonly #sql: Sql;
-  readonly #sockets = new Map<string, WebSocket>();
-  readonly #ids = new Map<WebSocket, string>();
-  readonly #specs = new Map<string, Uint8Array>();
+  readonly #activate: () => void;
+  readonly #peers = new Map<WebSocket, WatchPeer>();
+  /** Those that may have streams from before the hibernation. */
+  readonly #restored = new Set<WatchPeer>();
   readonly #backlog = new SendBacklog(isolateMemory);
   readonly #lease = new WatchLease();
   #bytes = 0;
   #driver: Driver | undefined;
+  /** Set from the loss of the leader until a read barrier has passed. */
+  #isDoubtful = false;
   #pumpAt = 0;
   #pumps = 0;
 
-  constructor(ctx: DurableObjectState) {
+  /** `activate` starts the timers of a dormant replica. */
+  constructor(ctx: DurableObjectState, activate: () => void) {
     this.#ctx = ctx;
-    this.#sql = ctx.storage.sql;
+    this.#activate = activate;
   }
 
   /** The number of pending timers. */
@@ -67,64 +59,64 @@ export class WatchSockets implements HubSink {
     return this.#backlog.isFull;
   }
 
-  /** Binds the driver, and restores the watches that outlived a hibernation. */
+  /** Binds the driver, and finds the sockets that have outlived a hibernation. */
   start(driver: Driver): void {
     this.#driver = driver;
-    for (const socket of this.#ctx.getWebSockets()) {
-      const attachment = socket.deserializeAttachment() as Attachment | null;
-      if (attachment !== null) this.#restore(driver.hub, socket, attachment);
-    }
+    for (const socket of this.#ctx.getWebSockets()) this.#restored.add(this.#addPeer(WatchPeer.restored(socket)));
   }
 
-  accept(): Response {
+  accept(isShared: boolean): Response {
     const { 0: client, 1: server } = new WebSocketPair();
     this.#ctx.setWebSocketAutoResponse(new WebSocketRequestResponsePair(PING, PONG));
     this.#ctx.acceptWebSocket(server);
+    this.#addPeer(WatchPeer.accepted(server, isShared));
     return new Response(null, { status: 101, webSocket: client });
   }
 
-  /**
-   * A socket's first message is its spec, and the others are control messages. A driver that is already asleep will not
-   * call `save` again before eviction, so moved cursors are saved here.
-   */
+  /** Resolves once the watches that the message opens have started or were rejected. */
   async message(socket: WebSocket, data: ArrayBuffer | string): Promise<void> {
-    const driver = this.#driver;
-    if (typeof data === 'string' || driver === undefined) return;
-    const id = this.#ids.get(socket);
-    // Credit that was under way when its watch ended.
-    if (id === undefined && socket.readyState > OPEN) return;
-    if (id === undefined) await this.#open(driver, socket, new Uint8Array(data));
-    else {
-      const control = decodeControl(new Uint8Array(data));
-      if (control.type === 'credit') driver.hub.credit(id, control.bytes);
-      else driver.hub.progress(id);
-    }
-    if (driver.asleep) this.save();
-  }
-
-  /** Removes a closed socket, and completes the closing handshake, which the Worker's request waits for. */
-  gone(socket: WebSocket): void {
-    const id = this.#ids.get(socket) ?? (socket.deserializeAttachment() as Attachment | null)?.id;
-    closeQuietly(socket, 1000, '');
-    if (id === undefined) return;
-    this.#driver?.hub.close(id);
-    this.#drop(id, socket);
-  }
-
-  send(id: string, frame: Uint8Array): void {
-    const socket = this.#sockets.get(id);
-    if (socket === undefined) return;
-    this.#backlog.add(socket, frame.length);
-    if (this.#backlog.isLarge) this.wake();
+    const [driver, peer] = [this.#driver, this.#peers.get(socket)];
+    if (typeof data === 'string') return;
+    if (driver === undefined || peer === undefined) return closeQuietly(socket, GOING_AWAY, 'not serving');
+    const starts: Promise<void>[] = [];
     try {
-      socket.send(frame);
-    } catch {
-      // A socket that is closing: its close event follows and takes it out of the hub.
+      for (const record of peer.read(new Uint8Array(data))) {
+        const start = this.#serve(driver, peer, record);
+        if (start !== undefined) starts.push(start);
+      }
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      this.gone(socket, PROTOCOL_ERROR, 'malformed message');
     }
+    await Promise.all(starts);
+    this.#renewLease();
   }
 
-  end(id: string): void {
-    this.#close(id, 1000, '');
+  /** Removes a socket with its streams, and completes the closing handshake, which the Worker's request waits for. */
+  gone(socket: WebSocket, code = 1000, reason = ''): void {
+    closeQuietly(socket, code, reason);
+    const peer = this.#peers.get(socket);
+    if (peer === undefined) return;
+    for (const stream of peer.streams.values()) this.#drop(stream);
+    this.#peers.delete(socket);
+    this.#restored.delete(peer);
+    this.#backlog.delete(socket);
+    this.#bytes -= PEER_BYTES;
+    if (this.#lease.bytes > 0) this.#renewLease();
+  }
+
+  send({ peer, id }: PeerStream, frame: Uint8Array): void {
+    this.#backlog.add(peer.socket, frame.length);
+    if (this.#backlog.isLarge) this.wake();
+    peer.send(id, frame);
+  }
+
+  end(stream: PeerStream, end: StreamEnd = { status: 'ok', revision: 0 }): void {
+    if (this.#drop(stream)) stream.peer.end(stream.id, end);
+  }
+
+  changed(): void {
+    for (const peer of this.#restored) this.#requestStreams(peer);
   }
 
   wake(): void {
@@ -135,17 +127,27 @@ export class WatchSockets implements HubSink {
     setTimeout(() => this.#pump(), this.#pumpAt - now);
   }
 
-  /** Saves the cursors that moved, so that the watches continue after hibernation. */
-  save(): void {
-    for (const watcher of this.#driver?.hub.takeChanged() ?? []) this.#attach(watcher);
-    // Eviction follows without notice.
+  /** Call it when the replica may hibernate, because eviction follows without notice. */
+  sleep(): void {
     watchQuota.renew(this.#lease, 0);
   }
 
-  #attach(watcher: WatcherState): void {
-    const spec = this.#specs.get(watcher.id);
-    const attached = spec !== undefined && spec.length <= MAX_ATTACHED_SPEC ? { spec } : {};
-    this.#sockets.get(watcher.id)?.serializeAttachment({ ...watcher, ...attached } satisfies Attachment);
+  /** Ends every watch, so that its Worker resumes it on another replica. */
+  dismiss(): void {
+    this.#isDoubtful = true;
+    for (const socket of this.#peers.keys()) this.gone(socket, GOING_AWAY, 'no leader');
+  }
+
+  /** Closes every socket before the storage is deleted. */
+  closeAll(): void {
+    this.#driver = undefined;
+    for (const socket of this.#ctx.getWebSockets()) closeQuietly(socket, GOING_AWAY, 'purged');
+  }
+
+  #addPeer(peer: WatchPeer): WatchPeer {
+    if (!this.#peers.has(peer.socket)) this.#bytes += PEER_BYTES;
+    this.#peers.set(peer.socket, peer);
+    return peer;
   }
 
   #pump(): void {
@@ -153,108 +155,81 @@ export class WatchSockets implements HubSink {
     if (this.#backlog.isLarge) for (const stuck of this.#backlog.measure(Date.now())) this.gone(stuck);
     this.#driver?.hub.pump();
     if (this.#backlog.isLarge) this.wake();
-    watchQuota.renew(this.#lease, this.#bytes);
-    if (this.#driver?.asleep) this.save();
+    this.#renewLease();
   }
 
-  /** Ends every watch, so that its Worker resumes it on another replica. */
-  dismiss(): void {
-    for (const id of [...this.#sockets.keys()]) {
-      this.#driver?.hub.close(id);
-      this.#close(id, GOING_AWAY, 'no leader');
+  #renewLease(): void {
+    watchQuota.renew(this.#lease, this.#driver?.asleep ? 0 : this.#bytes);
+  }
+
+  #requestStreams(peer: WatchPeer): void {
+    if (this.#restored.delete(peer)) peer.requestStreams();
+  }
+
+  #serve(driver: Driver, peer: WatchPeer, { id, kind, body }: StreamRecord): Promise<void> | undefined {
+    const stream = peer.streams.get(id);
+    if (kind === REQUEST.open || kind === REQUEST.resume) {
+      if (stream !== undefined) throw new RangeError('the stream is open already');
+      return this.#open(driver, peer, id, decodeSpec(body), kind === REQUEST.resume);
     }
-  }
-
-  /** Closes every socket, those without a watch too, before the storage is deleted. */
-  closeAll(): void {
-    this.#driver = undefined;
-    for (const socket of this.#ctx.getWebSockets()) closeQuietly(socket, GOING_AWAY, 'purged');
-  }
-
-  async #open(driver: Driver, socket: WebSocket, bytes: Uint8Array): Promise<void> {
-    const id = crypto.randomUUID();
-    this.#ids.set(socket, id);
-    this.#sockets.set(id, socket);
-    try {
-      const spec = decodeSpec(bytes);
-      const cursor = await startOf(driver, spec);
-      if (!this.#sockets.has(id)) return;
-      this.#keepSpec(id, bytes);
-      this.#attach({ id, cursor, credit: WATCH_WINDOW });
-      socket.send(encodeFrame('started', cursor.revision));
-      driver.hub.open(id, spec.prefix, spec.selector, cursor);
-    } catch (error) {
-      if (!(error instanceof Rejection)) logPlatformError('starting a watch', error);
-      const rejection = error instanceof Rejection ? error : new Rejection('unavailable');
-      this.#close(id, WATCH_CLOSE + STATUSES.indexOf(rejection.status), String(rejection.revision));
+    if (kind !== REQUEST.control && kind !== REQUEST.close) throw new RangeError('unknown kind of record');
+    if (stream === undefined) {
+      if (kind === REQUEST.control) this.#requestStreams(peer);
+    } else if (kind === REQUEST.close) this.#drop(stream);
+    else {
+      const control = decodeControl(body);
+      if (control.type === 'credit') driver.hub.credit(stream, control.bytes);
+      else driver.hub.progress(stream);
     }
+    return undefined;
   }
 
-  #keepSpec(id: string, bytes: Uint8Array): void {
+  #open(driver: Driver, peer: WatchPeer, id: number, spec: WatchSpec, resumes: boolean): Promise<void> | undefined {
+    const stream = { peer, id, bytes: watcherBytes(spec) };
     watchQuota.renew(this.#lease, this.#bytes);
     const held = traitsOf(this.#ctx.id.name ?? '').limitedByDefault ? this.#bytes : 0;
-    if (!watchQuota.admits(watchBytes(bytes), held)) throw new Rejection('overloaded');
-    this.#specs.set(id, bytes);
-    this.#bytes += watchBytes(bytes);
-    if (bytes.length > MAX_ATTACHED_SPEC) this.#sql.exec('INSERT INTO watches (id, spec) VALUES (?, ?)', id, bytes);
+    if (!watchQuota.admits(stream.bytes, held)) return void peer.end(id, { status: 'overloaded', revision: 0 });
+    peer.streams.set(id, stream);
+    this.#bytes += stream.bytes;
+    const cursor = cursorOf(driver, spec);
+    // A stream that only continues is as fresh as it was, so it wakes no other replica.
+    if (!resumes || this.#isDoubtful || driver.replaying || cursor.revision > driver.state.scalars.revision)
+      return this.#start(driver, stream, spec, resumes);
+    driver.hub.open(stream, spec.prefix, spec.selector, cursor);
+    return undefined;
   }
 
-  #restore(hub: Hub, socket: WebSocket, attachment: Attachment): void {
-    const { id, cursor } = attachment;
-    const stored = attachment.spec ?? firstRow(this.#sql, 'SELECT spec FROM watches WHERE id = ?', id)?.[0];
-    if (stored === undefined || cursor.revision > this.#driver!.state.scalars.revision) {
-      socket.close(GOING_AWAY, 'watch is lost');
-      return;
-    }
-    const bytes = blob(stored);
-    const spec = decodeSpec(bytes);
-    this.#ids.set(socket, id);
-    this.#sockets.set(id, socket);
-    this.#specs.set(id, bytes);
-    this.#bytes += watchBytes(bytes);
-    hub.restore({ prefix: spec.prefix, selector: spec.selector }, attachment);
-  }
-
-  #close(id: string, code: number, reason: string): void {
-    const socket = this.#sockets.get(id);
-    if (socket === undefined) return;
-    this.#drop(id, socket);
-    closeQuietly(socket, code, reason);
-  }
-
-  #drop(id: string, socket: WebSocket): void {
-    this.#sockets.delete(id);
-    this.#ids.delete(socket);
-    const spec = this.#specs.get(id);
-    this.#specs.delete(id);
-    this.#backlog.delete(socket);
-    if (spec !== undefined) this.#bytes -= watchBytes(spec);
-    if (this.#lease.bytes > 0) watchQuota.renew(this.#lease, this.#bytes);
-    if (spec !== undefined && spec.length <= MAX_ATTACHED_SPEC) return;
+  async #start(driver: Driver, stream: PeerStream, spec: WatchSpec, resumes: boolean): Promise<void> {
+    const { peer, id } = stream;
+    const { start } = spec;
     try {
-      this.#sql.exec('DELETE FROM watches WHERE id = ?', id);
+      this.#activate();
+      await driver.readBarrier.readable('revision' in start ? { type: 'linearizable' } : start.consistency, 0);
+      requireOpen(driver);
+      if ('revision' in start) await driver.readBarrier.reached(start.revision);
+      if (peer.streams.get(id) !== stream) return;
+      if ('revision' in start) this.#isDoubtful = false;
+      const cursor = cursorOf(driver, spec);
+      if (!resumes) peer.send(id, encodeFrame('started', cursor.revision));
+      driver.hub.open(stream, spec.prefix, spec.selector, cursor);
     } catch (error) {
-      // A failing disk is often why all watches end, so it must not keep the others from ending.
-      logPlatformError('deleting a stored watch', error);
+      if (!(error instanceof Rejection)) logPlatformError('starting a watch', error);
+      this.end(stream, error instanceof Rejection ? error : new Rejection('unavailable'));
     }
   }
-}
 
-function closeQuietly(socket: WebSocket, code: number, reason: string): void {
-  try {
-    socket.close(code, reason);
-  } catch {
-    // Closed already.
+  /** Whether the stream was still open. */
+  #drop(stream: PeerStream): boolean {
+    if (stream.peer.streams.get(stream.id) !== stream) return false;
+    stream.peer.streams.delete(stream.id);
+    this.#driver?.hub.close(stream);
+    this.#bytes -= stream.bytes;
+    return true;
   }
 }
 
-/** A watch's first cursor. Waits until the replica is fresh enough. */
-async function startOf(driver: Driver, { start }: WatchSpec): Promise<Cursor> {
-  const resumed = start.type === 'after' || start.type === 'state';
-  await driver.readBarrier.readable(resumed ? { type: 'linearizable' } : start.consistency, 0);
-  requireOpen(driver);
-  if (resumed) await driver.readBarrier.reached(start.revision);
-  const { revision } = driver.state.scalars;
+function cursorOf({ state }: Driver, { start }: WatchSpec): Cursor {
+  const { revision } = state.scalars;
   if (start.type === 'after') return { phase: 'events', revision: start.revision };
   if (start.type === 'state') return { phase: 'state', revision: start.revision, after: start.after };
   return start.type === 'initial' ? { phase: 'state', revision, after: '' } : { phase: 'events', revision };

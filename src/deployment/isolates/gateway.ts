@@ -5,6 +5,7 @@ import { linkTo, parseReplicaUrl, type ReplicaLink } from '../../protocol/groups
 import { type CreationRequest, creationRecord } from '../../protocol/groups/creation.ts';
 import { tenantObject } from '../../protocol/groups/placement.ts';
 import { tenantOfName } from '../../protocol/services/loops-object.ts';
+import { SHARED_WATCHES, SINGLE_WATCH } from '../../protocol/wire/watch-streams.ts';
 import { isIsolateStopped } from '../index.ts';
 import type { ClusterId } from './gate.ts';
 import {
@@ -19,6 +20,8 @@ import { stoppableSocket } from './streams.ts';
 
 /** The isolate has its own, shorter timeouts. */
 const CALL_MS = 60_000;
+
+const WATCHES = [SHARED_WATCHES, SINGLE_WATCH];
 
 /** A stopped cluster may still record the requests that it has served. */
 const RECORDING: Target['binding'][] = ['AUDIT_LOG', 'TELEMETRY'];
@@ -37,7 +40,7 @@ export class ClusterGateway extends WorkerEntrypoint<Bindings, ClusterId> implem
         const operation = parseReplicaUrl(request.url)?.operation ?? '';
         const response = await this.#replica(target).upgrade(operation, incoming.signal);
         // A watch cannot write, and the replicas end it at a suspension.
-        if (response.webSocket === null || operation === 'watch') return response;
+        if (response.webSocket === null || WATCHES.includes(operation)) return response;
         return stoppableSocket(response.webSocket, () => this.#isStopped());
       }
       case 'EGRESS':

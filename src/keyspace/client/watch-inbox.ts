@@ -1,4 +1,4 @@
-/** The frames of one watch socket on their way to the reader, under the memory budget. */
+/** The frames of one watch stream on their way to the reader, under the memory budget. */
 
 import { FRAME_BYTES, WATCH_WINDOW } from '../../protocol/wire/watch.ts';
 import { sleep } from '../../util/delay.ts';
@@ -26,7 +26,7 @@ export class WatchInbox {
   #expected = 0;
   #lastFrame = 0;
   #closed = false;
-  /** Frames were dropped, so the socket's later ones are of no use. */
+  /** Frames were dropped, so the stream's later ones are of no use. */
   hasGap = false;
 
   constructor(budget: MemoryBudget) {

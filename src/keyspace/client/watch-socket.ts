@@ -1,13 +1,32 @@
+/** The Worker's end of one WebSocket for watches. Only the request that dialled it may use it, so others queue. */
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import type { Revision } from '../../protocol/storage/keyspace.ts';
+import { Frames } from '../../protocol/wire/frames.ts';
 import { decodeResponse, type ReplicaResponse, STATUSES, type Status } from '../../protocol/wire/messages.ts';
-import { decodeFrame, encodeSpec, PING, WATCH_CLOSE, type WatchSpec } from '../../protocol/wire/watch.ts';
+import { PING, WATCH_CLOSE } from '../../protocol/wire/watch.ts';
+import {
+  REPLY,
+  REQUEST,
+  readRecords,
+  SHARED_WATCHES,
+  SINGLE_WATCH,
+  type StreamRecord,
+  writeRecord,
+} from '../../protocol/wire/watch-streams.ts';
+import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import type { Route } from '../routing/route.ts';
-import { Liveness, PING_CHECK_MS } from './watch-liveness.ts';
 
-/** A replica that lives accepts the socket at once, and starts the watch after waiting up to 3 s for the revision. */
-const ACCEPT_MS = 1_500;
-const START_MS = 4_500;
+/** A replica that lives accepts the socket at once. */
+export const ACCEPT_MS = 1_500;
+export const CHECK_MS = 5_000;
+/** Checks without a message after which a socket is pinged. Messages are billed, and single sockets are many. */
+const PING_CHECKS = { shared: 3, single: 12 };
+const PONG_CHECKS = 3;
+/**
+ * The runtime counts the memory of the stub that dialled until this request next runs after the stub's collection. With
+ * only the checks, a burst of single sockets would fill the isolate.
+ */
+const EARLY_WAKES_MS = [1_000, 2_000, 3_000, 4_000];
 
 export class DialError extends Error {
   readonly status: Status;
@@ -23,41 +42,18 @@ export class DialError extends Error {
   }
 }
 
-export interface SocketListener {
-  started(socket: WatchSocket, revision: Revision): void;
-  received(frame: Uint8Array): void;
-  /** Not called after {@link WatchSocket.close}. */
-  lost(): void;
-  /** Called at each check of the socket. */
-  verify(socket: WatchSocket): void;
-}
-
-/** Resolves once replica `id` has started the watch. */
-export async function dialWatch(
-  route: Route,
-  id: number,
-  spec: WatchSpec,
-  listener: SocketListener,
-  now: () => number,
-): Promise<void> {
+/** Throws DialError if the replica rejects the socket. Any other error also marks the replica as unreachable. */
+export async function dialWatches(route: Route, id: number, isShared: boolean, now: () => number): Promise<WebSocket> {
   const abort = new AbortController();
-  let timer = setTimeout(() => abort.abort(), ACCEPT_MS * route.timeoutScale);
+  const timer = setTimeout(() => abort.abort(), ACCEPT_MS * route.timeoutScale);
   try {
-    const response = await route.link(id).upgrade('watch', abort.signal);
-    clearTimeout(timer);
-    if (response.webSocket === null) {
-      const bytes = new Uint8Array(await response.arrayBuffer());
-      const rejection = response.status === 200 ? decodeResponse(bytes) : undefined;
-      throw new DialError(rejection?.status ?? 'unavailable', 0, rejection);
-    }
-    const socket = new WatchSocket(response.webSocket, listener, new Liveness(route.memory, id), now);
-    timer = setTimeout(() => {
-      socket.close();
-      abort.abort();
-    }, START_MS * route.timeoutScale);
-    await socket.start(spec);
+    const response = await route.link(id).upgrade(isShared ? SHARED_WATCHES : SINGLE_WATCH, abort.signal);
+    if (response.webSocket !== null) return response.webSocket;
+    const bytes = new Uint8Array(await response.arrayBuffer());
+    const rejection = response.status === 200 ? decodeResponse(bytes) : undefined;
+    throw new DialError(rejection?.status ?? 'unavailable', 0, rejection);
   } catch (error) {
-    if (abort.signal.aborted || !(error instanceof DialError)) {
+    if (!(error instanceof DialError)) {
       logPlatformError(`watch on replica ${route.shard}/${id}`, error);
       route.failed(id, now());
     }
@@ -67,41 +63,83 @@ export async function dialWatch(
   }
 }
 
-const EARLY_WAKES = 5;
-const EARLY_WAKE_MS = 1_000;
+/** Called in the socket's request, and not after {@link WatchSocket.close}. */
+export interface SocketListener {
+  received(record: StreamRecord): void;
+  lost(error: DialError): void;
+  /** Called every {@link CHECK_MS}. */
+  check(): void;
+}
 
-/** The Worker's end of one watch socket. It pings the replica, because a dead connection looks like a quiet watch. */
+/** It pings the replica, because a dead connection looks like quiet watches. */
 export class WatchSocket {
   readonly #socket: WebSocket;
-  readonly #liveness: Liveness;
-  readonly #now: () => number;
-  /** Undefined once closed: frames that were in flight still arrive. */
-  #listener: SocketListener | undefined;
-  #starting: PromiseWithResolvers<void> | undefined;
-  #pinger: ReturnType<typeof setInterval> | undefined;
-  #waker: ReturnType<typeof setTimeout> | undefined;
+  readonly #listener: SocketListener;
+  /** Shared sockets only. */
+  readonly #frames: Frames | undefined;
+  /** Single sockets only. */
+  #bodies: Uint8Array[] = [];
+  #onlyStream = 0;
+  #silentChecks = 0;
+  #isClosed = false;
+  #wakeSender: (() => void) | undefined;
 
-  constructor(socket: WebSocket, listener: SocketListener, liveness: Liveness, now: () => number) {
+  constructor(socket: WebSocket, isShared: boolean, listener: SocketListener) {
     this.#socket = socket;
     this.#listener = listener;
-    this.#liveness = liveness;
-    this.#now = now;
+    this.#frames = isShared ? new Frames() : undefined;
+  }
+
+  /** Any request may call it. */
+  send(record: StreamRecord): void {
+    if (this.#frames !== undefined) writeRecord(this.#frames, record);
+    else if (record.kind !== REQUEST.close) {
+      this.#onlyStream = record.id;
+      this.#bodies.push(record.body);
+    }
+    this.#notify();
+  }
+
+  /** Any request may call it. */
+  close(): void {
+    this.#isClosed = true;
+    this.#notify();
+  }
+
+  /** Serves the socket until it is closed. Call it in the request that dialled. */
+  async run(): Promise<void> {
+    const socket = this.#socket;
     socket.binaryType = 'arraybuffer';
     socket.accept();
     socket.addEventListener('message', ({ data }) => this.#received(data));
     socket.addEventListener('close', ({ code, reason }) =>
-      this.#lost(STATUSES[code - WATCH_CLOSE], Number(reason) || 0),
+      this.#lose(STATUSES[code - WATCH_CLOSE], Number(reason) || 0),
     );
-    socket.addEventListener('error', () => this.#lost());
+    socket.addEventListener('error', () => this.#lose());
+    const checks = setInterval(() => this.#check(), CHECK_MS);
+    const wakes = this.#frames === undefined ? EARLY_WAKES_MS.map((ms) => setTimeout(() => undefined, ms)) : [];
+    while (!this.#isClosed) {
+      const { promise, resolve } = settledElsewhere();
+      this.#wakeSender = resolve;
+      for (const message of this.#frames?.take() ?? this.#bodies.splice(0)) this.#transmit(message);
+      await promise;
+    }
+    clearInterval(checks);
+    for (const timer of wakes) clearTimeout(timer);
+    try {
+      socket.close(1000, 'done');
+    } catch {
+      // Closed already.
+    }
   }
 
-  start(spec: WatchSpec): Promise<void> {
-    this.#starting = Promise.withResolvers();
-    this.#socket.send(encodeSpec(spec));
-    return this.#starting.promise;
+  #notify(): void {
+    const wake = this.#wakeSender;
+    this.#wakeSender = undefined;
+    wake?.();
   }
 
-  send(message: Uint8Array | string): void {
+  #transmit(message: Uint8Array | string): void {
     try {
       this.#socket.send(message);
     } catch {
@@ -109,54 +147,27 @@ export class WatchSocket {
     }
   }
 
-  close(): void {
-    this.#listener = undefined;
-    this.#starting?.reject(new DialError('unavailable'));
-    clearInterval(this.#pinger);
-    clearTimeout(this.#waker);
-    try {
-      this.#socket.close(1000, 'done');
-    } catch {
-      // Closed already.
+  #received(data: ArrayBuffer | string): void {
+    this.#silentChecks = 0;
+    if (typeof data === 'string') return;
+    const message = new Uint8Array(data);
+    const records = this.#frames ? readRecords(message) : [{ id: this.#onlyStream, kind: REPLY.frame, body: message }];
+    for (const record of records) {
+      // A view would keep the whole message in memory for as long as the slowest reader takes.
+      if (2 * record.body.length < message.length) record.body = record.body.slice();
+      if (!this.#isClosed) this.#listener.received(record);
     }
   }
 
-  #received(data: ArrayBuffer | string): void {
-    if (this.#listener === undefined) return;
-    this.#liveness.heard(this.#now());
-    if (typeof data === 'string') return;
-    if (this.#starting === undefined) this.#listener.received(new Uint8Array(data));
-    else this.#started(new Uint8Array(data));
-  }
-
-  #started(bytes: Uint8Array): void {
-    const frame = decodeFrame(bytes);
-    if (frame.type !== 'started') return;
-    this.#starting?.resolve();
-    this.#starting = undefined;
-    this.#pinger = setInterval(() => this.#check(), PING_CHECK_MS);
-    this.#wakeEarly(EARLY_WAKES);
-    this.#listener?.started(this, frame.revision);
-  }
-
-  /**
-   * The runtime counts the memory of the stub that dialled until this request next runs after the stub's collection. With
-   * only the checks, a burst of new watches would fill the isolate.
-   */
-  #wakeEarly(left: number): void {
-    if (left > 0) this.#waker = setTimeout(() => this.#wakeEarly(left - 1), EARLY_WAKE_MS);
-  }
-
   #check(): void {
-    const verdict = this.#liveness.check(this.#now());
-    if (verdict === 'ping') this.send(PING);
-    else if (verdict === 'lost') this.#lost();
-    this.#listener?.verify(this);
+    const overdue = ++this.#silentChecks - PING_CHECKS[this.#frames ? 'shared' : 'single'];
+    if (overdue === 0) this.#transmit(PING);
+    if (overdue >= PONG_CHECKS) this.#lose();
+    if (!this.#isClosed) this.#listener.check();
   }
 
-  #lost(status: Status = 'unavailable', revision = 0): void {
-    if (this.#starting === undefined) this.#listener?.lost();
-    else this.#starting.reject(new DialError(status, revision));
+  #lose(status: Status = 'unavailable', revision = 0): void {
+    if (!this.#isClosed) this.#listener.lost(new DialError(status, revision));
     this.close();
   }
 }

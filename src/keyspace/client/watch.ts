@@ -7,7 +7,7 @@ import {
   type WatchRequest,
   type WatchStream,
 } from '../../protocol/storage/keyspace.ts';
-import { decodeFrame, encodeControl, WATCH_WINDOW, type WatchStart } from '../../protocol/wire/watch.ts';
+import { decodeFrame, WATCH_WINDOW, type WatchSpec, type WatchStart } from '../../protocol/wire/watch.ts';
 import { backoff } from '../../util/delay.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { locateReplicas } from '../routing/nearest.ts';
@@ -16,8 +16,9 @@ import { findGroup, lossOf } from '../routing/search.ts';
 import { followTombstone } from '../routing/tombstone.ts';
 import type { Dependencies } from '../shared/dependencies.ts';
 import { Freshness } from './freshness.ts';
+import { openStream, type Stream, type StreamListener } from './watch-connection.ts';
 import { WatchInbox } from './watch-inbox.ts';
-import { DialError, dialWatch, type SocketListener, type WatchSocket } from './watch-socket.ts';
+import { DialError } from './watch-socket.ts';
 
 /** How long to try the replicas when opening a watch, and when resuming one. */
 const OPEN_MS = 8_000;
@@ -46,7 +47,7 @@ export async function openWatch(
 /**
  * Its cursor moves only past events that the reader has taken, so it resumes on any replica without a gap or repeat.
  */
-class ReplicaWatch implements WatchStream, SocketListener {
+class ReplicaWatch implements WatchStream, StreamListener {
   readonly #route: Route;
   readonly #deps: Dependencies;
   readonly #request: WatchRequest;
@@ -54,12 +55,9 @@ class ReplicaWatch implements WatchStream, SocketListener {
   readonly #inbox: WatchInbox;
   /** The cursor: the position after the last event that the reader took. */
   #start: WatchStart;
-  #socket: WatchSocket | undefined;
+  #stream: Stream | undefined;
   /** Bytes that the reader was given and the replica has no credit for yet. */
   #owed = 0;
-  /** The replica that was dialled last, and when. */
-  #replica = 0;
-  #dialledAt = 0;
   #ended = false;
   #wantsProgress = false;
   #wakeReader: (() => void) | undefined;
@@ -85,7 +83,7 @@ class ReplicaWatch implements WatchStream, SocketListener {
 
   progress(): void {
     this.#wantsProgress = true;
-    this.#socket?.send(encodeControl({ type: 'progress' }));
+    this.#stream?.send({ type: 'progress' });
   }
 
   readonly close = (): void => {
@@ -95,8 +93,12 @@ class ReplicaWatch implements WatchStream, SocketListener {
     this.lost();
   };
 
-  started(socket: WatchSocket, revision: number): void {
-    this.#socket = socket;
+  position(): WatchSpec | undefined {
+    return this.#inbox.isEmpty && !this.#inbox.hasGap ? { ...this.#request, start: this.#start } : undefined;
+  }
+
+  started(stream: Stream, revision = 0): void {
+    this.#stream = stream;
     this.#owed = 0;
     if (this.#start.type === 'now') this.#start = { type: 'after', revision };
     if (this.#start.type === 'initial') this.#start = { type: 'state', revision, after: '' };
@@ -107,38 +109,28 @@ class ReplicaWatch implements WatchStream, SocketListener {
   received(frame: Uint8Array): void {
     this.#inbox.push(frame);
     if (this.#inbox.hasGap) this.lost();
-    else this.#wakeReader?.();
+    else this.wake();
   }
 
-  /** The reader dials again when it has emptied the inbox, so a client that does not read causes no traffic. */
+  /** The reader opens another stream when it has emptied the inbox, so a client that does not read causes no traffic. */
   lost(): void {
-    this.#socket?.close();
-    this.#socket = undefined;
+    this.#stream?.close();
+    this.#stream = undefined;
+    this.wake();
+  }
+
+  wake(): void {
     this.#wakeReader?.();
   }
 
-  /** A resumed watch needs a quorum, so a replica that is cut off cannot serve it again. */
-  verify(socket: WatchSocket): void {
-    const route = this.#route;
-    const leave = (isStale: boolean): void => {
-      if (!isStale || this.#socket !== socket) return;
-      route.failed(this.#replica, this.#deps.now());
-      this.lost();
-    };
-    Freshness.of(route)
-      .isStale(route, this.#deps, this.#replica, this.#dialledAt)
-      .then(leave, () => leave(true));
-  }
-
-  /** Dials replicas until one serves the watch. */
+  /** Tries replicas until one serves the watch. */
   async connect(deadline: number): Promise<void> {
     const { now, random, sleep } = this.#deps;
     if (this.#route.multiRegion) await locateReplicas(this.#route, now);
     let order = this.#route.spread(now(), random);
     for (let failures = 0; !this.#ended; failures++) {
-      [this.#replica, this.#dialledAt] = [order[failures % order.length]!, now()];
       try {
-        await dialWatch(this.#route, this.#replica, { ...this.#request, start: this.#start }, this, now);
+        await openStream(this.#route, this.#deps, order[failures % order.length]!, this);
         return;
       } catch (error) {
         if (isOverloaded(error) || (error instanceof DialError && error.status === 'overloaded')) {
@@ -172,12 +164,13 @@ class ReplicaWatch implements WatchStream, SocketListener {
     }
   }
 
-  /** Waits for whatever keeps the inbox empty: a socket, memory for a window, or the replica. */
+  /** Waits for whatever keeps the inbox empty: a stream, memory for a window, or the replica. */
   #more(): Promise<void> {
-    if (this.#socket === undefined || this.#inbox.hasGap) return this.#reconnect().catch(this.close);
+    if (this.#stream === undefined || this.#inbox.hasGap) return this.#reconnect().catch(this.close);
     if (this.#owed >= WATCH_WINDOW) return this.#inbox.expect().then(() => this.#giveCredit());
     const { promise, resolve } = settledElsewhere();
     this.#wakeReader = resolve;
+    this.#stream.attend();
     return promise;
   }
 
@@ -190,7 +183,7 @@ class ReplicaWatch implements WatchStream, SocketListener {
   }
 
   #giveCredit(): void {
-    this.#socket?.send(encodeControl({ type: 'credit', bytes: this.#owed }));
+    if (this.#owed > 0) this.#stream?.send({ type: 'credit', bytes: this.#owed });
     this.#owed = 0;
     // If the replica has nothing more, its response frees the reserved window.
     if (this.#inbox.isBusy && this.#start.type === 'after' && !this.#wantsProgress) this.progress();

@@ -76,7 +76,8 @@ class SharedWatch implements WatchStream, Follower {
   #wantsProgress = false;
   #closed = false;
   #wakeReader: (() => void) | undefined;
-  #beat: ReturnType<typeof setInterval> | undefined;
+  /** It also keeps the request alive: the runtime cancels one that waits only for another request. */
+  readonly #beat = setInterval(() => this.#feed?.beat(this), BEAT_MS);
 
   constructor(source: Source, feeds: Feeds, deps: FeedDependencies, request: WatchRequest, signal: AbortSignal) {
     this.#source = source;
@@ -219,7 +220,6 @@ class SharedWatch implements WatchStream, Follower {
     feed.follow();
     if (own !== undefined && known === undefined && this.key === undefined) feed.carry(this, own);
     else own?.close();
-    this.#beat ??= setInterval(() => this.#feed?.beat(this), BEAT_MS);
     if (this.#wantsProgress) feed.progress();
     this.#wantsProgress = false;
     return feed;

@@ -1,7 +1,7 @@
 /**
- * Frames of the WebSocket between Worker and replica: one socket per watch. The Worker sends a spec, then credit (bytes
- * of frames consumed) and requests for progress; the replica sends `started`, then state and events, each frame within
- * credit.
+ * The frames of one watch between Worker and replica; `watch-streams.ts` carries many on a socket. The Worker sends a
+ * spec, then credit (bytes of frames consumed) and requests for progress. The replica sends `started`, then state and
+ * events, each frame within credit.
  */
 
 import type { Revision, Selector, WatchEvent, WatchRequest } from '../storage/keyspace.ts';
@@ -14,7 +14,7 @@ import { readConsistency, writeConsistency } from './messages.ts';
 export const WATCH_WINDOW = 1 << 20;
 /** Bytes of records at which a frame is full. */
 export const FRAME_BYTES = 256 << 10;
-/** A watch that cannot start is closed with this code plus the number of its status; the reason is a revision. */
+/** The socket of a single watch that ends is closed with this code plus the number of its status; the reason is a revision. */
 export const WATCH_CLOSE = 4000;
 /** Text messages by which the Worker learns that a silent replica still lives; they do not wake it. */
 export const PING = 'ping';
@@ -84,7 +84,7 @@ function readEvents(reader: Reader): WatchEvent[] {
   return events;
 }
 
-/** Encodes what the Worker sends first on a socket. */
+/** Encodes what the Worker sends first on a stream. */
 export function encodeSpec(spec: WatchSpec): Uint8Array {
   const writer = new Writer().string(spec.prefix);
   writeSelector(writer, spec.selector);

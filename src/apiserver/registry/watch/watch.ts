@@ -30,8 +30,8 @@ import { WatchEncoder } from './encoder.ts';
 import { type StreamOptions, WatchPump } from './pump.ts';
 
 /**
- * Heap of an idle watch with a socket of its own, rounded up so that a full quota stays under 96 MB with the 8 KiB that the
- * runtime counts per socket.
+ * Heap of an idle watch, rounded up so that a full quota stays under 96 MB even beside a replica of release 0.4.0, where each
+ * watch has a socket that the runtime counts as 8 KiB.
  */
 const IDLE_BYTES = 7_200;
 /** For also watching what defines a custom or optional resource, or an issued credential. */

@@ -56,7 +56,7 @@ const storage: Guard[] = [
   },
   ...['prefix', 'selector'].map((part) => ({
     guard: `a replica does not group watches by their ${part} alone`,
-    file: 'durable-objects/keyspace/watch.ts',
+    file: 'durable-objects/keyspace/watch-groups.ts',
     find: 'JSON.stringify([prefix, selector])',
     replace: `JSON.stringify([${part}])`,
     test: WATCHERS,

@@ -141,7 +141,7 @@ export const guards: Guard[] = [
   {
     guard: "an isolate's socket to a replica is relayed",
     file: 'src/deployment/isolates/gateway.ts',
-    find: "response.webSocket === null || operation === 'watch'",
+    find: 'response.webSocket === null || WATCHES.includes(operation)',
     replace: 'true',
     test: `${ISOLATE_GATEWAY} > an open socket to a replica passes on no call of a stopped cluster`,
   },

@@ -66,14 +66,14 @@ export const guards: Guard[] = [
   },
   {
     guard: 'the replica groups watches by selector',
-    file: 'durable-objects/keyspace/watch.ts',
+    file: 'durable-objects/keyspace/watch-groups.ts',
     find: '[prefix, selector]',
     replace: '[prefix]',
     test: `${TESTS} > keeps watches with different selectors apart`,
   },
   {
     guard: 'the replica groups watches by prefix',
-    file: 'durable-objects/keyspace/watch.ts',
+    file: 'durable-objects/keyspace/watch-groups.ts',
     find: '[prefix, selector]',
     replace: '[selector]',
     test: `${TESTS} > keeps watches of different namespaces apart`,

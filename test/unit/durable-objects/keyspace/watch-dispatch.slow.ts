@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import { describe, expect, test, vi } from 'vitest';
-import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { Scope } from '../../../../durable-objects/keyspace/watch-frames.ts';
+import { WatchIndex } from '../../../../durable-objects/keyspace/watch-index.ts';
 import type { RecordMeta, Requirement } from '../../../../src/protocol/storage/keyspace.ts';
 import { holds } from '../../../../src/protocol/storage/selector-match.ts';
 import { decodeFrame, FRAME_BYTES, WATCH_WINDOW } from '../../../../src/protocol/wire/watch.ts';
@@ -38,30 +38,18 @@ describe.each([
   ['namespace', (i: number) => scopeOf([], [equals('phase', 'Running')], `${i}/`)],
   ['name', (i: number) => scopeOf([], [equals('phase', 'Running')], `${i}/pod`)],
 ])('5,000 watches by %s', (_, scope) => {
-  test.each(['awake', 'restored'])('an event visits at most two of them and saves one, %s', (mode) => {
-    const visited = new Set<number>();
-    const scopes = Array.from({ length: 5_000 }, (_, i): Scope => {
-      const { prefix, selector } = scope(i);
-      return {
-        prefix,
-        selector: new Proxy(selector, { get: (target, key) => visited.add(i) && Reflect.get(target, key) }),
-      };
-    });
-    const shard = watched(scopes);
-    const saved = shard.hub.takeChanged();
-    if (mode === 'restored') {
-      shard.hub = new Hub(shard.state, shard);
-      for (const watcher of saved) shard.hub.restore(scopes[Number(watcher.id)]!, watcher);
-    }
-    visited.clear();
+  test('an event visits at most two of them', () => {
+    const shard = watched(Array.from({ length: 5_000 }, (_, i) => scope(i)));
+    shard.drain();
+    const candidates = vi.spyOn(WatchIndex.prototype, 'candidates');
+    onTestFinished(() => candidates.mockRestore());
     shard.put('7/pod', { labels: { app: '7' }, fields: { node: '7', phase: 'Running' } });
     shard.delete('7/pod');
     expect(shard.drain()).toBe(1);
     expect(eventsById(shard)).toEqual({ 7: ['added 7/pod', 'deleted 7/pod'] });
     expect(shard.sent).toHaveLength(1);
-    expect(visited).toContain(7);
-    expect(visited.size).toBeLessThanOrEqual(2);
-    expect(shard.hub.takeChanged().map(({ id }) => id)).toEqual(['7']);
+    expect(candidates).toHaveBeenCalledTimes(2);
+    for (const { value } of candidates.mock.results) expect(value.size).toBeLessThanOrEqual(2);
   });
 });
 

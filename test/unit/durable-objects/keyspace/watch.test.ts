@@ -116,7 +116,10 @@ describe('watch hub', () => {
       shard.write({ type: 'delete', key });
       shard.hub.credit('3', 300_000);
     }
-    for (let round = 0; round < 5; round++) shard.hub.credit('3', 1 << 20);
+    for (let round = 0; round < 5; round++) {
+      shard.hub.credit('3', 1 << 20);
+      shard.hub.pump();
+    }
     const state = keys.map((key, at) => `added ${key} ${at + 1}`);
     const events = keys.map((key, at) => `deleted ${key} ${revision + at + 1}`);
     expect(shard.seen[3]).toEqual([...state, `synced ${revision}`, ...events]);

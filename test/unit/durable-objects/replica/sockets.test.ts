@@ -1,128 +1,101 @@
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { StateMachine } from '../../../../durable-objects/keyspace/state.ts';
-import { Hub } from '../../../../durable-objects/keyspace/watch.ts';
-import type { Driver } from '../../../../durable-objects/replica/driver/driver.ts';
-import { WatchSockets } from '../../../../durable-objects/replica/object/sockets.ts';
-import { encodeEntry, encodeProposal, KIND, proposalId } from '../../../../src/protocol/storage/commands.ts';
-import { decodeFrame, encodeControl, encodeSpec, WATCH_WINDOW } from '../../../../src/protocol/wire/watch.ts';
-import { MapStorage } from '../../../support/map-storage.ts';
-import { memorySql } from '../../../support/sqlite.ts';
+import { expect, it, vi } from 'vitest';
+import { Frames } from '../../../../src/protocol/wire/frames.ts';
+import { encodeSpec } from '../../../../src/protocol/wire/watch.ts';
+import {
+  decodeEnd,
+  REPLY,
+  REQUEST,
+  readRecords,
+  type StreamRecord,
+  writeRecord,
+} from '../../../../src/protocol/wire/watch-streams.ts';
+import { watchQuota } from '../../../../src/util/watch-quota.ts';
+import { pass, type Socket, WatchLink } from '../../../support/watch-link.ts';
+import { PODS } from '../keyspace/watch-support.ts';
 
-/** A socket that keeps what the platform would: its attachment, and what was sent. */
-class Socket {
-  readonly events: string[] = [];
-  #attachment: unknown = null;
-
-  send(frame: Uint8Array): void {
-    const { type, ...rest } = decodeFrame(frame);
-    if (type !== 'events' || !('events' in rest)) return;
-    for (const event of rest.events) if ('record' in event) this.events.push(event.record.key);
-  }
-
-  serializeAttachment(value: unknown): void {
-    this.#attachment = structuredClone(value);
-  }
-
-  deserializeAttachment(): unknown {
-    return this.#attachment;
-  }
+function openOfNode(id: number): StreamRecord {
+  const selector = { labels: [], fields: [{ op: 'in' as const, key: 'spec.nodeName', values: [`node-${id}`] }] };
+  return {
+    id,
+    kind: REQUEST.open,
+    body: encodeSpec({ prefix: PODS, selector, start: { type: 'after', revision: 0 } }),
+  };
 }
 
-/** A replica that sleeps, in one of its lives: the sockets outlive it. */
-class Sleeper {
-  readonly sockets: WatchSockets;
-  readonly #driver: Driver;
-  readonly #state: StateMachine;
-
-  constructor(state: StateMachine, open: readonly Socket[]) {
-    this.#state = state;
-    const context = { id: {}, storage: { sql: memorySql() }, getWebSockets: () => open };
-    this.sockets = new WatchSockets(context as unknown as DurableObjectState);
-    const readBarrier = { readable: () => Promise.resolve(), reached: () => Promise.resolve() };
-    this.#driver = { state, hub: new Hub(state, this.sockets), asleep: true, readBarrier } as unknown as Driver;
-    this.sockets.start(this.#driver);
-  }
-
-  /** Writes a key, and waits until its event has gone out. */
-  async put(key: string, bytes = 10): Promise<void> {
-    const meta = {
-      labels: {},
-      fields: {},
-      terms: [],
-      tag: { storageVersion: 'v1', schema: 0, typeMetaEnd: 1, resourceVersionAt: 1 },
-    };
-    const operations = [{ type: 'put' as const, key, value: new Uint8Array(bytes), meta }];
-    const index = this.#state.scalars.applied + 1;
-    const payload = encodeProposal(
-      proposalId(1_000 * index, new Uint8Array(8)),
-      { conditions: [], operations },
-      undefined,
-    );
-    this.#state.apply(index, encodeEntry(KIND.batch, 1_000 * index, payload));
-    this.#driver.hub.publish(this.#state.takeFresh());
-    while (this.sockets.timers > 0) await new Promise((resolve) => setTimeout(resolve, 1));
-  }
+/** The Worker's end of a shared socket, without the Worker's client. */
+function dial({ replica }: WatchLink) {
+  const socket = replica.accept(true).webSocket as unknown as Socket;
+  const [replies, closes]: [StreamRecord[], number[]] = [[], []];
+  socket.onMessage = (data) => readRecords(new Uint8Array(data as ArrayBuffer)).map((reply) => replies.push(reply));
+  socket.onClose = (code) => closes.push(code);
+  const send = async (records: StreamRecord[]): Promise<void> => {
+    const frames = new Frames();
+    for (const record of records) writeRecord(frames, record);
+    for (const frame of frames.take()) socket.send(frame);
+    await pass(5_000);
+  };
+  return { socket, send, replies, closes };
 }
 
-it('goes on after an eviction right where a watch was, also when it moved while the replica slept', async () => {
-  const state = new StateMachine(new MapStorage());
-  const socket = new Socket();
-  const first = new Sleeper(state, []);
-  const spec = encodeSpec({ prefix: '/registry/', start: { type: 'after', revision: 0 } }).slice().buffer;
-  await first.sockets.message(socket as unknown as WebSocket, spec as ArrayBuffer);
-  await first.put('/registry/a');
-  await first.put('/registry/b');
-  const second = new Sleeper(state, [socket]);
-  await second.put('/registry/c');
-  expect(socket.events).toEqual(['/registry/a', '/registry/b', '/registry/c']);
-});
-
-it('frames do not wait for a clock that has stepped back', async () => {
-  const { sockets } = new Sleeper(new StateMachine(new MapStorage()), []);
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+it('frames do not wait for a clock that has stepped back', () => {
+  const { replica } = new WatchLink();
   for (const step of [0, -3_600_000]) {
     vi.setSystemTime(Date.now() + step);
-    sockets.wake();
+    replica.wake();
     vi.advanceTimersByTime(1_000);
-    expect(sockets.timers).toBe(0);
+    expect(replica.timers).toBe(0);
   }
 });
 
-it('remembers over an eviction that a watch ran out of credit', async () => {
-  const state = new StateMachine(new MapStorage());
-  const socket = new Socket();
-  const send = ({ sockets }: Sleeper, message: Uint8Array) =>
-    sockets.message(socket as unknown as WebSocket, message.slice().buffer);
-  const first = new Sleeper(state, []);
-  await send(first, encodeSpec({ prefix: '/registry/', start: { type: 'after', revision: 0 } }));
-  await first.put('/registry/a', WATCH_WINDOW);
-  await first.put('/registry/b');
-  const second = new Sleeper(state, [socket]);
-  await second.put('/registry/c');
-  expect(socket.events).toEqual(['/registry/a']);
-  await send(second, encodeControl({ type: 'credit', bytes: WATCH_WINDOW }));
-  expect(socket.events).toEqual(['/registry/a', '/registry/b', '/registry/c']);
+it('ends every watch when it loses its leader, also those that have not started', async () => {
+  const link = new WatchLink();
+  const [started, starting] = [dial(link), dial(link)];
+  await started.send([openOfNode(1)]);
+  link.barrier = () => new Promise(() => undefined);
+  await starting.send([openOfNode(1)]);
+  link.replica.dismiss();
+  await pass(100);
+  expect([started.closes, starting.closes, link.hub.size]).toEqual([[1012], [1012], 0]);
 });
 
-it('ends every watch when the disk fails, also those that have not started', async () => {
-  const full = () => {
-    throw new Error('database or disk is full: SQLITE_FULL');
-  };
-  const sockets = new WatchSockets({
-    storage: { sql: { exec: full } },
-    getWebSockets: () => [],
-  } as unknown as DurableObjectState);
-  // Nobody is as fresh as these watches want.
-  const driver = { reading: { readable: () => new Promise(() => undefined) }, hub: { close: () => undefined } };
-  sockets.start(driver as unknown as Driver);
-  const closed: number[] = [];
-  const start = { type: 'initial' as const, consistency: { type: 'linearizable' as const } };
-  for (const at of [0, 1]) {
-    const socket = { deserializeAttachment: () => null, close: () => closed.push(at) };
-    const spec = encodeSpec({ prefix: '/registry/', start }).slice().buffer;
-    void sockets.message(socket as unknown as WebSocket, spec as ArrayBuffer);
-  }
-  sockets.dismiss();
-  expect(closed).toEqual([0, 1]);
+it('rejects the watches beyond its quota, counts those that wait, and frees it with the socket', async () => {
+  const link = new WatchLink();
+  link.barrier = () => new Promise(() => undefined);
+  const first = dial(link);
+  const large = (id: number) => ({
+    ...openOfNode(id),
+    body: encodeSpec({ prefix: 'x'.repeat(1e6), start: { type: 'after', revision: 0 } }),
+  });
+  await first.send(Array.from({ length: 20 }, (_, i) => large(i + 1)));
+  expect(first.replies.map(({ id, kind, body }) => [id, kind, decodeEnd(body).status])).toEqual(
+    [19, 20].map((id) => [id, REPLY.end, 'overloaded']),
+  );
+  first.socket.close();
+  await pass(100);
+  expect(watchQuota.heldBy('').bytes).toBe(0);
+});
+
+it('reads for only a part of the watches that one message opens, and for the others in later turns', async () => {
+  const link = new WatchLink();
+  link.put('x/pod', { fields: { 'spec.nodeName': 'other' } });
+  const history = vi.spyOn(link.state.historyIndex, 'narrow');
+  const wake = vi.spyOn(link.replica, 'wake').mockImplementation(() => undefined);
+  await dial(link).send(Array.from({ length: 1_000 }, (_, i) => openOfNode(i + 1)));
+  expect(history.mock.calls.length).toBeLessThanOrEqual(128);
+  wake.mockRestore();
+  link.replica.wake();
+  await pass(1_000);
+  expect(history).toHaveBeenCalledTimes(1_000);
+});
+
+it.each([
+  ['an unknown kind', { ...openOfNode(2), kind: 9 }],
+  ['a truncated spec', { ...openOfNode(2), body: openOfNode(2).body.slice(0, 5) }],
+  ['an id that is in use', openOfNode(1)],
+])('closes only the socket that sends %s', async (_, record) => {
+  const link = new WatchLink();
+  const [good, bad] = [dial(link), dial(link)];
+  await good.send([openOfNode(1)]);
+  await bad.send([openOfNode(1), record]);
+  expect([good.closes, bad.closes, link.hub.size]).toEqual([[], [1002], 1]);
 });

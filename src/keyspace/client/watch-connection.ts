@@ -1,0 +1,279 @@
+/**
+ * An isolate's watches of one replica, as streams on one socket.
+ *
+ * A socket belongs to the request that dialled it, the *owner*, and can outlive that request's response by 30 s. In that
+ * time another stream's request dials a successor, and the streams move there. A replica keeps nothing of them through
+ * hibernation either. In both cases each stream continues from its reader's cursor, as it does after a failure.
+ */
+import { logPlatformError } from '../../protocol/platform-errors.ts';
+import type { Revision } from '../../protocol/storage/keyspace.ts';
+import {
+  decodeFrame,
+  encodeControl,
+  encodeSpec,
+  type WatchControl,
+  type WatchSpec,
+} from '../../protocol/wire/watch.ts';
+import { decodeEnd, NO_BODY, REPLY, REQUEST, type StreamRecord } from '../../protocol/wire/watch-streams.ts';
+import { elapsedSince } from '../../util/elapsed.ts';
+import { settledElsewhere } from '../../util/settled-elsewhere.ts';
+import type { Route, ShardMemory } from '../routing/route.ts';
+import type { Dependencies } from '../shared/dependencies.ts';
+import { Freshness } from './freshness.ts';
+import { ACCEPT_MS, DialError, dialWatches, type SocketListener, WatchSocket } from './watch-socket.ts';
+import { Standbys } from './watch-standbys.ts';
+
+/** A replica starts a watch after waiting up to 3 s for the revision. */
+const START_MS = 4_500;
+/** After its owner has left, a socket is replaced from the first time on, and given up at the second. */
+const REPLACE_MS = 10_000;
+const GIVE_UP_MS = 20_000;
+/** Streams that are woken to take over. A reader that does not read cannot. */
+const CANDIDATES = 8;
+/** How long a replica that has rejected a shared socket is taken to run release 0.4.0. */
+const SINGLE_MS = 10_000;
+
+/** Any request may call these methods, so they must do no I/O. */
+export interface StreamListener {
+  /** Where the stream continues. Undefined while the reader has yet to take some of its frames. */
+  position(): WatchSpec | undefined;
+  /** The stream has a full window of credit. `revision` is set the first time. */
+  started(stream: Stream, revision?: Revision): void;
+  received(frame: Uint8Array): void;
+  /** Not called after {@link Stream.close}. */
+  lost(): void;
+  /** Makes a reader that waits call {@link Stream.attend} again. */
+  wake(): void;
+}
+
+export class Stream {
+  id = 0;
+  /** Set until the replica has started it. */
+  starting: PromiseWithResolvers<void> | undefined = settledElsewhere();
+  readonly listener: StreamListener;
+  readonly #connection: WatchConnection;
+
+  constructor(connection: WatchConnection, listener: StreamListener) {
+    this.#connection = connection;
+    this.listener = listener;
+  }
+
+  send(control: WatchControl): void {
+    this.#connection.send({ id: this.id, kind: REQUEST.control, body: encodeControl(control) });
+  }
+
+  /** Lends the reader's request to the connection. Call it in that request, before each wait. */
+  attend(): void {
+    this.#connection.attend(this);
+  }
+
+  close(): void {
+    this.#connection.close(this);
+  }
+}
+
+/** By the isolate's memory of a shard, which belongs to one tenant, and by replica. */
+const shared = new WeakMap<ShardMemory, Map<number, WatchConnection>>();
+
+/** Resolves once replica `id` has started the watch. Throws DialError, or the error of the dial. */
+export async function openStream(
+  route: Route,
+  deps: Dependencies,
+  id: number,
+  listener: StreamListener,
+): Promise<void> {
+  const connections = shared.get(route.memory) ?? new Map<number, WatchConnection>();
+  const known = connections.get(id);
+  if (!known?.isUnsupported) {
+    const connection = known?.isUsable() ? known : new WatchConnection(route, deps, id, true);
+    shared.set(route.memory, connections.set(id, connection));
+    try {
+      return await connection.open(listener);
+    } catch (error) {
+      if (!connection.isUnsupported) throw error;
+    }
+  }
+  return new WatchConnection(route, deps, id, false).open(listener);
+}
+
+class WatchConnection implements SocketListener {
+  readonly #route: Route;
+  readonly #deps: Dependencies;
+  readonly #replica: number;
+  readonly #isShared: boolean;
+  readonly #openedAt: number;
+  /** The oldest first. */
+  #streams = new Map<number, Stream>();
+  readonly #standbys: Standbys<Stream>;
+  #lastId = 0;
+  #socket: WatchSocket | undefined;
+  #owner: Stream | undefined;
+  #ownerLeftAt = 0;
+  #wantsOwner = true;
+  #isOver = false;
+  #rejectedAt = -Infinity;
+
+  constructor(route: Route, deps: Dependencies, replica: number, isShared: boolean) {
+    this.#route = route;
+    this.#deps = deps;
+    this.#replica = replica;
+    this.#isShared = isShared;
+    this.#openedAt = deps.now();
+    this.#standbys = new Standbys(deps.now, () => this.lost(new DialError('unavailable')));
+  }
+
+  get isUnsupported(): boolean {
+    return elapsedSince(this.#rejectedAt, this.#deps.now()) < SINGLE_MS;
+  }
+
+  /** Ends a connection whose owner has been cancelled. */
+  isUsable(): boolean {
+    if (this.#standbys.isOwnerSilent) this.lost(new DialError('unavailable'));
+    return !this.#isOver;
+  }
+
+  async open(listener: StreamListener): Promise<void> {
+    const stream = new Stream(this, listener);
+    const started = stream.starting!.promise;
+    this.#add(stream);
+    if (this.#socket === undefined && this.#wantsOwner) this.#dial(stream);
+    const waitMs = (this.#socket === undefined ? ACCEPT_MS + START_MS : START_MS) * this.#route.timeoutScale;
+    const timer = setTimeout(() => this.#timedOut(stream), waitMs);
+    await started.finally(() => clearTimeout(timer));
+  }
+
+  send(record: StreamRecord): void {
+    this.#socket?.send(record);
+  }
+
+  attend(stream: Stream): void {
+    if (stream === this.#owner) return;
+    if (this.#wantsOwner) this.#dial(stream);
+    else this.#standbys.offer(stream);
+  }
+
+  close(stream: Stream): void {
+    if (!this.#streams.delete(stream.id)) return;
+    this.send({ id: stream.id, kind: REQUEST.close, body: NO_BODY });
+    if (stream === this.#owner) [this.#owner, this.#ownerLeftAt] = [undefined, this.#deps.now()];
+    if (this.#streams.size === 0) this.#end();
+    else if (this.#standbys.delete(stream)) this.#wakeCandidates();
+  }
+
+  received({ id, kind, body }: StreamRecord): void {
+    if (kind === REPLY.resend) this.#sendStreams(true);
+    const stream = this.#streams.get(id);
+    if (stream === undefined) return;
+    if (kind === REPLY.end) {
+      const { status, revision } = decodeEnd(body);
+      this.#fail(stream, new DialError(status, revision));
+    } else if (stream.starting === undefined) stream.listener.received(body);
+    else {
+      const frame = decodeFrame(body);
+      if (frame.type !== 'started') return;
+      stream.starting.resolve();
+      stream.starting = undefined;
+      stream.listener.started(stream, frame.revision);
+    }
+  }
+
+  lost(error: unknown): void {
+    const streams = this.#streams;
+    this.#streams = new Map();
+    this.#end();
+    for (const stream of streams.values()) this.#fail(stream, error);
+  }
+
+  check(): void {
+    const ownerlessMs = this.#owner === undefined ? elapsedSince(this.#ownerLeftAt, this.#deps.now()) : 0;
+    if (ownerlessMs >= GIVE_UP_MS) this.lost(new DialError('unavailable'));
+    if (this.#isOver) return;
+    this.#wantsOwner = ownerlessMs >= REPLACE_MS;
+    if (this.#standbys.ownerChecked() || this.#wantsOwner) this.#wakeCandidates();
+    this.#verifyReplica();
+  }
+
+  #add(stream: Stream): void {
+    stream.id = ++this.#lastId;
+    this.#streams.set(stream.id, stream);
+    if (this.#socket === undefined) return;
+    const spec = stream.listener.position();
+    if (spec === undefined) this.#fail(stream, new DialError('unavailable'));
+    else {
+      this.send({ id: stream.id, kind: stream.starting ? REQUEST.open : REQUEST.resume, body: encodeSpec(spec) });
+      if (stream.starting === undefined) stream.listener.started(stream);
+    }
+  }
+
+  /** Sends every stream under a new id, so that the frames still in flight are ignored. */
+  #sendStreams(isSameSocket: boolean): void {
+    for (const stream of [...this.#streams.values()]) {
+      if (isSameSocket) this.send({ id: stream.id, kind: REQUEST.close, body: NO_BODY });
+      this.#streams.delete(stream.id);
+      this.#add(stream);
+    }
+  }
+
+  #dial(owner: Stream): void {
+    this.#owner = owner;
+    this.#wantsOwner = false;
+    this.#standbys.delete(owner);
+    const served = this.#serve().catch((error: unknown) => {
+      if (this.#isShared && error instanceof DialError && error.status === 'malformed')
+        this.#rejectedAt = this.#deps.now();
+      this.lost(error);
+    });
+    this.#route.keep?.(served);
+  }
+
+  async #serve(): Promise<void> {
+    const dialled = await dialWatches(this.#route, this.#replica, this.#isShared, this.#deps.now);
+    const socket = new WatchSocket(dialled, this.#isShared, this);
+    this.#socket?.close();
+    this.#socket = socket;
+    if (this.#isOver) socket.close();
+    this.#sendStreams(false);
+    return socket.run();
+  }
+
+  /** The newest watches are likely to last longest. */
+  #wakeCandidates(): void {
+    for (const { listener } of [...this.#streams.values()].slice(-CANDIDATES).reverse()) listener.wake();
+  }
+
+  /** A watch that is opened again needs a quorum, so a replica that is cut off cannot serve it. */
+  #verifyReplica(): void {
+    const leave = (isStale: boolean): void => {
+      if (!isStale || this.#isOver) return;
+      this.#route.failed(this.#replica, this.#deps.now());
+      this.lost(new DialError('unavailable'));
+    };
+    Freshness.of(this.#route)
+      .isStale(this.#route, this.#deps, this.#replica, this.#openedAt)
+      .then(leave, () => leave(true));
+  }
+
+  #timedOut(stream: Stream): void {
+    if (stream.starting === undefined) return;
+    logPlatformError(`watch on replica ${this.#route.shard}/${this.#replica}`, new Error('timed out'));
+    this.#route.failed(this.#replica, this.#deps.now());
+    // A dial has a shorter timeout, so its request has been cancelled.
+    if (this.#socket === undefined) this.lost(new DialError('unavailable'));
+    else this.#fail(stream, new DialError('unavailable'));
+  }
+
+  #fail(stream: Stream, error: unknown): void {
+    this.close(stream);
+    if (stream.starting === undefined) stream.listener.lost();
+    else stream.starting.reject(error);
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    this.#wantsOwner = false;
+    this.#owner = undefined;
+    this.#standbys.clear();
+    this.#socket?.close();
+    this.#socket = undefined;
+  }
+}
