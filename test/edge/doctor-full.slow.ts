@@ -80,6 +80,12 @@ describe('with a root key', () => {
     await expectFailure(running, 'silent watch', /closed after .* of silence/);
   });
 
+  test('a runtime that ends background work early fails the shared socket', async () => {
+    const running = doctor('--only shared-socket');
+    await rig.configure({ waitUntilMs: 4_000 });
+    await expectFailure(running, 'shared socket', /event/);
+  });
+
   test('a zone without WebSockets fails the WebSocket watch', async () => {
     await rig.configure({ webSockets: false });
     const running = doctor('--silence 1s --only watch,websocket-watch,tunnel-backpressure,silent-watch');

@@ -23,6 +23,7 @@ export const FULL_CHECKS = [
   'ingress certificate',
   'ingress pages',
   'websocket watch',
+  'shared socket',
   'round trips',
   'request limits',
   'tunnel backpressure',

@@ -6,16 +6,18 @@ import { alarmDelay } from './alarm.ts';
 import { encodings, errorPages, requestLimits, userAgents } from './edge.ts';
 import { ingressCertificate, ingressDns, ingressPages } from './ingress.ts';
 import { roundTrips } from './round-trips.ts';
+import { openSharedSocket } from './shared-socket.ts';
 import { firstByte, openIdleLimit } from './silence.ts';
 import { type FullCheck, type LongCheck, seconds, type TemporaryCluster } from './temporary-cluster.ts';
 import { wake } from './wake.ts';
 import { openSilentWatch, webSocketWatch } from './watches.ts';
 
 /** They stay open during the other checks. The silent watch's write comes last, where it disturbs none of them. */
-const LONG_CHECKS = { 'idle limit': openIdleLimit, 'silent watch': openSilentWatch } satisfies Record<
-  string,
-  LongCheck
->;
+const LONG_CHECKS = {
+  'shared socket': openSharedSocket,
+  'idle limit': openIdleLimit,
+  'silent watch': openSilentWatch,
+} satisfies Record<string, LongCheck>;
 type LongName = keyof typeof LONG_CHECKS;
 
 const CHECKS: Record<Exclude<FullName, LongName>, FullCheck> = {
@@ -42,8 +44,14 @@ export async function* runFullChecks(cluster: TemporaryCluster, names: FullName[
   const creation = await resultOf('temporary cluster', cluster.create(), signal);
   yield creation;
   if (creation.status !== 'ok') return yield* names.map((name) => skipped(name, 'there is no temporary cluster'));
-  const opened = new Map(names.filter(isLong).map((name) => [name, LONG_CHECKS[name](cluster)]));
-  if (opened.size > 0) say(`The silent watch takes ${seconds(silenceMs)}.`);
+  if (names.includes('idle limit') || names.includes('silent watch'))
+    say(`The silent watch takes ${seconds(silenceMs)}.`);
+  const opened = new Map<LongName, ReturnType<LongCheck>>();
+  for (const name of names.filter(isLong)) {
+    opened.set(name, LONG_CHECKS[name](cluster));
+    // Its watches must be the first, so that their requests own the sockets.
+    if (name === 'shared socket') await opened.get(name)!.catch(() => undefined);
+  }
   await Promise.allSettled(opened.values());
   let hasWebSockets = true;
   for (const name of names) {
