@@ -4,6 +4,7 @@ import { Agent } from 'node:https';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { WebSocket } from 'ws';
 import { replicaName } from '../../../src/protocol/groups/address.ts';
+import { SHARED_WATCHES } from '../../../src/protocol/wire/watch-streams.ts';
 import { buildBundle } from '../../edge/rig/bundle.ts';
 import { fetchThrough } from '../../edge/rig/platform/client.ts';
 import { startRig } from '../../edge/rig/rig.ts';
@@ -15,6 +16,9 @@ const REPLICAS = [1, 2, 3];
 /** The first that compresses initial events. */
 const RELEASE = '1.37';
 const HISTORY_SECONDS = 24 * 3600;
+/** Time for the watchers to return after a deploy. */
+const JOIN_MS = 2_000;
+const BREAK_MS = 500;
 
 /** The kubeconfigs that Gunwale writes are JSON. `close` also breaks the open connections. */
 function clientOf(kubeconfig: string): Pick<Target, 'fetch' | 'socket' | 'pause'> & { close(): void } {
@@ -91,9 +95,30 @@ export async function edgeTarget(project?: string): Promise<Target> {
   const client = clientOf(rig.kubeconfig);
   const restart = async (role: 'leader' | 'follower') =>
     rig.restart(replicaName('default', 'main', await replicaIn(role, (id) => rig.replicaStatus(id))));
+  let held: Promise<unknown> | undefined;
+  const dials = async () => (await rig.trace({ kind: 'upgrade', operation: SHARED_WATCHES })).length;
+  /** New isolates get a watch of their own before the checker's return. Those own the sockets, and then leave. */
+  const endOwners = async (): Promise<void> => {
+    const open = (isolate: number) => rig.fetch('/api/v1/nodes?watch=1', { isolate });
+    const owners = rig.redeploy().then(() => Promise.all([0, 1, 2].map(open)));
+    held = owners;
+    await owners;
+    await sleep(JOIN_MS);
+    const before = await dials();
+    for (const { body } of await owners) await body!.cancel();
+    await until('a socket to be replaced', async () => (await dials()) > before || undefined);
+  };
+  const breakSockets = async (): Promise<void> => {
+    await rig.configure({ faults: [{ kind: 'retryable', from: '^worker' }] });
+    await sleep(BREAK_MS);
+    await rig.configure({ faults: [] });
+  };
   return {
     ...client,
+    fetch: (path, options) => Promise.resolve(held).then(() => client.fetch(path, options)),
     faults: {
+      'the requests that own the sockets end': endOwners,
+      'the sockets break': breakSockets,
       'a follower restarts': () => restart('follower'),
       'the leader restarts': () => restart('leader'),
       'a deploy replaces all isolates': () => rig.redeploy(),
