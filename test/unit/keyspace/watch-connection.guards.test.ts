@@ -129,7 +129,7 @@ describe('nothing is lost or repeated', () => {
     const [owner, reader] = await link.reading(2);
     const stalled = await link.opened(20);
     owner!.leave();
-    await pass(29_000);
+    await pass(31_000);
     const events = await write(link, 3, 1_000);
     expectSeen([reader!], events);
     for (const watch of stalled) watch.read();
