@@ -204,7 +204,7 @@ describe('from a warm isolate', () => {
       pod: ['nearget@3', 'nearlist@3', 'outcome@3', 'proposeif@1'],
       service: ['nearget@3', 'outcome@3', 'proposeif@1'],
       discovery: ['nearpolicy@3'],
-      watch: ['nearpolicy@3', 'watch@3'],
+      watch: ['nearpolicy@3', 'watches@3'],
     });
   });
 

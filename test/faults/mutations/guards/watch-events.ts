@@ -53,14 +53,14 @@ export const guards: Guard[] = [
   {
     guard: 'the key of a feed has the selector',
     file: FEEDS,
-    find: '([prefix, selector])',
-    replace: '([prefix])',
+    find: '[prefix, selector]',
+    replace: '[prefix]',
     test: `${TESTS} > keeps watches with different selectors apart`,
   },
   {
     guard: 'the key of a feed has the namespace',
     file: FEEDS,
-    find: '([prefix, selector])',
+    find: '[prefix, selector]',
     replace: "[prefix.split('/', 3), selector]",
     test: `${TESTS} > keeps watches of different namespaces apart`,
   },
