@@ -23,9 +23,11 @@ export class SharedSeats {
   readonly #clients = new Map<string, { common: FairShares; reserve: FairShares }>();
   readonly #total: number;
   readonly #groupMost: number;
+  readonly #reserve: number;
   #free: number;
 
-  constructor(total: number) {
+  constructor(total: number, reserve: number = RESERVE) {
+    this.#reserve = reserve;
     this.#total = total;
     this.#free = total;
     this.#groupMost = total * GROUP_SHARE;
@@ -46,7 +48,7 @@ export class SharedSeats {
       };
     };
     const release = from(common, holder);
-    if (release || !common.isBelowShare(account, 1) || !reserve.fitsReserve(account, 1, RESERVE)) return release;
+    if (release || !common.isBelowShare(account, 1) || !reserve.fitsReserve(account, 1, this.#reserve)) return release;
     return from(reserve, `reserve/${account[0]}/${holder}`);
   }
 

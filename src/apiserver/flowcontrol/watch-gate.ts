@@ -40,7 +40,7 @@ export class WatchGate {
   readonly #queues = new Map<string, Set<Entry>>();
 
   constructor(most: { running: number; waiting: number }) {
-    this.#runningSeats = new SharedSeats(most.running);
+    this.#runningSeats = new SharedSeats(most.running, most.running / 2);
     this.#waitingSeats = new SharedSeats(most.waiting);
   }
 

@@ -13,8 +13,8 @@ import { groupOf, holderOf } from './limits/shares.ts';
 import { type Applicant, WatchGate } from './watch-gate.ts';
 
 /** One cluster alone gets half of each. */
-const arrivals = new WatchGate({ running: 256, waiting: 6_000 });
-const openings = new WatchGate({ running: 128, waiting: 4_000 });
+const arrivals = new WatchGate({ running: 128, waiting: 6_000 });
+const openings = new WatchGate({ running: 64, waiting: 4_000 });
 /** Rejected watches return at different times, up to this many seconds later. */
 const MAX_RETRY_SECONDS = 5;
 /** Only a guess, for the first gate. A watch that it misses still meets the second. */

@@ -16,7 +16,7 @@ const HIBERNATES = `${INTACT} the replica hibernates, which costs one message an
 const OPENS_MEANWHILE = `${INTACT} a watch opens while the replica asks for the others`;
 const OWNER_ENDS = `${INTACT} the request that dialled ends, and the group is not woken for that`;
 const QUOTA = `${REPLICA} > rejects the watches beyond its quota, counts those that wait, and frees it with the socket`;
-const STORM = `${GATES} > a storm > opens 64 watches at a time, rejects those that cannot wait, and lets other requests pass`;
+const STORM = `${GATES} > a storm > opens 32 watches at a time, rejects those that cannot wait, and lets other requests pass`;
 
 const entries: [guard: string, file: string, find: string, replace: string, test: string][] = [
   [

@@ -90,13 +90,13 @@ describe('a storm', () => {
     return { deployment, ref, send, start, responses, [Symbol.dispose]: () => left.abort() };
   }
 
-  test('opens 64 watches at a time, rejects those that cannot wait, and lets other requests pass', async () => {
-    using cluster = await storm(2_070);
+  test('opens 32 watches at a time, rejects those that cannot wait, and lets other requests pass', async () => {
+    using cluster = await storm(2_038);
     let opening = 0;
     cluster.deployment.storage.intercept = (_, method) => (method === 'watch' && ++opening ? never() : undefined);
     await cluster.start();
     await expect.poll(() => cluster.responses.length).toBe(6);
-    await expect.poll(() => opening).toBe(64);
+    await expect.poll(() => opening).toBe(32);
     const [rejected] = cluster.responses;
     expect([rejected!.status, rejected!.headers.get('retry-after')]).toEqual([429, expect.stringMatching(/^[1-5]$/)]);
     expect(await rejected!.json()).toMatchObject({ message: expect.stringContaining('too many watches are opening') });
@@ -110,7 +110,7 @@ describe('a storm', () => {
     const prefixes: unknown[] = [];
     cluster.deployment.storage.intercept = (_, __, [request]) => prefixes.push(JSON.stringify(request)) && never();
     await cluster.start();
-    expect(entered).toHaveBeenCalledTimes(128);
+    expect(entered).toHaveBeenCalledTimes(64);
     expect(prefixes).not.toEqual([]);
     expect(prefixes).toEqual([...new Set(prefixes)]);
   });
