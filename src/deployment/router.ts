@@ -91,7 +91,7 @@ export class Router {
     if (redirect !== undefined) return Promise.resolve(redirect);
     const shard = info?.route === '/gunwale/shards/{shard}/replicas' ? info.params.shard : undefined;
     const serve = (): Promise<Response> => this.#serve(name, new ReplayableRequest(original), shard !== undefined);
-    const response = paceArrival(original, name ?? 'default', serve);
+    const response = paceArrival(original, this.#knownName(name), serve);
     if (shard === undefined) return response;
     return response.then(async (done) =>
       withCodeVersion(this.deployment.env, await this.#noteMembers(name, shard, done)),
@@ -106,6 +106,11 @@ export class Router {
 
   #isDefault(name: string): boolean {
     return name === 'default' || name === this.deployment.environment.source.defaultTenant.name;
+  }
+
+  #knownName(name: string | undefined): string | undefined {
+    if (name === undefined || this.#isDefault(name)) return 'default';
+    return name === 'system' || this.deployment.directory.cached(name) !== undefined ? name : undefined;
   }
 
   #serve(name: string | undefined, request: ReplayableRequest, isReplicaRoute: boolean): Promise<Response> {

@@ -29,7 +29,19 @@ interface Entry extends Applicant {
   decide?: (isAdmitted: boolean) => void;
 }
 
-const queueOf = ({ holder, account }: Applicant): string => `${account[0]}/${holder}`;
+type Queues = Map<string, Set<Entry>>;
+
+const classOf = ({ holder, account }: Applicant): string => JSON.stringify([holder, account[0]]);
+const clientOf = ({ holder, account }: Applicant): string => JSON.stringify([holder, account]);
+
+function enqueue(queues: Queues, name: string, entry: Entry): void {
+  queues.set(name, (queues.get(name) ?? new Set<Entry>()).add(entry));
+}
+
+function dequeue(queues: Queues, name: string, entry: Entry): void {
+  const queue = queues.get(name);
+  if (queue?.delete(entry) && queue.size === 0) queues.delete(name);
+}
 
 export class WatchGate {
   readonly #runningSeats: SharedSeats;
@@ -37,7 +49,9 @@ export class WatchGate {
   /** The oldest first. */
   readonly #running = new Set<Entry>();
   /** One for each class of a cluster's clients, so that none waits behind another. They take turns. */
-  readonly #queues = new Map<string, Set<Entry>>();
+  readonly #queues: Queues = new Map();
+  /** The same watches by client. One that draws on the reserve passes those before it in its class. */
+  readonly #byClient: Queues = new Map();
 
   constructor(most: { running: number; waiting: number }) {
     this.#runningSeats = new SharedSeats(most.running, most.running / 2);
@@ -66,7 +80,8 @@ export class WatchGate {
     if (entry.release === undefined) return Promise.resolve(false);
     const { promise, resolve } = settledElsewhere<boolean>();
     entry.decide = resolve;
-    this.#queues.set(queueOf(entry), (this.#queues.get(queueOf(entry)) ?? new Set<Entry>()).add(entry));
+    enqueue(this.#queues, classOf(entry), entry);
+    enqueue(this.#byClient, clientOf(entry), entry);
     const timer = setInterval(() => this.#expire(), LAPSE_MS);
     return promise.finally(() => clearInterval(timer));
   }
@@ -75,15 +90,18 @@ export class WatchGate {
     const wasRunning = this.#running.has(entry);
     this.#remove(entry);
     entry.decide?.(false);
-    if (wasRunning) this.#admit();
+    if (!wasRunning) return;
+    this.#admit();
+    const [next] = this.#byClient.get(clientOf(entry)) ?? [];
+    if (next !== undefined && this.#tryRun(next)) next.decide?.(true);
   }
 
   #remove(entry: Entry): void {
     entry.release?.();
     entry.release = undefined;
     this.#running.delete(entry);
-    const queue = this.#queues.get(queueOf(entry));
-    if (queue?.delete(entry) && queue.size === 0) this.#queues.delete(queueOf(entry));
+    dequeue(this.#queues, classOf(entry), entry);
+    dequeue(this.#byClient, clientOf(entry), entry);
   }
 
   #admit(): void {

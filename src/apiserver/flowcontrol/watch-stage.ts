@@ -8,6 +8,7 @@ import { tooManyRequests } from '../../machinery/status/status.ts';
 import type { Filter } from '../audit/filter.ts';
 import type { ClientRequest } from '../request/client-request.ts';
 import { endsOnce } from '../request/ends-once.ts';
+import { peekRequestInfo } from '../request/info.ts';
 import { accountOf } from '../tenants/client-account.ts';
 import { groupOf, holderOf } from './limits/shares.ts';
 import { type Applicant, WatchGate } from './watch-gate.ts';
@@ -17,8 +18,11 @@ const arrivals = new WatchGate({ running: 128, waiting: 6_000 });
 const openings = new WatchGate({ running: 64, waiting: 4_000 });
 /** Rejected watches return at different times, up to this many seconds later. */
 const MAX_RETRY_SECONDS = 5;
-/** Only a guess, for the first gate. A watch that it misses still meets the second. */
+/** Spares other requests a second parse. A watch that it misses still meets the second gate. */
 const LIKE_WATCH = /[?&]watch=|\/watch\//;
+
+/** Enough of the end of a token to tell it from others. */
+const TOKEN_SUFFIX = 24;
 
 /** Ends a request's turn at the first gate. */
 const arrived = new WeakMap<AbortSignal, () => void>();
@@ -42,18 +46,22 @@ function through<T>(
   return (turn.admitted?.then(run) ?? run(true)).finally(end);
 }
 
-/** The first gate. Anybody can name a cluster, so all names together count as one group. */
+/**
+ * The first gate. `cluster` is undefined for a name that the isolate does not know, because anybody can invent those. Clients
+ * are told apart by their tokens, unverified: one that is false ends its turn at once.
+ */
 export function paceArrival(
   request: ClientRequest,
-  cluster: string,
+  cluster: string | undefined,
   serve: () => Promise<Response>,
 ): Promise<Response> {
-  if (request.method !== 'GET' || !LIKE_WATCH.test(request.url)) return serve();
+  if (!LIKE_WATCH.test(request.url) || peekRequestInfo(request)?.verb !== 'watch') return serve();
   const work = (end: () => void): Promise<Response> => {
     arrived.set(request.signal, end);
     return serve().finally(() => arrived.delete(request.signal));
   };
-  return through(arrivals, { account: [''], holder: cluster, group: '' }, request.signal, work, rejection);
+  const account = ['', request.headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? ''];
+  return through(arrivals, { account, holder: cluster ?? '', group: cluster ?? '' }, request.signal, work, rejection);
 }
 
 /** The second gate. Watches wait here before they take what other requests need: the rate limit, seats or memory. */

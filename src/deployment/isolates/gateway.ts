@@ -39,7 +39,7 @@ export class ClusterGateway extends WorkerEntrypoint<Bindings, ClusterId> implem
       case 'REPLICA': {
         const operation = parseReplicaUrl(request.url)?.operation ?? '';
         const response = await this.#replica(target).upgrade(operation, incoming.signal);
-        // A watch cannot write, and the replicas end it at a suspension.
+        // A socket for watches cannot write, and the replicas end its streams at a suspension.
         if (response.webSocket === null || WATCHES.includes(operation)) return response;
         return stoppableSocket(response.webSocket, () => this.#isStopped());
       }

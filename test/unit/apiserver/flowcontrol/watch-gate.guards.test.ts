@@ -59,6 +59,16 @@ describe('a gate', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
+  test("gives a client the turns that it frees, although another's slow watches came first", async () => {
+    const gate = new WatchGate({ running: 64, waiting: 4_000 });
+    times(500, () => enter(gate, 'a', ['users', 'people', 'slow']));
+    const turns = times(16, () => enter(gate, 'a', ['users', 'service accounts', 'ops', 'operator']));
+    for (const turn of turns) {
+      expect(await states([turn])).toBe('+');
+      turn.end();
+    }
+  });
+
   test('serves another cluster, and another class of clients, during a storm', async () => {
     const gate = newGate();
     times(12, () => enter(gate));
@@ -73,9 +83,9 @@ describe('a storm', () => {
     const deployment = await memoryDeployment();
     const { ref } = await deployment.create('stormy', { staticTokens: 'admin,admin,,system:masters' });
     const left = controller();
-    const send = (path: string) =>
+    const send = (path: string, cluster = 'stormy') =>
       deployment.fetch(
-        new Request(`https://test/clusters/stormy/api/v1/${path}`, {
+        new Request(`https://test/clusters/${cluster}/api/v1/${path}`, {
           headers: { authorization: 'Bearer admin' },
           signal: AbortSignal.any([left.signal]),
         }),
@@ -115,6 +125,26 @@ describe('a storm', () => {
     expect(prefixes).toEqual([...new Set(prefixes)]);
   });
 
+  test.each(['pods?watch=false', 'namespaces/watch/pods'])('does not hold back a list of %s there', async (path) => {
+    using cluster = await storm(200);
+    forgetPolicy(cluster.ref.uid);
+    const entered = vi.spyOn(cluster.deployment.runtimeOf(cluster.ref), 'fetch');
+    cluster.deployment.storage.intercept = never;
+    await cluster.start();
+    void cluster.send(path);
+    await expect.poll(() => entered.mock.calls.length, { timeout: 500 }).toBe(65);
+  });
+
+  test('of invented names counts as one cluster, and leaves room for the others', async () => {
+    using cluster = await storm(0);
+    const lookUp = vi.spyOn(cluster.deployment.directory, 'lookUp').mockImplementation(never);
+    const entered = vi.spyOn(cluster.deployment.runtimeOf(cluster.ref), 'fetch').mockImplementation(never);
+    for (let i = 0; i < 500; i++) void cluster.send('pods?watch=1', `invented-${i}`);
+    void cluster.send('pods?watch=1');
+    await cluster.start();
+    expect([lookUp.mock.calls.length, entered.mock.calls.length]).toEqual([64, 1]);
+  });
+
   test("does not delay the same client's other requests at the rate limit", async () => {
     const settings = {
       tenant: { uid: crypto.randomUUID(), name: 't', replicas: [1] },
@@ -122,7 +152,7 @@ describe('a storm', () => {
     };
     const config = restrict(parseConfig(JSON.stringify(settings)), { limits: { requestsPerSecond: 100 } });
     const [now, delays, left] = [new Date(), [] as number[], controller()];
-    const sleep = (ms: number) => delays.push(ms) && never();
+    const sleep = (ms: number) => new Promise<void>(() => delays.push(ms));
     const app = await testApp([], undefined, {}, { config, loopback: undefined, now: () => now, sleep });
     const send = async (query: string): Promise<void> => {
       const init = { headers: { authorization: 'Bearer admin' }, signal: AbortSignal.any([left.signal]) };
