@@ -193,7 +193,11 @@ export class WatchLink extends WatchedShard {
   open(watch: Partial<WatchRequest> = {}, route = this.#route): WorkerRequest {
     const request = new WorkerRequest();
     const deps = {
-      now: () => Date.now(),
+      now: (): number => {
+        // workerd continues no promise of a cancelled request. Here it ends before it can open a stream.
+        if (requests.getStore()?.isAlive === false) throw new Error('the request was cancelled');
+        return Date.now();
+      },
       random: () => 0.5,
       sleep: (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms)),
     };

@@ -4,6 +4,8 @@
  * A socket belongs to the request that dialled it, the *owner*, and can outlive that request's response by 30 s. In that
  * time another stream's request dials a successor, and the streams move there. A replica keeps nothing of them through
  * hibernation either. In both cases each stream continues from its reader's cursor, as it does after a failure.
+ *
+ * The runtime can also cancel any request without notice. So the owner's checks and each stream's heartbeat watch each other.
  */
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import type { Revision } from '../../protocol/storage/keyspace.ts';
@@ -21,15 +23,18 @@ import type { Route, ShardMemory } from '../routing/route.ts';
 import type { Dependencies } from '../shared/dependencies.ts';
 import { Freshness } from './freshness.ts';
 import { ACCEPT_MS, DialError, dialWatches, type SocketListener, WatchSocket } from './watch-socket.ts';
-import { Standbys } from './watch-standbys.ts';
 
 /** A replica starts a watch after waiting up to 3 s for the revision. */
 const START_MS = 4_500;
 /** After its owner has left, a socket is replaced from the first time on, and given up at the second. */
-const REPLACE_MS = 10_000;
+const REPLACE_MS = 5_000;
 const GIVE_UP_MS = 20_000;
-/** Streams that are woken to take over. A reader that does not read cannot. */
-const CANDIDATES = 8;
+/**
+ * A request counts as cancelled when it misses this many of the other side's turns. Turns are counted instead of time, because
+ * after a pause of the whole isolate everybody is late.
+ */
+const MISSED_HEARTBEATS = 2;
+const MISSED_CHECKS = 12;
 /** How long a replica that has rejected a shared socket is taken to run release 0.4.0. */
 const SINGLE_MS = 10_000;
 
@@ -42,12 +47,13 @@ export interface StreamListener {
   received(frame: Uint8Array): void;
   /** Not called after {@link Stream.close}. */
   lost(): void;
-  /** Makes a reader that waits call {@link Stream.attend} again. */
-  wake(): void;
 }
 
 export class Stream {
   id = 0;
+  /** The connection's count of checks at this stream's last heartbeat, and the heartbeats since it last grew. */
+  checks = 0;
+  missed = 0;
   /** Set until the replica has started it. */
   starting: PromiseWithResolvers<void> | undefined = settledElsewhere();
   readonly listener: StreamListener;
@@ -62,9 +68,9 @@ export class Stream {
     this.#connection.send({ id: this.id, kind: REQUEST.control, body: encodeControl(control) });
   }
 
-  /** Lends the reader's request to the connection. Call it in that request, before each wait. */
-  attend(): void {
-    this.#connection.attend(this);
+  /** Lends the reader's request to the connection. Call it at each of that request's heartbeats. */
+  heartbeat(): void {
+    this.#connection.heartbeat(this);
   }
 
   close(): void {
@@ -85,7 +91,7 @@ export async function openStream(
   const connections = shared.get(route.memory) ?? new Map<number, WatchConnection>();
   const known = connections.get(id);
   if (!known?.isUnsupported) {
-    const connection = known?.isUsable() ? known : new WatchConnection(route, deps, id, true);
+    const connection = known?.isOver === false ? known : new WatchConnection(route, deps, id, true);
     shared.set(route.memory, connections.set(id, connection));
     try {
       return await connection.open(listener);
@@ -102,15 +108,15 @@ class WatchConnection implements SocketListener {
   readonly #replica: number;
   readonly #isShared: boolean;
   readonly #openedAt: number;
-  /** The oldest first. */
   #streams = new Map<number, Stream>();
-  readonly #standbys: Standbys<Stream>;
+  #checks = 0;
+  /** The records that the replica has sent. */
+  #records = 0;
   #lastId = 0;
   #socket: WatchSocket | undefined;
   #owner: Stream | undefined;
   #ownerLeftAt = 0;
-  #wantsOwner = true;
-  #isOver = false;
+  isOver = false;
   #rejectedAt = -Infinity;
 
   constructor(route: Route, deps: Dependencies, replica: number, isShared: boolean) {
@@ -119,26 +125,21 @@ class WatchConnection implements SocketListener {
     this.#replica = replica;
     this.#isShared = isShared;
     this.#openedAt = deps.now();
-    this.#standbys = new Standbys(deps.now, () => this.lost(new DialError('unavailable')));
   }
 
   get isUnsupported(): boolean {
     return elapsedSince(this.#rejectedAt, this.#deps.now()) < SINGLE_MS;
   }
 
-  /** Ends a connection whose owner has been cancelled. */
-  isUsable(): boolean {
-    if (this.#standbys.isOwnerSilent) this.lost(new DialError('unavailable'));
-    return !this.#isOver;
-  }
-
   async open(listener: StreamListener): Promise<void> {
     const stream = new Stream(this, listener);
     const started = stream.starting!.promise;
+    stream.checks = this.#checks;
     this.#add(stream);
-    if (this.#socket === undefined && this.#wantsOwner) this.#dial(stream);
+    if (stream.id === 1) this.#dial(stream);
     const waitMs = (this.#socket === undefined ? ACCEPT_MS + START_MS : START_MS) * this.#route.timeoutScale;
-    const timer = setTimeout(() => this.#timedOut(stream), waitMs);
+    const records = this.#records;
+    const timer = setTimeout(() => this.#timedOut(stream, records), waitMs);
     await started.finally(() => clearTimeout(timer));
   }
 
@@ -146,10 +147,11 @@ class WatchConnection implements SocketListener {
     this.#socket?.send(record);
   }
 
-  attend(stream: Stream): void {
-    if (stream === this.#owner) return;
-    if (this.#wantsOwner) this.#dial(stream);
-    else this.#standbys.offer(stream);
+  heartbeat(stream: Stream): void {
+    stream.missed = stream.checks === this.#checks ? stream.missed + 1 : 0;
+    stream.checks = this.#checks;
+    if (stream.missed >= MISSED_HEARTBEATS) this.lost(new DialError('unavailable'));
+    else if (this.#ownerlessMs >= REPLACE_MS) this.#dial(stream);
   }
 
   close(stream: Stream): void {
@@ -157,10 +159,10 @@ class WatchConnection implements SocketListener {
     this.send({ id: stream.id, kind: REQUEST.close, body: NO_BODY });
     if (stream === this.#owner) [this.#owner, this.#ownerLeftAt] = [undefined, this.#deps.now()];
     if (this.#streams.size === 0) this.#end();
-    else if (this.#standbys.delete(stream)) this.#wakeCandidates();
   }
 
   received({ id, kind, body }: StreamRecord): void {
+    this.#records++;
     if (kind === REPLY.resend) this.#sendStreams(true);
     const stream = this.#streams.get(id);
     if (stream === undefined) return;
@@ -185,12 +187,15 @@ class WatchConnection implements SocketListener {
   }
 
   check(): void {
-    const ownerlessMs = this.#owner === undefined ? elapsedSince(this.#ownerLeftAt, this.#deps.now()) : 0;
-    if (ownerlessMs >= GIVE_UP_MS) this.lost(new DialError('unavailable'));
-    if (this.#isOver) return;
-    this.#wantsOwner = ownerlessMs >= REPLACE_MS;
-    if (this.#standbys.ownerChecked() || this.#wantsOwner) this.#wakeCandidates();
-    this.#verifyReplica();
+    this.#checks++;
+    for (const stream of this.#streams.values())
+      if (this.#checks - stream.checks > MISSED_CHECKS) this.#fail(stream, new DialError('unavailable'));
+    if (this.#ownerlessMs >= GIVE_UP_MS) this.lost(new DialError('unavailable'));
+    if (!this.isOver) this.#verifyReplica();
+  }
+
+  get #ownerlessMs(): number {
+    return this.#owner === undefined ? elapsedSince(this.#ownerLeftAt, this.#deps.now()) : 0;
   }
 
   #add(stream: Stream): void {
@@ -216,8 +221,6 @@ class WatchConnection implements SocketListener {
 
   #dial(owner: Stream): void {
     this.#owner = owner;
-    this.#wantsOwner = false;
-    this.#standbys.delete(owner);
     const served = this.#serve().catch((error: unknown) => {
       if (this.#isShared && error instanceof DialError && error.status === 'malformed')
         this.#rejectedAt = this.#deps.now();
@@ -231,20 +234,15 @@ class WatchConnection implements SocketListener {
     const socket = new WatchSocket(dialled, this.#isShared, this);
     this.#socket?.close();
     this.#socket = socket;
-    if (this.#isOver) socket.close();
+    if (this.isOver) socket.close();
     this.#sendStreams(false);
     return socket.run();
-  }
-
-  /** The newest watches are likely to last longest. */
-  #wakeCandidates(): void {
-    for (const { listener } of [...this.#streams.values()].slice(-CANDIDATES).reverse()) listener.wake();
   }
 
   /** A watch that is opened again needs a quorum, so a replica that is cut off cannot serve it. */
   #verifyReplica(): void {
     const leave = (isStale: boolean): void => {
-      if (!isStale || this.#isOver) return;
+      if (!isStale || this.isOver) return;
       this.#route.failed(this.#replica, this.#deps.now());
       this.lost(new DialError('unavailable'));
     };
@@ -253,12 +251,12 @@ class WatchConnection implements SocketListener {
       .then(leave, () => leave(true));
   }
 
-  #timedOut(stream: Stream): void {
+  #timedOut(stream: Stream, recordsBefore: number): void {
     if (stream.starting === undefined) return;
     logPlatformError(`watch on replica ${this.#route.shard}/${this.#replica}`, new Error('timed out'));
     this.#route.failed(this.#replica, this.#deps.now());
-    // A dial has a shorter timeout, so its request has been cancelled.
-    if (this.#socket === undefined) this.lost(new DialError('unavailable'));
+    // The socket may be dead, or its request cancelled, and further watches would join it.
+    if (this.#records === recordsBefore) this.lost(new DialError('unavailable'));
     else this.#fail(stream, new DialError('unavailable'));
   }
 
@@ -269,10 +267,8 @@ class WatchConnection implements SocketListener {
   }
 
   #end(): void {
-    this.#isOver = true;
-    this.#wantsOwner = false;
+    this.isOver = true;
     this.#owner = undefined;
-    this.#standbys.clear();
     this.#socket?.close();
     this.#socket = undefined;
   }

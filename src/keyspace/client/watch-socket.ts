@@ -18,7 +18,7 @@ import type { Route } from '../routing/route.ts';
 
 /** A replica that lives accepts the socket at once. */
 export const ACCEPT_MS = 1_500;
-export const CHECK_MS = 5_000;
+const CHECK_MS = 5_000;
 /** Checks without a message after which a socket is pinged. Messages are billed, and single sockets are many. */
 const PING_CHECKS = { shared: 3, single: 12 };
 const PONG_CHECKS = 3;

@@ -9,6 +9,7 @@ import {
 } from '../../protocol/storage/keyspace.ts';
 import { decodeFrame, WATCH_WINDOW, type WatchSpec, type WatchStart } from '../../protocol/wire/watch.ts';
 import { backoff } from '../../util/delay.ts';
+import { onHeartbeat } from '../../util/heartbeat.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { locateReplicas } from '../routing/nearest.ts';
 import type { Route } from '../routing/route.ts';
@@ -53,6 +54,7 @@ class ReplicaWatch implements WatchStream, StreamListener {
   readonly #request: WatchRequest;
   readonly #signal: AbortSignal;
   readonly #inbox: WatchInbox;
+  readonly #stopHeartbeat: () => void;
   /** The cursor: the position after the last event that the reader took. */
   #start: WatchStart;
   #stream: Stream | undefined;
@@ -69,6 +71,7 @@ class ReplicaWatch implements WatchStream, StreamListener {
     this.#start = request.start;
     this.#signal = signal;
     this.#inbox = new WatchInbox(route.memory.budget);
+    this.#stopHeartbeat = onHeartbeat(signal, () => this.#stream?.heartbeat());
     signal.addEventListener('abort', this.close);
     if (signal.aborted) this.close();
   }
@@ -89,6 +92,7 @@ class ReplicaWatch implements WatchStream, StreamListener {
   readonly close = (): void => {
     this.#ended = true;
     this.#signal.removeEventListener('abort', this.close);
+    this.#stopHeartbeat();
     this.#inbox.close();
     this.lost();
   };
@@ -109,17 +113,13 @@ class ReplicaWatch implements WatchStream, StreamListener {
   received(frame: Uint8Array): void {
     this.#inbox.push(frame);
     if (this.#inbox.hasGap) this.lost();
-    else this.wake();
+    else this.#wakeReader?.();
   }
 
   /** The reader opens another stream when it has emptied the inbox, so a client that does not read causes no traffic. */
   lost(): void {
     this.#stream?.close();
     this.#stream = undefined;
-    this.wake();
-  }
-
-  wake(): void {
     this.#wakeReader?.();
   }
 
@@ -170,7 +170,6 @@ class ReplicaWatch implements WatchStream, StreamListener {
     if (this.#owed >= WATCH_WINDOW) return this.#inbox.expect().then(() => this.#giveCredit());
     const { promise, resolve } = settledElsewhere();
     this.#wakeReader = resolve;
-    this.#stream.attend();
     return promise;
   }
 

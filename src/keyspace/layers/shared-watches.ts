@@ -8,14 +8,13 @@ import {
   type WatchRequest,
   type WatchStream,
 } from '../../protocol/storage/keyspace.ts';
+import { onHeartbeat } from '../../util/heartbeat.ts';
 import { settledElsewhere } from '../../util/settled-elsewhere.ts';
 import { type Pages, pagesOf } from '../shared/pages.ts';
 import { type Feed, type FeedDependencies, type FeedEnd, type Follower, revisionOf } from './feed.ts';
 import { above, type ChangeEvent } from './feed-log.ts';
 import type { Feeds } from './feeds.ts';
 
-/** The interval of {@link Feed.beat}. */
-const BEAT_MS = 10_000;
 /** The position of a watch that is still reading its initial state. */
 const NOWHERE = -1;
 
@@ -76,8 +75,7 @@ class SharedWatch implements WatchStream, Follower {
   #wantsProgress = false;
   #closed = false;
   #wakeReader: (() => void) | undefined;
-  /** It also keeps the request alive: the runtime cancels one that waits only for another request. */
-  readonly #beat = setInterval(() => this.#feed?.beat(this), BEAT_MS);
+  readonly #stopHeartbeat: () => void;
 
   constructor(source: Source, feeds: Feeds, deps: FeedDependencies, request: WatchRequest, signal: AbortSignal) {
     this.#source = source;
@@ -85,6 +83,7 @@ class SharedWatch implements WatchStream, Follower {
     this.#deps = deps;
     this.#request = request;
     this.#signal = signal;
+    this.#stopHeartbeat = onHeartbeat(signal, () => this.#feed?.beat(this));
     signal.addEventListener('abort', () => this.close(), { once: true });
     if (signal.aborted) this.close();
   }
@@ -116,7 +115,7 @@ class SharedWatch implements WatchStream, Follower {
   close(): void {
     if (this.#closed) return;
     this.#closed = true;
-    clearInterval(this.#beat);
+    this.#stopHeartbeat();
     this.#own?.close();
     this.#pages?.close();
     this.#leave();

@@ -71,6 +71,14 @@ describe('one socket', () => {
     expect([link.hub.size, link.openSockets.length]).toEqual([0, 0]);
   });
 
+  test('frees the watches of requests that the runtime has cancelled', async () => {
+    const link = new WatchLink();
+    await link.reading(6);
+    for (const request of await link.reading(100)) request.cancel();
+    await pass(70_000);
+    expect([link.hub.size, link.barriers]).toEqual([6, 106]);
+  });
+
   test('of 100 idle watches sends four messages a minute', async () => {
     const link = new WatchLink();
     await link.reading(100);
@@ -87,10 +95,11 @@ describe('one socket', () => {
     const watch = link.open();
     await pass(100);
     link.barrier = () => Promise.resolve();
-    await pass(5_000);
+    // The socket lives.
+    const before = await write(link, 1, 4_000);
     watch.read();
     late.resolve();
-    expectSeen([watch, other!], await write(link, 3, 10));
+    expectSeen([watch, other!], [...before, ...(await write(link, 3, 10))]);
     expect(link.hub.size).toBe(2);
   });
 
@@ -124,17 +133,25 @@ describe('nothing is lost or repeated', () => {
     expectSeen(others, await write(link, 1, 10));
   });
 
-  test('when that request ends, and the newest watches are not being read', async () => {
+  test('when that request ends, and no other watch is being read', async () => {
     const link = new WatchLink();
-    const [owner, reader] = await link.reading(2);
-    const stalled = await link.opened(20);
+    const [owner, ...stalled] = await link.opened(20);
     owner!.leave();
     await pass(31_000);
-    const events = await write(link, 3, 1_000);
-    expectSeen([reader!], events);
+    expect([link.dials.length, link.barriers]).toEqual([2, 20]);
+    const events = await write(link, 3, 10);
     for (const watch of stalled) watch.read();
     await pass(1_000);
     expectSeen(stalled, events);
+  });
+
+  test('when that request ends after the runtime has cancelled the others, and a new one comes', async () => {
+    const link = new WatchLink();
+    const [owner, cancelled] = await link.reading(2);
+    cancelled!.cancel();
+    owner!.leave();
+    await pass(31_000);
+    expectSeen(await link.reading(1), await write(link, 1, 10));
   });
 
   test('when the runtime cancels that request without notice', async () => {
@@ -144,20 +161,24 @@ describe('nothing is lost or repeated', () => {
     expectSeen(others, await write(link, 40, 1_000));
   });
 
-  test('when it cancels the standbys first', async () => {
+  test('when it cancels most requests, one after the other', async () => {
     const link = new WatchLink();
-    const [owner, ...others] = await link.reading(20);
-    for (const standby of others.splice(0, 4)) standby.cancel();
-    await pass(30_000);
+    const [owner, survivor, ...others] = await link.reading(20);
+    for (const request of others) request.cancel();
+    await pass(15_000);
     owner!.cancel();
-    expectSeen(others, await write(link, 40, 1_000));
+    expectSeen([survivor!], await write(link, 40, 1_000));
   });
 
-  test('when it cancels every request, and a new one comes', async () => {
+  test.each(['its request is cancelled', 'it is silent'])('when a watch joins a socket although %s', async (fault) => {
     const link = new WatchLink();
-    for (const request of await link.reading(3)) request.cancel();
-    await pass(20_000);
-    expectSeen(await link.reading(1), await write(link, 1, 10));
+    const [owner, other] = await link.reading(2);
+    if (fault === 'it is silent') link.sockets[0]!.isCut = true;
+    else owner!.cancel();
+    const watch = link.open();
+    await pass(12_000);
+    expect(watch.stream).toBeDefined();
+    expectSeen([watch.read(), other!], await write(link, 1, 10));
   });
 
   test('when it cancels a request that is dialling', async () => {

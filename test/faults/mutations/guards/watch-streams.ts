@@ -1,7 +1,6 @@
 import type { Guard } from '../guards.ts';
 
 const CONNECTION = 'src/keyspace/client/watch-connection.ts';
-const STANDBYS = 'src/keyspace/client/watch-standbys.ts';
 const SOCKETS = 'durable-objects/replica/object/sockets.ts';
 const GATE = 'src/apiserver/flowcontrol/watch-gate.ts';
 const LOADS = 'src/apiserver/policy/shared-loads.ts';
@@ -69,7 +68,7 @@ const entries: [guard: string, file: string, find: string, replace: string, test
     '',
     `${TESTS} > with a replica of release 0.4.0 > each watch has a socket, also across hibernation`,
   ],
-  ['a socket is replaced before its request ends', CONNECTION, 'ownerlessMs >= REPLACE_MS', 'false', OWNER_ENDS],
+  ['a socket is replaced before its request ends', CONNECTION, 'this.#ownerlessMs >= REPLACE_MS', 'false', OWNER_ENDS],
   [
     'the replaced socket is closed',
     CONNECTION,
@@ -78,46 +77,53 @@ const entries: [guard: string, file: string, find: string, replace: string, test
     OWNER_ENDS,
   ],
   [
-    'a quiet watch is woken to take over',
-    CONNECTION,
-    'ownerChecked() || this.#wantsOwner',
-    'ownerChecked()',
-    `${INTACT} that request ends among quiet watches`,
-  ],
-  [
     'a socket that nobody takes over is given up in time',
     CONNECTION,
-    'ownerlessMs >= GIVE_UP_MS',
+    'this.#ownerlessMs >= GIVE_UP_MS',
     'false',
-    `${INTACT} that request ends, and the newest watches are not being read`,
+    `${INTACT} that request ends after the runtime has cancelled the others, and a new one comes`,
   ],
   [
-    'a standby notices a cancelled owner',
-    STANDBYS,
-    '> SILENCE_MS) this.#ownerCancelled();',
-    '> Infinity) this.#ownerCancelled();',
+    'a heartbeat notices a cancelled owner',
+    CONNECTION,
+    'stream.missed >= MISSED_HEARTBEATS',
+    'false',
     `${INTACT} the runtime cancels that request without notice`,
   ],
   [
-    'cancelled standbys are replaced',
-    STANDBYS,
-    'elapsedSince(standby.ranAt, this.#checkedAt) >= SILENCE_MS',
+    'the streams of cancelled requests are freed',
+    CONNECTION,
+    'this.#checks - stream.checks > MISSED_CHECKS',
     'false',
-    `${INTACT} it cancels the standbys first`,
+    `${TESTS} > one socket > frees the watches of requests that the runtime has cancelled`,
   ],
   [
-    'a new watch does not join an abandoned socket',
+    'a socket that starts no stream is given up',
     CONNECTION,
-    'if (this.#standbys.isOwnerSilent)',
-    'if (false)',
-    `${INTACT} it cancels every request, and a new one comes`,
-  ],
-  [
-    'a cancelled dial is given up',
-    CONNECTION,
-    'if (this.#socket === undefined) this.lost(',
-    'if (false) this.lost(',
+    'this.#records === recordsBefore',
+    'false',
     `${INTACT} it cancels a request that is dialling`,
+  ],
+  [
+    'only watches wait at the first gate',
+    'src/apiserver/flowcontrol/watch-stage.ts',
+    " || peekRequestInfo(request)?.verb !== 'watch'",
+    '',
+    `${GATES} > a storm > does not hold back a list of pods?watch=false there`,
+  ],
+  [
+    'invented names share one allowance',
+    'src/deployment/router.ts',
+    '!== undefined ? name : undefined;',
+    '!== undefined ? name : name;',
+    `${GATES} > a storm > of invented names counts as one cluster, and leaves room for the others`,
+  ],
+  [
+    "a client does not wait behind another's slow watches",
+    GATE,
+    'next !== undefined && this.#tryRun(next)',
+    'false',
+    `${GATES} > a gate > gives a client the turns that it frees, although another's slow watches came first`,
   ],
   [
     'a silent socket is given up',
@@ -173,7 +179,7 @@ const entries: [guard: string, file: string, find: string, replace: string, test
   [
     'watches wait outside a new isolate',
     'src/deployment/router.ts',
-    "paceArrival(original, name ?? 'default', serve)",
+    'paceArrival(original, this.#knownName(name), serve)',
     'serve()',
     `${GATES} > a storm > waits outside a new isolate, which loads the policy once`,
   ],
