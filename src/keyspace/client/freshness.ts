@@ -9,7 +9,7 @@ import { appliedRevisions } from '../routing/passive.ts';
 import type { Route } from '../routing/route.ts';
 import type { Dependencies } from '../shared/dependencies.ts';
 
-/** Every fourth check of a socket. The replicas hibernate in between. */
+/** A socket asks every 10 s, so every second time. The replicas hibernate in between. */
 const INTERVAL_MS = 19_000;
 const CATCH_UP_MS = 2_000;
 /** From the start of a comparison that reached no majority, until the watches end unless they have found one. */

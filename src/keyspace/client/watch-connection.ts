@@ -191,7 +191,7 @@ class WatchConnection implements SocketListener {
     for (const stream of this.#streams.values())
       if (this.#checks - stream.checks > MISSED_CHECKS) this.#fail(stream, new DialError('unavailable'));
     if (this.#ownerlessMs >= GIVE_UP_MS) this.lost(new DialError('unavailable'));
-    if (!this.isOver) this.#verifyReplica();
+    if (!this.isOver && this.#checks % 2 === 0) this.#verifyReplica();
   }
 
   get #ownerlessMs(): number {
