@@ -4,12 +4,12 @@ import type { Few } from './few.ts';
 import type { Scope } from './watch-frames.ts';
 import { equalitiesOf, WatchIndex } from './watch-index.ts';
 
-/** Measured heap of an idle watcher with a group of its own, besides its text, and of one entry of the index. */
+/** An upper estimate of the heap of an idle watcher with a group of its own, besides its text, and of one entry of the index. */
 const WATCHER_BYTES = 280;
 const TERM_BYTES = 50;
 
 export interface Group<Member extends object> {
-  /** The scope as JSON, which takes a third of the memory of the objects. */
+  /** The scope as JSON, which takes less memory than the objects. */
   readonly name: string;
   /** Which of the selector's equalities the index uses. */
   equality: number;

@@ -91,7 +91,7 @@ export class Router {
     if (redirect !== undefined) return Promise.resolve(redirect);
     const shard = info?.route === '/gunwale/shards/{shard}/replicas' ? info.params.shard : undefined;
     const serve = (): Promise<Response> => this.#serve(name, new ReplayableRequest(original), shard !== undefined);
-    const response = paceArrival(original, this.#knownName(name), serve);
+    const response = paceArrival(original, () => this.#knownName(name), serve);
     if (shard === undefined) return response;
     return response.then(async (done) =>
       withCodeVersion(this.deployment.env, await this.#noteMembers(name, shard, done)),

@@ -1,5 +1,6 @@
 import { traitsOf } from '../../../src/protocol/cluster-traits.ts';
 import { logPlatformError } from '../../../src/protocol/platform-errors.ts';
+import { closeQuietly } from '../../../src/protocol/wire/frames.ts';
 import {
   decodeControl,
   decodeSpec,
@@ -17,12 +18,12 @@ import { requireOpen } from '../driver/closed.ts';
 import type { Driver } from '../driver/driver.ts';
 import { Rejection } from '../driver/rejection.ts';
 import { SendBacklog } from './send-backlog.ts';
-import { closeQuietly, GOING_AWAY, type PeerStream, WatchPeer } from './watch-peer.ts';
+import { GOING_AWAY, type PeerStream, WatchPeer } from './watch-peer.ts';
 
 /** Least time between two frames of a live watch: under load, events share the cost of a message. */
 const FRAME_MS = 5;
 const PROTOCOL_ERROR = 1002;
-/** Measured heap of a socket that has one watch, besides that watch. */
+/** An estimate of a socket's heap, besides its watches. */
 const PEER_BYTES = 1_000;
 
 /**

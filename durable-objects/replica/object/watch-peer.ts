@@ -1,5 +1,5 @@
 /** A replica's end of one WebSocket for watches. */
-import { FrameSender } from '../../../src/protocol/wire/frames.ts';
+import { closeQuietly, FrameSender } from '../../../src/protocol/wire/frames.ts';
 import { STATUSES } from '../../../src/protocol/wire/messages.ts';
 import { WATCH_CLOSE } from '../../../src/protocol/wire/watch.ts';
 import {
@@ -74,13 +74,5 @@ export class WatchPeer {
   requestStreams(): void {
     if (this.#sender !== undefined) writeRecord(this.#sender, { id: 0, kind: REPLY.resend, body: NO_BODY });
     else closeQuietly(this.socket, GOING_AWAY, 'watch is lost');
-  }
-}
-
-export function closeQuietly(socket: WebSocket, code: number, reason: string): void {
-  try {
-    socket.close(code, reason);
-  } catch {
-    // Closed already.
   }
 }

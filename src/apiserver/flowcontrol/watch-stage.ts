@@ -10,7 +10,7 @@ import type { ClientRequest } from '../request/client-request.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import { peekRequestInfo } from '../request/info.ts';
 import { accountOf } from '../tenants/client-account.ts';
-import { groupOf, holderOf } from './limits/shares.ts';
+import { groupOf, holderOf, tokenSuffixOf } from './limits/shares.ts';
 import { type Applicant, WatchGate } from './watch-gate.ts';
 
 /** One cluster alone gets half of each. */
@@ -20,9 +20,6 @@ const openings = new WatchGate({ running: 64, waiting: 4_000 });
 const MAX_RETRY_SECONDS = 5;
 /** Spares other requests a second parse. A watch that it misses still meets the second gate. */
 const LIKE_WATCH = /[?&]watch=|\/watch\//;
-
-/** Enough of the end of a token to tell it from others. */
-const TOKEN_SUFFIX = 24;
 
 /** Ends a request's turn at the first gate. */
 const arrived = new WeakMap<AbortSignal, () => void>();
@@ -47,12 +44,12 @@ function through<T>(
 }
 
 /**
- * The first gate. `cluster` is undefined for a name that the isolate does not know, because anybody can invent those. Clients
+ * The first gate. `clusterOf` returns undefined for a name that the isolate does not know, because anybody can invent those. Clients
  * are told apart by their tokens, unverified: one that is false ends its turn at once.
  */
 export function paceArrival(
   request: ClientRequest,
-  cluster: string | undefined,
+  clusterOf: () => string | undefined,
   serve: () => Promise<Response>,
 ): Promise<Response> {
   if (!LIKE_WATCH.test(request.url) || peekRequestInfo(request)?.verb !== 'watch') return serve();
@@ -60,8 +57,9 @@ export function paceArrival(
     arrived.set(request.signal, end);
     return serve().finally(() => arrived.delete(request.signal));
   };
-  const account = ['', request.headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? ''];
-  return through(arrivals, { account, holder: cluster ?? '', group: cluster ?? '' }, request.signal, work, rejection);
+  const account = ['', tokenSuffixOf(request.headers)];
+  const cluster = clusterOf() ?? '';
+  return through(arrivals, { account, holder: cluster, group: cluster }, request.signal, work, rejection);
 }
 
 /** The second gate. Watches wait here before they take what other requests need: the rate limit, seats or memory. */

@@ -355,14 +355,11 @@ export async function policyAsOf(tenant: TenantUid, keyspace: KeyspaceView, revi
     const bundle = cache.get(tenant)?.bundle;
     return bundle !== undefined && bundle.revision >= revision ? bundle : undefined;
   };
-  return (
-    cached() ??
-    // It needs no quorum as a rule: every later response says whether the bundle is still in force.
-    loading.get(tenant, cached, async () => {
-      const bundle = await passivePolicy(tenant, keyspace);
-      return bundle.revision >= revision ? bundle : currentPolicy(tenant, keyspace);
-    })
-  );
+  // It needs no quorum as a rule: every later response says whether the bundle is still in force.
+  return loading.get(tenant, cached, async () => {
+    const bundle = await passivePolicy(tenant, keyspace);
+    return bundle.revision >= revision ? bundle : currentPolicy(tenant, keyspace);
+  });
 }
 
 /** The bundle that one replica has applied, normally the leader. Does not wake an idle cluster. */

@@ -1,7 +1,7 @@
 /** The Worker's end of one WebSocket for watches. Only the request that dialled it may use it, so others queue. */
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import type { Revision } from '../../protocol/storage/keyspace.ts';
-import { Frames } from '../../protocol/wire/frames.ts';
+import { closeQuietly, Frames } from '../../protocol/wire/frames.ts';
 import { decodeResponse, type ReplicaResponse, STATUSES, type Status } from '../../protocol/wire/messages.ts';
 import { PING, WATCH_CLOSE } from '../../protocol/wire/watch.ts';
 import {
@@ -126,11 +126,7 @@ export class WatchSocket {
     }
     clearInterval(checks);
     for (const timer of wakes) clearTimeout(timer);
-    try {
-      socket.close(1000, 'done');
-    } catch {
-      // Closed already.
-    }
+    closeQuietly(socket, 1000, 'done');
   }
 
   #notify(): void {

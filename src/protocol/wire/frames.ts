@@ -59,3 +59,11 @@ export class FrameSender {
     }
   }
 }
+
+export function closeQuietly(socket: WebSocket, code: number, reason: string): void {
+  try {
+    socket.close(code, reason);
+  } catch {
+    // Closed already.
+  }
+}

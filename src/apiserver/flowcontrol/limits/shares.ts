@@ -20,6 +20,13 @@ export function holderOf(tenant: string, user: UserInfo, { limitsPerUser }: Rest
   return namespace === undefined ? `${tenant}/user/${user.name}` : `${tenant}/namespace/${namespace}`;
 }
 
+/** Enough of the end of a token to tell it from others. */
+const TOKEN_SUFFIX = 24;
+
+/** Tells a request's token from others without verifying it. Empty if there is none. */
+export const tokenSuffixOf = (headers: Pick<Headers, 'get'>): string =>
+  headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? '';
+
 /** Not kept with a cluster's server, which every change of its settings replaces. */
 const groupMemory = new LRUCache<string, MemoryShare>({ max: 1_024 });
 

@@ -13,15 +13,13 @@ import { afterBody } from '../../request/streamed-response.ts';
 import { accountOf } from '../../tenants/client-account.ts';
 import { rateExceeded, shareExceeded, storageExceeded } from './errors.ts';
 import { isolateSeats } from './seats.ts';
-import { ClassMemoryShare, GroupedMemoryShare, groupOf, holderOf } from './shares.ts';
+import { ClassMemoryShare, GroupedMemoryShare, groupOf, holderOf, tokenSuffixOf } from './shares.ts';
 import { Throttle, type Ticket } from './throttle.ts';
 
 /** A 429 is held back this long, which slows down clients that ignore Retry-After. */
 const REJECTION_DELAY_MS = 500;
 /** Bounds the responses that the isolate holds back. */
 const delayedRejections = new TokenBucket(500, 1);
-/** Enough of the end of a token to tell it from others. */
-const TOKEN_SUFFIX = 24;
 
 /** Three for a cluster; in `system`, two for each recent user. */
 const MAX_ALLOWANCES = 1_024;
@@ -77,7 +75,7 @@ export const limits: Filter<{ loopback?: UserInfo }> = ({ config, loopback, now,
   return async (c, next) => {
     const { method, signal } = c.req.raw;
     const headers = c.get('unfilteredHeaders') ?? c.req.raw.headers;
-    const token = headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? '';
+    const token = tokenSuffixOf(headers);
     const isKnown = c.get('user').name !== ANONYMOUS && !revoked.has(token);
     const client = isKnown ? holderOf(uid, c.get('user'), config) : `${uid}/unauthenticated`;
     if (client === undefined) return next();

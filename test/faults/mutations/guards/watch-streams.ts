@@ -179,7 +179,7 @@ const entries: [guard: string, file: string, find: string, replace: string, test
   [
     'watches wait outside a new isolate',
     'src/deployment/router.ts',
-    'paceArrival(original, this.#knownName(name), serve)',
+    'paceArrival(original, () => this.#knownName(name), serve)',
     'serve()',
     `${GATES} > a storm > waits outside a new isolate, which loads the policy once`,
   ],
