@@ -4,6 +4,7 @@ import { type Rig, startRig } from './rig/rig.ts';
 import { CORE, named, statusOf } from './rig/support/api.ts';
 import { MEMORY_BOUND, peakLiveMemory } from './rig/support/memory.ts';
 import { resumeAll, type WatchOf, watchesOfNode } from './rig/support/storm.ts';
+import { createCluster } from './rig/support/tenants.ts';
 import { WatchClient } from './rig/support/watches.ts';
 
 const LONG = { timeout: 60_000 };
@@ -66,3 +67,35 @@ test('of 8,000 watches at once, each opens or gets 429, and other requests are s
   expect(result.others).toEqual(Array(5).fill(201));
   expect(peaks['worker-0']).toBeLessThan(MEMORY_BOUND);
 });
+
+test.each([
+  ['plain', {}],
+  ['compressed', { 'accept-encoding': 'gzip' }],
+])(
+  "the shared Worker stays within its memory while it relays three isolates' %s watches",
+  async (_, headers) => {
+    const rig = await startRig({ isolateClusters: true });
+    onTestFinished(() => rig.stop());
+    const storm = async (name: string) => {
+      const client = new WatchClient(rig, (await createCluster(rig, name)).token);
+      onTestFinished(() => client.close());
+      const statuses = [];
+      for (let i = 0; i < 25; i++) {
+        const batch = Array.from({ length: 100 }, () => client.open(`/clusters/${name}/api/v1/pods`, '', headers));
+        for (const { status, retryAfter, stream } of await Promise.all(batch)) {
+          stream.resume();
+          statuses.push(`${status} ${retryAfter !== undefined}`);
+        }
+      }
+      return statuses;
+    };
+    const outcomes = [await storm('a'), await storm('b'), await storm('c')];
+    const opened = outcomes.map((statuses) => statuses.filter((status) => status === '200 false').length);
+    const memory = await rig.liveMemory();
+    console.log({ opened, memory });
+    expect(outcomes.flat().filter((status) => status !== '200 false' && status !== '429 true')).toEqual([]);
+    expect(Math.min(...opened)).toBeGreaterThan(100);
+    expect(memory['worker-0']).toBeLessThan(MEMORY_BOUND);
+  },
+  240_000,
+);

@@ -10,7 +10,7 @@ import type { ClientRequest } from '../request/client-request.ts';
 import { endsOnce } from '../request/ends-once.ts';
 import { peekRequestInfo } from '../request/info.ts';
 import { accountOf } from '../tenants/client-account.ts';
-import { groupOf, holderOf, tokenSuffixOf } from './limits/shares.ts';
+import { credentialSuffixOf, groupOf, holderOf } from './limits/shares.ts';
 import { type Applicant, WatchGate } from './watch-gate.ts';
 
 /** One cluster alone gets half of each. */
@@ -45,7 +45,7 @@ function through<T>(
 
 /**
  * The first gate. `clusterOf` returns undefined for a name that the isolate does not know, because anybody can invent those. Clients
- * are told apart by their tokens, unverified: one that is false ends its turn at once.
+ * are told apart by their credentials, unverified: one that is false ends its turn at once.
  */
 export function paceArrival(
   request: ClientRequest,
@@ -57,7 +57,7 @@ export function paceArrival(
     arrived.set(request.signal, end);
     return serve().finally(() => arrived.delete(request.signal));
   };
-  const account = ['', tokenSuffixOf(request.headers)];
+  const account = ['', credentialSuffixOf(request)];
   const cluster = clusterOf() ?? '';
   return through(arrivals, { account, holder: cluster, group: cluster }, request.signal, work, rejection);
 }

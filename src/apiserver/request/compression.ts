@@ -60,6 +60,17 @@ export function gzipInit(base: HeadersInit, status = 200): ResponseInit {
   return { status, headers, encodeBody: 'manual' };
 }
 
+const gzipStreams = new WeakSet<ReadableStream>();
+
+/** A lasting response whose bytes this server compresses as it writes them. */
+export function gzipStreamResponse(body: ReadableStream, headers: HeadersInit): Response {
+  gzipStreams.add(body);
+  return new Response(body, gzipInit(headers));
+}
+
+/** Whether reading the body gives compressed bytes. That of a proxied response gives plain ones, whatever its header says. */
+export const isGzipStream = ({ body }: Response): boolean => body !== null && gzipStreams.has(body);
+
 /** Weak comparison (RFC 9110), because a proxy that changes the encoding also weakens the ETag. */
 export function isNotModified(headers: ClientHeaders, etag: string): boolean {
   const tags = headers.get('if-none-match')?.split(',') ?? [];

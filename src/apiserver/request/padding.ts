@@ -4,7 +4,7 @@
  */
 import { PADDING_MS } from '../../protocol/edge.ts';
 import type { ClientRequest } from './client-request.ts';
-import { allowsGzip, gzipInit, hasPassedEdge } from './compression.ts';
+import { allowsGzip, gzipStreamResponse, hasPassedEdge } from './compression.ts';
 import { StoredGzip } from './gzip-source.ts';
 
 /**
@@ -42,7 +42,7 @@ export function padded(exchange: Exchange, response: Response): Response {
   if (body === null || padding === undefined) return response;
   const { readable, writable } = new IdentityTransformStream();
   void copyPadded(body.getReader(), writable.getWriter(), padding);
-  return new Response(readable, padding === 'gzip' ? gzipInit(headers) : response);
+  return padding === 'gzip' ? gzipStreamResponse(readable, headers) : new Response(readable, response);
 }
 
 async function copyPadded(

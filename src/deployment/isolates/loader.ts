@@ -1,6 +1,7 @@
 /** In the shared Worker: runs each cluster's API server as a Dynamic Worker. */
 
 import { digest } from '../../apiserver/authn/static-token.ts';
+import { gzipInit } from '../../apiserver/request/compression.ts';
 import { peekRequestInfo } from '../../apiserver/request/info.ts';
 import { LARGE_BYTES } from '../../apiserver/request/memory.ts';
 import { IsolateLimitError, isolateError } from '../../apiserver/tenants/isolate-errors.ts';
@@ -21,6 +22,7 @@ import {
   type CallProps,
   type GatewayCalls,
   type Grant,
+  GZIP_HEADER,
   type IsolateBindings,
   type IsolateCalls,
   NAMESPACES,
@@ -92,9 +94,10 @@ export class ClusterIsolates implements Isolates {
     const body =
       access === 'controller'
         ? response.body && (await response.arrayBuffer())
-        : stoppableBody(response, info, stop, isStopped);
-    const passed = new Response(body, response);
-    passed.headers.delete(SIGNALS_HEADER);
+        : stoppableBody(response, { tenant: ref.uid, request, info, call: stop, signal, isStopped });
+    const isGzip = access !== 'ingress' && response.headers.has(GZIP_HEADER);
+    const passed = new Response(body, isGzip ? gzipInit(response.headers, response.status) : response);
+    for (const name of [SIGNALS_HEADER, GZIP_HEADER]) passed.headers.delete(name);
     if (access === 'management') restrictManagementHeaders(passed.headers);
     else if (access !== 'controller' && access !== 'ingress') restrictClientHeaders(passed.headers, request, ref.name);
     return passed;

@@ -2,6 +2,7 @@
 import '../../util/freeze-prototypes.ts';
 import { env, WorkerEntrypoint, waitUntil } from 'cloudflare:workers';
 import { format } from 'node:util';
+import { isGzipStream } from '../../apiserver/request/compression.ts';
 import { answerError } from '../../apiserver/request/error-response.ts';
 import { ReplayableRequest } from '../../apiserver/request/replayable.ts';
 import type { DeploymentConfig } from '../../apiserver/tenants/tenant-config.ts';
@@ -20,6 +21,7 @@ import { bindingsOf } from './bindings.ts';
 import {
   type CallProps,
   type Grant,
+  GZIP_HEADER,
   type IsolateBindings,
   type IsolateCalls,
   SIGNALS_HEADER,
@@ -104,6 +106,10 @@ export default class ClusterIsolate extends WorkerEntrypoint<IsolateBindings, Ca
         ? Response.json((error as StatusError).status, { status: 500 })
         : answerError(error, call.request, new URLSearchParams());
     });
+    if (isGzipStream(response) && call.access !== 'ingress') {
+      response.headers.delete('content-encoding');
+      response.headers.set(GZIP_HEADER, '1');
+    }
     if (response.status < 400) return response;
     if (tenant.deleted) signals.push('deleted');
     if (tenant.doubts !== doubts) signals.push('stale-route');

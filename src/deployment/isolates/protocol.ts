@@ -30,6 +30,8 @@ export interface CallProps {
 
 /** Set by the isolate on error responses, and removed by the Worker. A list of {@link Signal}s. */
 export const SIGNALS_HEADER = 'gunwale-isolate';
+/** Stands for `Content-Encoding: gzip` on a stream, so that the shared Worker can read its bytes without decompressing them. */
+export const GZIP_HEADER = 'gunwale-gzip';
 /** The cluster is deleted; its directory entry may be outdated; the body is the Status of a thrown error. */
 export type Signal = 'deleted' | 'stale-route' | 'thrown';
 

@@ -1,10 +1,12 @@
 /** The shared Worker enforces suspension and deletion, whatever a cluster's own isolate does. */
-import { afterEach, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { CLUSTERS_PATH } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import type { TenantRef } from '../../../src/apiserver/tenants/tenant.ts';
 import type { Call } from '../../../src/deployment/call.ts';
 import { ClusterIsolates } from '../../../src/deployment/isolates/loader.ts';
+import { GZIP_HEADER } from '../../../src/deployment/isolates/protocol.ts';
 import { callSystem, clusterKey, initialRef } from '../../../src/management/lifecycle/objects.ts';
+import { WatchLease, watchQuota } from '../../../src/util/watch-quota.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
 import { manifest } from '../management/lifecycle/support.ts';
 
@@ -43,11 +45,12 @@ async function fromIsolate(
   access: Call['access'],
   response: Response,
   isStopped = async (): Promise<boolean> => false,
+  request = new Request('https://test/api'),
 ): Promise<[Response, AbortSignal]> {
   const fetch = vi.fn(async (_url: string, _init: RequestInit) => response);
   const loader = { get: () => ({ getEntrypoint: () => ({ fetch }) }) };
   const isolates = new ClusterIsolates({ env: {}, loader, script: '', gateway: vi.fn() } as never);
-  const call = { access, request: new Request('https://test/api') } as Call;
+  const call = { access, request } as Call;
   const passed = await isolates.serve(deployment.defaultRuntime, deployment.environment, call, isStopped);
   return [passed, fetch.mock.calls[0]![1].signal!];
 }
@@ -73,4 +76,47 @@ test('an open response ends once its cluster is stopped', async () => {
   isStopped = true;
   await vi.advanceTimersByTimeAsync(60_000);
   expect(signal.aborted).toBe(true);
+});
+
+describe("an isolate's watch in the shared Worker", () => {
+  const { uid } = deployment.defaultRuntime.ref;
+
+  async function watch(token: string, init: ResponseInit = {}) {
+    vi.stubGlobal('IdentityTransformStream', TransformStream);
+    const [left, { readable, writable }] = [new AbortController(), new TransformStream()];
+    const headers = { authorization: `Bearer ${token}` };
+    const request = new Request('https://test/api/v1/pods?watch=1', { headers, signal: left.signal });
+    onTestFinished(() => left.abort());
+    const [response, signal] = await fromIsolate('client', new Response(readable, init), undefined, request);
+    return { response, signal, leave: () => left.abort(), end: () => writable.close(), request };
+  }
+
+  /** Leaves this cluster room for three watches. */
+  function fillQuota(): void {
+    const others = new WatchLease('others');
+    watchQuota.renew(others, (36 << 20) - 30_000);
+    onTestFinished(() => watchQuota.renew(others, 0));
+  }
+
+  test('counts for as long as it is open, also if it is compressed', async () => {
+    vi.useFakeTimers();
+    const [plain, compressed] = [await watch('a'), await watch('a', { headers: { [GZIP_HEADER]: '1' } })];
+    await watch('false', { status: 401 });
+    expect(Object.fromEntries(compressed.response.headers)).toMatchObject({ 'content-encoding': 'gzip' });
+    await vi.advanceTimersByTimeAsync(600_000);
+    expect(watchQuota.heldBy(uid).count).toBe(2);
+    plain.leave();
+    await compressed.end();
+    await vi.advanceTimersByTimeAsync(1);
+    expect(watchQuota.heldBy(uid).count).toBe(0);
+  });
+
+  test('is rejected beyond the quota, unless another credential holds more', async () => {
+    fillQuota();
+    const held = [await watch('a'), await watch('a'), await watch('a')];
+    await expect(watch('a')).rejects.toThrow(/memory/);
+    expect(held.filter(({ signal }) => signal.aborted)).toHaveLength(0);
+    await watch('b');
+    expect(held.filter(({ signal }) => signal.aborted)).toHaveLength(1);
+  });
 });

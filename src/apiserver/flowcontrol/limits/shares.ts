@@ -4,6 +4,7 @@ import { LRUCache } from 'lru-cache';
 import type { UserInfo } from '../../../machinery/api/identity.ts';
 import { MemoryShare } from '../../../util/memory-share.ts';
 import type { Restrictions } from '../../config/restrictions.ts';
+import type { ClientRequest } from '../../request/client-request.ts';
 import { serviceAccountNamespace } from '../../tenants/client-account.ts';
 
 /** All of an owner's clusters, or else all clients of one cluster. In `system`: a user, or all service accounts. */
@@ -26,6 +27,12 @@ const TOKEN_SUFFIX = 24;
 /** Tells a request's token from others without verifying it. Empty if there is none. */
 export const tokenSuffixOf = (headers: Pick<Headers, 'get'>): string =>
   headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? '';
+
+/** As {@link tokenSuffixOf}, but also for a client certificate, which ends with its signature. */
+export function credentialSuffixOf({ headers, cf }: Pick<ClientRequest, 'headers' | 'cf'>): string {
+  const certificate = (cf?.tlsClientAuth as { certRFC9440?: string } | undefined)?.certRFC9440;
+  return certificate?.slice(-TOKEN_SUFFIX) || tokenSuffixOf(headers);
+}
 
 /** Not kept with a cluster's server, which every change of its settings replaces. */
 const groupMemory = new LRUCache<string, MemoryShare>({ max: 1_024 });

@@ -40,7 +40,17 @@ export function leaseWatch(
     freed = watchQuota.preemptFor(lease, bytes, 'count');
     if (freed === 0) throw watchesExceeded(limits.watches);
   }
-  while (freed < bytes && !(limits === undefined ? watchQuota.admits(bytes) : fitsShare(lease, bytes))) {
+  return takeMemory(lease, bytes, freed, limits !== undefined);
+}
+
+/** As {@link leaseWatch}, in the shared Worker, for a watch that a cluster's own isolate has accepted from `credential`. */
+export function leaseRelayedWatch(tenant: TenantUid, credential: string, bytes: number): WatchLease {
+  const lease = watchQuota.leaseFor(tenant, `group/${tenant}`, { tenant, account: ['', credential] });
+  return takeMemory(lease, bytes, 0, true);
+}
+
+function takeMemory(lease: WatchLease, bytes: number, freedBefore: number, hasShare: boolean): WatchLease {
+  for (let freed = freedBefore; freed < bytes && !(hasShare ? fitsShare(lease, bytes) : watchQuota.admits(bytes)); ) {
     const more = watchQuota.preemptFor(lease, bytes, 'bytes');
     if (more === 0) throw watchQuota.admits(bytes) ? shareExceeded('memory for watches') : new MemoryExhaustedError();
     freed += more;

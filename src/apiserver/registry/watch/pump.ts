@@ -5,7 +5,7 @@ import type { WatchEvent, WatchStream } from '../../../protocol/storage/keyspace
 import { settledElsewhere } from '../../../util/settled-elsewhere.ts';
 import { shutdown } from '../../../util/shutdown.ts';
 import { type WatchLease, watchQuota } from '../../../util/watch-quota.ts';
-import { gzipInit } from '../../request/compression.ts';
+import { gzipStreamResponse } from '../../request/compression.ts';
 import { FILLER, type Padding } from '../../request/padding.ts';
 import { Encoded } from './encoded-events.ts';
 import type { WatchEncoder } from './encoder.ts';
@@ -66,7 +66,7 @@ export class WatchPump {
     this.#padding = padding;
     this.#run(new Transport(writable));
     const headers = { 'Content-Type': contentType };
-    return new Response(readable, compress || padding === 'gzip' ? gzipInit(headers) : { headers });
+    return compress || padding === 'gzip' ? gzipStreamResponse(readable, headers) : new Response(readable, { headers });
   }
 
   toWebSocket(text: boolean, protocol: string | undefined): Response {

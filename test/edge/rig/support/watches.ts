@@ -55,16 +55,16 @@ export class WatchClient {
   readonly #session: ClientHttp2Session;
   readonly #token: string;
 
-  constructor(rig: Rig) {
-    this.#token = rig.adminToken;
+  constructor(rig: Rig, token: string = rig.adminToken) {
+    this.#token = token;
     this.#session = connect(rig.url, { ca: rig.ca, maxSessionMemory: 1_000 });
     this.#session.on('connect', () => this.#session.setLocalWindowSize(1 << 30));
   }
 
-  async open(collection: string, query: string): Promise<ClientWatch> {
+  async open(collection: string, query: string, more: Record<string, string> = {}): Promise<ClientWatch> {
     const headers = { ':path': `${collection}?watch=1&${query}`, authorization: `Bearer ${this.#token}` };
     // A reset shows in `stream.closed`.
-    const stream = this.#session.request({ ...headers, [ISOLATE_HEADER]: '0' }).on('error', () => {});
+    const stream = this.#session.request({ ...headers, ...more, [ISOLATE_HEADER]: '0' }).on('error', () => {});
     const [response] = await once(stream, 'response');
     return new ClientWatch(stream, response[':status'], response['retry-after']);
   }

@@ -2,6 +2,7 @@ import type { Guard } from '../guards.ts';
 
 const ISOLATES = 'test/unit/deployment/isolates.test.ts';
 const ISOLATE_GATE = 'test/unit/deployment/isolate-gate.guards.test.ts';
+const RELAYED = `${ISOLATE_GATE} > an isolate's watch in the shared Worker`;
 const ISOLATE_GATEWAY = 'test/unit/deployment/isolate-gateway.guards.test.ts';
 
 export const guards: Guard[] = [
@@ -57,9 +58,30 @@ export const guards: Guard[] = [
   {
     guard: "an isolate's open response can be stopped",
     file: 'src/deployment/isolates/loader.ts',
-    find: 'stoppableBody(response, info, stop, isStopped)',
+    find: 'stoppableBody(response, { tenant: ref.uid, request, info, call: stop, signal, isStopped })',
     replace: 'response.body',
     test: `${ISOLATE_GATE} > an open response ends once its cluster is stopped`,
+  },
+  {
+    guard: "an isolate's watches count in the shared Worker",
+    file: 'src/deployment/isolates/streams.ts',
+    find: "ok && info?.verb === 'watch'",
+    replace: 'false',
+    test: `${RELAYED} > is rejected beyond the quota, unless another credential holds more`,
+  },
+  {
+    guard: 'a relayed watch that is preempted ends',
+    file: 'src/deployment/isolates/streams.ts',
+    find: 'lease.onPreempted = preempted.resolve;',
+    replace: '',
+    test: `${RELAYED} > is rejected beyond the quota, unless another credential holds more`,
+  },
+  {
+    guard: 'a relayed watch keeps counting',
+    file: 'src/deployment/isolates/streams.ts',
+    find: 'watchQuota.renew(lease, lease.bytes)',
+    replace: 'void lease',
+    test: `${RELAYED} > counts for as long as it is open, also if it is compressed`,
   },
   {
     guard: 'an open response is checked again',

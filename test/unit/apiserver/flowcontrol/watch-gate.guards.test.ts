@@ -135,6 +135,21 @@ describe('a storm', () => {
     await expect.poll(() => entered.mock.calls.length, { timeout: 500 }).toBe(65);
   });
 
+  test('does not keep out a client with another certificate', async () => {
+    using cluster = await storm(0);
+    const entered = vi.spyOn(cluster.deployment.runtimeOf(cluster.ref), 'fetch').mockImplementation(never);
+    const left = controller();
+    const watch = (certRFC9440: string): void => {
+      const request = new Request('https://test/clusters/stormy/api/v1/pods?watch=1', { signal: left.signal });
+      void cluster.deployment.fetch(Object.assign(request, { cf: { tlsClientAuth: { certRFC9440 } } }));
+    };
+    for (let i = 0; i < 100; i++) watch(':node:');
+    watch(':admin:');
+    await cluster.start();
+    expect(entered).toHaveBeenCalledTimes(65);
+    left.abort();
+  });
+
   test('of invented names counts as one cluster, and leaves room for the others', async () => {
     using cluster = await storm(0);
     const lookUp = vi.spyOn(cluster.deployment.directory, 'lookUp').mockImplementation(never);
