@@ -119,4 +119,10 @@ describe("an isolate's watch in the shared Worker", () => {
     await watch('b');
     expect(held.filter(({ signal }) => signal.aborted)).toHaveLength(1);
   });
+
+  test('does not count as another credential for text after its token', async () => {
+    fillQuota();
+    for (const text of ['1', '2', '3']) await watch(`a ${text}`);
+    expect((await watch('b')).response.status).toBe(200);
+  });
 });

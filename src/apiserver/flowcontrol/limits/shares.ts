@@ -24,9 +24,9 @@ export function holderOf(tenant: string, user: UserInfo, { limitsPerUser }: Rest
 /** Enough of the end of a token to tell it from others. */
 const TOKEN_SUFFIX = 24;
 
-/** Tells a request's token from others without verifying it. Empty if there is none. */
+/** Tells a request's token from others without verifying it. Empty if there is none. Authentication ignores what follows it. */
 export const tokenSuffixOf = (headers: Pick<Headers, 'get'>): string =>
-  headers.get('authorization')?.slice(-TOKEN_SUFFIX) ?? '';
+  headers.get('authorization')?.trim().split(' ', 2)[1]?.slice(-TOKEN_SUFFIX) ?? '';
 
 /** As {@link tokenSuffixOf}, but also for a client certificate, which ends with its signature. */
 export function credentialSuffixOf({ headers, cf }: Pick<ClientRequest, 'headers' | 'cf'>): string {

@@ -77,6 +77,13 @@ export const guards: Guard[] = [
     test: `${RELAYED} > is rejected beyond the quota, unless another credential holds more`,
   },
   {
+    guard: 'text after a token does not make another credential',
+    file: 'src/apiserver/flowcontrol/limits/shares.ts',
+    find: "?.trim().split(' ', 2)[1]",
+    replace: '',
+    test: `${RELAYED} > does not count as another credential for text after its token`,
+  },
+  {
     guard: 'a relayed watch keeps counting',
     file: 'src/deployment/isolates/streams.ts',
     find: 'watchQuota.renew(lease, lease.bytes)',
