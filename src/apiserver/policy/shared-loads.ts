@@ -2,7 +2,7 @@
  * Lets the requests that miss a cache wait for one load. If that is slow or fails, one of them loads next and the others go
  * on waiting. Were all to load, hundreds of requests in a new isolate would exhaust its memory while the replicas restart.
  */
-import { ShardAbsentError, UnavailableError } from '../../protocol/storage/keyspace.ts';
+import { OverloadedError, ShardAbsentError, UnavailableError } from '../../protocol/storage/keyspace.ts';
 import { within } from '../../protocol/within.ts';
 import { Settlement } from '../../util/settled-elsewhere.ts';
 
@@ -11,8 +11,8 @@ const TAKEOVER_MS = 3_000;
 
 interface Outcome {
   load: number;
-  /** Set if the storage could not be reached. Other errors can depend on who asks. */
-  outage?: UnavailableError;
+  /** Set if the storage could not be reached or is overloaded. Other errors can depend on who asks. */
+  outage?: UnavailableError | OverloadedError;
 }
 
 export class SharedLoads<Key> {
@@ -40,6 +40,7 @@ export class SharedLoads<Key> {
       return await load();
     } catch (error) {
       if (error instanceof UnavailableError && !(error instanceof ShardAbsentError)) outcome.outage = error;
+      if (error instanceof OverloadedError) outcome.outage = error;
       throw error;
     } finally {
       if (this.#running.get(key) === running) this.#running.delete(key);

@@ -225,6 +225,13 @@ const entries: [guard: string, file: string, find: string, replace: string, test
     ': true',
     `${LOADING} > after an outage one request loads again, and only that failure is shared`,
   ],
+  [
+    'one request repeats a load that an overloaded shard has rejected',
+    LOADS,
+    'error instanceof OverloadedError',
+    'false',
+    `${LOADING} > an overloaded shard gets one more load, not one from each request`,
+  ],
 ];
 
 export const guards: Guard[] = entries.map(([guard, file, find, replace, test]) => ({

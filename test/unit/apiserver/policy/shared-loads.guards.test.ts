@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { SharedLoads } from '../../../../src/apiserver/policy/shared-loads.ts';
-import { ShardAbsentError, UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
+import { OverloadedError, ShardAbsentError, UnavailableError } from '../../../../src/protocol/storage/keyspace.ts';
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
@@ -42,6 +42,17 @@ test('after an outage one request loads again, and only that failure is shared',
   loads[1]!.reject(after);
   await vi.advanceTimersByTimeAsync(0);
   expect([loads.length, outcomes]).toEqual([2, [before, ...Array(9).fill(after)]]);
+});
+
+test('an overloaded shard gets one more load, not one from each request', async () => {
+  const { loads, outcomes } = misses();
+  const overloaded = new OverloadedError('the shard is overloaded');
+  loads[0]!.reject(overloaded);
+  await vi.advanceTimersByTimeAsync(0);
+  expect(loads).toHaveLength(2);
+  loads[1]!.reject(overloaded);
+  await vi.advanceTimersByTimeAsync(0);
+  expect([loads.length, outcomes]).toEqual([2, Array(10).fill(overloaded)]);
 });
 
 test('an error that depends on who asks is not shared', async () => {
