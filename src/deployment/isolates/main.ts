@@ -106,6 +106,8 @@ export default class ClusterIsolate extends WorkerEntrypoint<IsolateBindings, Ca
         ? Response.json((error as StatusError).status, { status: 500 })
         : answerError(error, call.request, new URLSearchParams());
     });
+    // A proxied backend may have sent this header.
+    if (call.access !== 'ingress' && response.headers.has(GZIP_HEADER)) response.headers.delete(GZIP_HEADER);
     if (isGzipStream(response) && call.access !== 'ingress') {
       response.headers.delete('content-encoding');
       response.headers.set(GZIP_HEADER, '1');
