@@ -166,7 +166,8 @@ export class IsolateDeployment implements Deployment {
 
   async #serveIsolated(isolates: Isolates, runtime: TenantRuntime, call: Call): Promise<Response> {
     await this.#requireServing(runtime);
-    const response = await isolates.serve(runtime, this.environment, call, () => this.isIsolateStopped(runtime.ref));
+    const isStopped = (): Promise<boolean> => this.isIsolateStopped(runtime.ref);
+    const response = await isolates.serve(runtime, this.environment, call, isStopped, this.#gate?.ownerOf(runtime.ref));
     // An isolate that is stopped during a request sees only that its storage fails.
     if (response.status >= 500)
       await this.#requireServing(runtime).catch(async (error: unknown) => {

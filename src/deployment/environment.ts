@@ -20,12 +20,13 @@ import type { Call } from './call.ts';
 
 /** Runs the API server of each cluster in an isolate of its own. */
 export interface Isolates {
-  /** `isStopped` is asked while the response streams. */
+  /** `isStopped` is asked while the response streams. `owner` is the cluster's, according to `system`. */
   serve(
     tenant: RoutedTenant,
     environment: Environment,
     call: Call,
     isStopped: () => Promise<boolean>,
+    owner?: string,
   ): Promise<Response>;
   reportMetrics(ref: TenantRef): Promise<void>;
   shutDown(message: ShutdownMessage): Promise<void>;

@@ -8,7 +8,7 @@ import { PacedReads } from '../../apiserver/tenants/paced-reads.ts';
 import { ifAbsent } from '../../apiserver/tenants/settings.ts';
 import type { TenantRef } from '../../apiserver/tenants/tenant.ts';
 import type { KeyspaceView } from '../../keyspace/shared/view.ts';
-import { initialRef, readCluster } from '../../management/lifecycle/objects.ts';
+import { initialRef, ownerOf, readCluster } from '../../management/lifecycle/objects.ts';
 import { traitsOf } from '../../protocol/cluster-traits.ts';
 import { logPlatformError } from '../../protocol/platform-errors.ts';
 import type { Keyspace } from '../../protocol/storage/keyspace.ts';
@@ -28,6 +28,7 @@ type Stopped = 'suspended' | 'deleted' | undefined;
 
 interface Entry {
   stopped: Stopped;
+  owner?: string | undefined;
   /** When the read that gave `stopped` began. */
   readAt: number;
   refreshAt: number;
@@ -66,6 +67,11 @@ export class IsolateGate {
     return entry.stopped;
   }
 
+  /** As of the last read. Undefined for the operator's clusters. */
+  ownerOf({ uid }: ClusterId): string | undefined {
+    return this.#entries.get(uid)?.owner;
+  }
+
   #entryOf(cluster: ClusterId): Entry {
     const cached = this.#entries.get(cluster.uid);
     if (cached !== undefined) return cached;
@@ -83,21 +89,23 @@ export class IsolateGate {
     const { system, directory } = this.#deps;
     const readAt = Date.now();
     const store = (stopped: Stopped): unknown => readAt >= entry.readAt && Object.assign(entry, { stopped, readAt });
-    const seen = await stateIn(system().passive.records, cluster);
+    const seen = await stateIn(system().passive.records, cluster, entry);
     const isConfirmed = seen === entry.stopped && readAt < entry.confirmAt;
     // The replica may not have heard of a new cluster yet.
     if (seen !== 'deleted') store(seen);
     if (seen === undefined || isConfirmed) return;
     entry.confirmAt = readAt + CONFIRM_INTERVAL_MS;
-    const current = await stateIn(system().records, cluster);
+    const current = await stateIn(system().records, cluster, entry);
     // A restore from a backup can publish a cluster before its object.
     store(current === 'deleted' && (await directory.find(cluster.name))?.uid === cluster.uid ? undefined : current);
   }
 }
 
-async function stateIn(system: Keyspace, { name, uid }: ClusterId): Promise<Stopped> {
+/** Also notes the cluster's owner in `entry`. */
+async function stateIn(system: Keyspace, { name, uid }: ClusterId, entry: Entry): Promise<Stopped> {
   const { inDirectory } = traitsOf(uid);
   const object = await readCluster(system, inDirectory ? name : 'default').catch(ifAbsent);
   if (inDirectory && (object === undefined || initialRef(object).uid !== uid)) return 'deleted';
+  entry.owner = object && ownerOf(object);
   return object?.spec.suspended === true ? 'suspended' : undefined;
 }

@@ -57,7 +57,13 @@ export class ClusterIsolates implements Isolates {
   }
 
   /** Has the effects of `serveCall` on the runtime, which holds no server here. */
-  async serve(runtime: RoutedTenant, environment: Environment, call: Call, isStopped: IsStopped): Promise<Response> {
+  async serve(
+    runtime: RoutedTenant,
+    environment: Environment,
+    call: Call,
+    isStopped: IsStopped,
+    owner?: string,
+  ): Promise<Response> {
     const { access, request } = call;
     const { ref } = runtime;
     const grant = await this.#grantOf(runtime, environment);
@@ -94,7 +100,7 @@ export class ClusterIsolates implements Isolates {
     const body =
       access === 'controller'
         ? response.body && (await response.arrayBuffer())
-        : stoppableBody(response, { tenant: ref.uid, request, info, call: stop, signal, isStopped });
+        : stoppableBody(response, { tenant: ref.uid, owner, request, info, call: stop, signal, isStopped });
     const isGzip = access !== 'ingress' && response.headers.has(GZIP_HEADER);
     const passed = new Response(body, isGzip ? gzipInit(response.headers, response.status) : response);
     for (const name of [SIGNALS_HEADER, GZIP_HEADER]) passed.headers.delete(name);

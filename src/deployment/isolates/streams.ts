@@ -24,6 +24,7 @@ export type IsStopped = () => Promise<boolean>;
 /** A request that the shared Worker has passed to a cluster's isolate. */
 export interface Relayed {
   tenant: TenantUid;
+  owner: string | undefined;
   request: Pick<ClientRequest, 'headers' | 'cf'>;
   info: RequestInfo | undefined;
   /** Ends the isolate's request. */
@@ -34,9 +35,9 @@ export interface Relayed {
 }
 
 /** Throws what becomes a 429. */
-function leaseOf({ tenant, request, call }: Relayed): WatchLease {
+function leaseOf({ tenant, owner, request, call }: Relayed): WatchLease {
   try {
-    const lease = leaseRelayedWatch(tenant, credentialSuffixOf(request), RELAYED_WATCH_BYTES);
+    const lease = leaseRelayedWatch({ tenant, owner }, credentialSuffixOf(request), RELAYED_WATCH_BYTES);
     const preempted = settledElsewhere();
     lease.onPreempted = preempted.resolve;
     void preempted.promise.then(() => call.abort());

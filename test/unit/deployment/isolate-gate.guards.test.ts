@@ -1,16 +1,16 @@
 /** The shared Worker enforces suspension and deletion, whatever a cluster's own isolate does. */
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { CLUSTERS_PATH } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import { CLUSTERS_PATH, OWNER_ANNOTATION } from '../../../src/apiserver/tenants/cluster-resource.ts';
 import type { TenantRef } from '../../../src/apiserver/tenants/tenant.ts';
 import type { Call } from '../../../src/deployment/call.ts';
 import { ClusterIsolates } from '../../../src/deployment/isolates/loader.ts';
 import { GZIP_HEADER } from '../../../src/deployment/isolates/protocol.ts';
-import { callSystem, clusterKey, initialRef } from '../../../src/management/lifecycle/objects.ts';
+import { callSystem, clusterKey, initialRef, ownerOf } from '../../../src/management/lifecycle/objects.ts';
 import { WatchLease, watchQuota } from '../../../src/util/watch-quota.ts';
 import { memoryDeployment } from '../../support/memory-deployment.ts';
 import { manifest } from '../management/lifecycle/support.ts';
 
-const serve = async (): Promise<Response> => new Response('served');
+const serve = vi.fn(async (..._: unknown[]) => new Response('served'));
 const deployment = await memoryDeployment({}, undefined, { serve, reportMetrics: vi.fn(), shutDown: vi.fn() });
 
 afterEach(() => {
@@ -46,12 +46,13 @@ async function fromIsolate(
   response: Response,
   isStopped = async (): Promise<boolean> => false,
   request = new Request('https://test/api'),
+  owner?: string,
 ): Promise<[Response, AbortSignal]> {
   const fetch = vi.fn(async (_url: string, _init: RequestInit) => response);
   const loader = { get: () => ({ getEntrypoint: () => ({ fetch }) }) };
   const isolates = new ClusterIsolates({ env: {}, loader, script: '', gateway: vi.fn() } as never);
   const call = { access, request } as Call;
-  const passed = await isolates.serve(deployment.defaultRuntime, deployment.environment, call, isStopped);
+  const passed = await isolates.serve(deployment.defaultRuntime, deployment.environment, call, isStopped, owner);
   return [passed, fetch.mock.calls[0]![1].signal!];
 }
 
@@ -81,13 +82,13 @@ test('an open response ends once its cluster is stopped', async () => {
 describe("an isolate's watch in the shared Worker", () => {
   const { uid } = deployment.defaultRuntime.ref;
 
-  async function watch(token: string, init: ResponseInit = {}) {
+  async function watch(token: string, init: ResponseInit = {}, owner?: string) {
     vi.stubGlobal('IdentityTransformStream', TransformStream);
     const [left, { readable, writable }] = [new AbortController(), new TransformStream()];
     const headers = { authorization: `Bearer ${token}` };
     const request = new Request('https://test/api/v1/pods?watch=1', { headers, signal: left.signal });
     onTestFinished(() => left.abort());
-    const [response, signal] = await fromIsolate('client', new Response(readable, init), undefined, request);
+    const [response, signal] = await fromIsolate('client', new Response(readable, init), undefined, request, owner);
     return { response, signal, leave: () => left.abort(), end: () => writable.close(), request };
   }
 
@@ -109,6 +110,19 @@ describe("an isolate's watch in the shared Worker", () => {
     await compressed.end();
     await vi.advanceTimersByTimeAsync(1);
     expect(watchQuota.heldBy(uid).count).toBe(0);
+  });
+
+  test('counts for the owner that system names', async () => {
+    const object = await callSystem(
+      deployment,
+      'POST',
+      CLUSTERS_PATH,
+      manifest('owned', {}, { annotations: { [OWNER_ANNOTATION]: 'alice' } }),
+    );
+    const call = { access: 'client', request: new Request('https://test/api') } as Call;
+    await deployment.serve(deployment.runtimeOf(initialRef(object)), call);
+    await watch('a', {}, serve.mock.lastCall![4] as string);
+    expect(watchQuota.heldBy(`group/owner/${ownerOf(object)}`).count).toBe(1);
   });
 
   test('is rejected beyond the quota, unless another credential holds more', async () => {

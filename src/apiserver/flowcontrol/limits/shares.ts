@@ -7,9 +7,13 @@ import type { Restrictions } from '../../config/restrictions.ts';
 import type { ClientRequest } from '../../request/client-request.ts';
 import { serviceAccountNamespace } from '../../tenants/client-account.ts';
 
-/** All of an owner's clusters, or else all clients of one cluster. In `system`: a user, or all service accounts. */
+/** All of an owner's clusters, or else all clients of one cluster. */
+export const groupOfCluster = (tenant: string, owner: string | undefined): string =>
+  owner === undefined ? tenant : `owner/${owner}`;
+
+/** As {@link groupOfCluster}, but in `system` a user, or all service accounts. */
 export function groupOf(tenant: string, { name }: UserInfo, { owner, limitsPerUser }: Restrictions): string {
-  if (!limitsPerUser) return owner === undefined ? tenant : `owner/${owner}`;
+  if (!limitsPerUser) return groupOfCluster(tenant, owner);
   return serviceAccountNamespace(name) === undefined ? `${tenant}/user/${name}` : `${tenant}/service accounts`;
 }
 

@@ -4,7 +4,7 @@ import { type WatchLease, watchQuota } from '../../../util/watch-quota.ts';
 import type { Restrictions } from '../../config/restrictions.ts';
 import { accountOf } from '../../tenants/client-account.ts';
 import { shareExceeded, watchesExceeded } from './errors.ts';
-import { groupOf, holderOf } from './shares.ts';
+import { groupOf, groupOfCluster, holderOf } from './shares.ts';
 
 /** A few watches, whatever the other clusters of the group hold. */
 const GUARANTEED_BYTES = 64 << 10;
@@ -44,8 +44,15 @@ export function leaseWatch(
 }
 
 /** As {@link leaseWatch}, in the shared Worker, for a watch that a cluster's own isolate has accepted from `credential`. */
-export function leaseRelayedWatch(tenant: TenantUid, credential: string, bytes: number): WatchLease {
-  const lease = watchQuota.leaseFor(tenant, `group/${tenant}`, { tenant, account: ['', credential] });
+export function leaseRelayedWatch(
+  { tenant, owner }: { tenant: TenantUid; owner: string | undefined },
+  credential: string,
+  bytes: number,
+): WatchLease {
+  const lease = watchQuota.leaseFor(tenant, `group/${groupOfCluster(tenant, owner)}`, {
+    tenant,
+    account: ['', credential],
+  });
   return takeMemory(lease, bytes, 0, true);
 }
 

@@ -58,7 +58,7 @@ export const guards: Guard[] = [
   {
     guard: "an isolate's open response can be stopped",
     file: 'src/deployment/isolates/loader.ts',
-    find: 'stoppableBody(response, { tenant: ref.uid, request, info, call: stop, signal, isStopped })',
+    find: 'stoppableBody(response, { tenant: ref.uid, owner, request, info, call: stop, signal, isStopped })',
     replace: 'response.body',
     test: `${ISOLATE_GATE} > an open response ends once its cluster is stopped`,
   },
@@ -82,6 +82,13 @@ export const guards: Guard[] = [
     find: "?.trim().split(' ', 2)[1]",
     replace: '',
     test: `${RELAYED} > does not count as another credential for text after its token`,
+  },
+  {
+    guard: "an owner's relayed watches count together",
+    file: 'src/deployment/isolates/gate.ts',
+    find: 'entry.owner = object && ownerOf(object);',
+    replace: '',
+    test: `${RELAYED} > counts for the owner that system names`,
   },
   {
     guard: 'a relayed watch keeps counting',
