@@ -2,7 +2,7 @@
  * One timer for all that a long request does regularly. It also keeps the request alive, because the runtime cancels one
  * that waits only for another request.
  */
-const HEARTBEAT_MS = 10_000;
+export const HEARTBEAT_MS = 10_000;
 
 const requests = new WeakMap<AbortSignal, { timer: ReturnType<typeof setInterval>; callbacks: Set<() => void> }>();
 

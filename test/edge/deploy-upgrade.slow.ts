@@ -63,8 +63,8 @@ describe.each([
     } finally {
       clearInterval(traffic);
     }
-    // The deploy has founded `system`, whose replicas count too.
-    expect(await report()).toEqual({
+    // The deploy has founded `system`, whose replicas count too. The route repeats a report for a second.
+    await expect.poll(report).toEqual({
       codeVersion: cloudflare.version,
       replicas: { current: 6, outdated: 0, unreachable: 0 },
     });

@@ -54,13 +54,18 @@ export class Watch {
     collection: string,
     object: Created,
     encoding = 'gzip',
+    labelSelector?: string,
   ): Promise<Watch> {
     const watch = new Watch(cluster);
     const signal = AbortSignal.any([watch.#closed.signal, cluster.options.signal]);
     const timer = setTimeout(() => watch.close(), cluster.options.timeoutMs);
     try {
       const options = { signal, headers: { 'accept-encoding': encoding } };
-      const { body } = await patientClient(cluster).transfer('GET', pathOf(cluster, collection, object), options);
+      const { body } = await patientClient(cluster).transfer(
+        'GET',
+        pathOf(cluster, collection, object, labelSelector),
+        options,
+      );
       watch.#heardAt = performance.now();
       body.on('close', () => watch.#end());
       createInterface({ input: body })
@@ -127,10 +132,11 @@ export class Watch {
   }
 }
 
-function pathOf(cluster: TemporaryCluster, collection: string, { metadata }: Created): string {
+function pathOf(cluster: TemporaryCluster, collection: string, { metadata }: Created, labelSelector?: string): string {
   const query = new URLSearchParams({
     watch: 'true',
     fieldSelector: `metadata.name=${metadata.name}`,
+    ...(labelSelector !== undefined && { labelSelector }),
     resourceVersion: metadata.resourceVersion,
     timeoutSeconds: String(cluster.lifetimeSeconds),
   });

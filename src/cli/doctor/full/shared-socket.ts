@@ -2,14 +2,18 @@
  * An isolate's watches share a socket that the first of their requests has dialled. Gunwale assumes that this request can
  * serve the others until one of them has taken over, up to 25 s after its own client has left.
  */
+import { sleep } from '../../../util/delay.ts';
+import { HEARTBEAT_MS } from '../../../util/heartbeat.ts';
 import { unexpectedEvent, Watch } from './connections.ts';
 import { CONFIG_MAPS, type LongCheck, seconds, type TemporaryCluster } from './temporary-cluster.ts';
 
-/** A client cannot choose its isolate, so several of each kind make it likely that two meet. */
-const WATCHES = 4;
+/** A client cannot choose its isolate or replica, so several of each kind make it likely that two meet. */
+const WATCHES = 8;
 const HANDOVER_MS = 25_000;
 const PAUSE_MS = 2_500;
-/** If the socket ended with its request, the others would notice only after 20 s. */
+/** The first watches end this long before the others' heartbeat. That is too soon to take over, so the handover takes longest. */
+const BEFORE_HEARTBEAT_MS = 3_500;
+/** If the socket ended with its request, events would stop until that handover. */
 const MAX_DELAY_MS = 5_000;
 const ASSUMPTION = 'a socket after its request';
 
@@ -21,13 +25,17 @@ export const openSharedSocket: LongCheck = async (cluster) => {
   try {
     for (const [name, watches] of Object.entries({ first, later })) {
       const object = await cluster.createConfigMap(name);
-      while (watches.length < WATCHES) watches.push(await Watch.overHttp(cluster, CONFIG_MAPS, object));
+      // Equal watches would share one stream.
+      while (watches.length < WATCHES)
+        watches.push(await Watch.overHttp(cluster, CONFIG_MAPS, object, 'gzip', `!absent-${watches.length}`));
     }
   } catch (error) {
     close();
     throw error;
   }
-  return () => {
+  const openedAt = performance.now();
+  return async () => {
+    await sleep(HEARTBEAT_MS - ((performance.now() - openedAt + BEFORE_HEARTBEAT_MS) % HEARTBEAT_MS));
     for (const watch of first) watch.close();
     return followHandover(cluster, later).finally(close);
   };
