@@ -1,6 +1,10 @@
 /** The shared Worker enforces suspension and deletion, whatever a cluster's own isolate does. */
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { CLUSTERS_PATH, OWNER_ANNOTATION } from '../../../src/apiserver/tenants/cluster-resource.ts';
+import {
+  CLUSTERS_PATH,
+  type ClusterObject,
+  OWNER_ANNOTATION,
+} from '../../../src/apiserver/tenants/cluster-resource.ts';
 import type { TenantRef } from '../../../src/apiserver/tenants/tenant.ts';
 import type { Call } from '../../../src/deployment/call.ts';
 import { ClusterIsolates } from '../../../src/deployment/isolates/loader.ts';
@@ -113,13 +117,13 @@ describe("an isolate's watch in the shared Worker", () => {
   });
 
   test('counts for the owner that system names', async () => {
-    const object = await callSystem(
+    const object = await callSystem<ClusterObject>(
       deployment,
       'POST',
       CLUSTERS_PATH,
       manifest('owned', {}, { annotations: { [OWNER_ANNOTATION]: 'alice' } }),
     );
-    const call = { access: 'client', request: new Request('https://test/api') } as Call;
+    const call = { access: 'client', request: new Request('https://test/api') } as never;
     await deployment.serve(deployment.runtimeOf(initialRef(object)), call);
     await watch('a', {}, serve.mock.lastCall![4] as string);
     expect(watchQuota.heldBy(`group/owner/${ownerOf(object)}`).count).toBe(1);
