@@ -48,7 +48,9 @@ export class LoopAlarm {
   /** Replaces an earlier alarm too, which would wake a hibernating cluster for nothing. Infinity removes it. */
   async set(at: number): Promise<void> {
     const [before, now] = [this.#at, this.#now()];
-    const backup = at - now <= NEAR_MS ? Math.max(0, at - now) + OVERDUE_MS : Infinity;
+    // One that was set from afar gets none when a notification comes shortly before it.
+    const isNear = at - now <= NEAR_MS && (at !== before || this.#timer !== undefined);
+    const backup = isNear ? Math.max(0, at - now) + OVERDUE_MS : Infinity;
     this.#setTimer(now < this.#pollsUntil ? POLL_MS : backup);
     if (at !== before) this.#at = undefined;
     if (at < Infinity) await this.noLaterThan(at);
